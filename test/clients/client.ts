@@ -1,16 +1,15 @@
 import type { Stage } from "../e2e/harness/stage.ts";
 
-/** A program that was written for another registry, or for DNS, and runs against Weir as it is. */
+/** An unmodified third-party client of another registry, or of DNS, that is tested against Weir. */
 export interface Client {
-  /** With its version: `python-consul 1.1.0`. */
+  /** The client's name and version, for example `python-consul 1.1.0`. */
   readonly name: string;
   /** Small and quick enough for CI. */
   readonly isSmall: boolean;
   /**
-   * Installs the client in the stage's directory, starts a control plane, and lets the client register, discover, see a change, and
-   * leave, as far as it can do these.
-   *
-   * @throws Error that says what the client did, and what was expected
+   * Installs the client in the stage's directory and starts a control plane. Then tests registration, discovery,
+   * updates and deregistration, as far as the client supports them.
+   * @throws Error with the actual and the expected behaviour
    */
   run(stage: Stage): Promise<void>;
 }

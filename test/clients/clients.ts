@@ -19,7 +19,7 @@ export const CLIENTS: readonly Client[] = [
   ...MIGRATIONS,
 ];
 
-/** @returns `ok`, or what went wrong */
+/** Runs a client's test. @returns `ok`, or the error message */
 export async function resultOf(client: Client): Promise<string> {
   const note = (line: string): void => void process.stderr.write(`${client.name}: ${line}\n`);
   try {

@@ -18,19 +18,18 @@ const run = promisify(execFile);
 
 const SOURCES = fileURLToPath(new URL("consul", import.meta.url));
 
-/** Installed packages, kept for the next run. */
+/** The cache directory for installed packages, reused between runs. */
 const FOLDER = join(tmpdir(), `weir-consul-${userInfo().uid}`);
 
-/** Only ends a wait for what never comes: blocking queries wait for 30 s. */
+/** A generous timeout, because blocking queries wait for 30 s. */
 const WITHIN_MS = 90_000;
 
-/** What the three Python packages need. Exact versions, so that a run tells of Weir and not of what was published today. */
+/** The dependencies of the three Python clients, pinned so that new releases cannot affect the results. */
 const REQUESTS = [
   ...["requests==2.34.2", "urllib3==2.8.1", "idna==3.22", "certifi==2026.10.19.post1"],
   ...["charset-normalizer==3.5.3", "six==1.17.0"],
 ];
 
-/** Programs that were written for Consul. */
 export const CONSUL_CLIENTS: readonly Client[] = [
   python("python-consul", "1.1.0"),
   python("python-consul2", "0.1.5"),

@@ -1,10 +1,10 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { XdsLoad } from "./ports/xds-service.ts";
 
-/** Reports are small, and drains wait for the second one. */
+/** The interval is short because reports are small, and a drain waits for two of them. */
 export const LOAD_INTERVAL_MS = 2_000;
 
-/** Requests of all clients to one service since this replica started. */
+/** The request totals that xDS clients have reported for one service since this replica started. */
 export interface ReportedRequests {
   readonly succeeded: number;
   readonly failed: number;
@@ -13,12 +13,12 @@ export interface ReportedRequests {
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** One client's stream of reports. */
+/** Tracks one client's load report stream. */
 class Reporter {
   #atMs = NEVER;
-  /** Of the report before: what a report says holds for some time after that. */
+  /** The arrival time of the previous report. The latest report describes some moment after this time. */
   #previousAtMs = NEVER;
-  /** Clusters with requests under way, and the `#previousAtMs` of their last report without any. */
+  /** The clusters with requests in flight, each with the `#previousAtMs` of its last idle report. */
   #busy = new Map<string, number>();
 
   reported(loads: readonly XdsLoad[], nowMs: number): void {
@@ -36,12 +36,12 @@ class Reporter {
   }
 }
 
-/** What clients last reported of their requests. Python opens a stream of reports for each service, on one connection. */
+/** The latest load reports of xDS clients. Python opens one report stream per service on one connection. */
 export class LoadReports {
   readonly #reporters = new Map<string, Set<Reporter>>();
   readonly totals = new Map<ServiceKey, ReportedRequests>();
 
-  /** @returns takes the reports of one stream, and its end */
+  /** @returns the handlers for one stream's reports and for its close */
   open(peer: string): { reported: Reporter["reported"]; closed: () => void } {
     const reporter = new Reporter();
     const others = this.#reporters.get(peer) ?? new Set();
@@ -65,7 +65,7 @@ export class LoadReports {
     });
   }
 
-  /** Whether the client had no request under way to the cluster at some time after `sinceMs`, as far as it says. */
+  /** Whether the client reported no in-flight request to the cluster at some time after `sinceMs`. */
   wasIdleSince(peer: string, cluster: string, sinceMs: number): boolean {
     const reporters = this.#reporters.get(peer);
     if (reporters === undefined) return false;

@@ -11,12 +11,12 @@ interface Lost {
 
 const MIN_SWEEP = 1_000;
 
-/** Clients that no longer follow a service, and may still have calls under way to what they last knew. */
+/** Tracks unsubscribed or disconnected clients, which may still have calls in flight to their last endpoints. */
 export class LostClients {
   #lost: Lost[] = [];
   #sweepAt = MIN_SWEEP;
 
-  /** @param isByClient it left, and begins no more calls; false when its connection broke, and it may go on */
+  /** @param isByClient true if the client left and starts no more calls; false if its connection broke */
   add(subscription: XdsSubscription, isByClient: boolean, nowMs: number): void {
     if (!subscription.mayCall || subscription.topic.view === undefined) return;
     const countsForMs = isByClient ? CALLS_END_WITHIN_MS : LOST_AGENT_MS;

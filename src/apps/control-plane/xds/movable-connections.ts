@@ -3,13 +3,13 @@ import type { MovableStream, StreamTurnover } from "../stream-turnover.ts";
 
 /** A stream on an xDS client's connection. */
 export interface ConnectionStream {
-  /** Ends it, so that its client opens it again on a new connection. */
+  /** Ends the stream, so that the client reopens it on a new connection. */
   sendAway(): void;
 }
 
 /**
- * The connections of xDS clients, which move with all of their streams: drains match a client's load reports to its
- * discovery streams by their connection.
+ * Tracks xDS connections so that all streams of a connection move to another replica together. Drains use the
+ * connection to match a client's load reports to its discovery streams.
  */
 export class MovableConnections {
   readonly #turnover: StreamTurnover;
@@ -39,7 +39,7 @@ class MovableConnection implements MovableStream {
   readonly discovery = new Set<ConnectionStream>();
   readonly loads = new Set<ConnectionStream>();
 
-  /** The protocol has no message for it, and cannot name a replica. */
+  /** Ends the streams immediately, because xDS has no drain message and cannot redirect to a replica. */
   drain(): void {
     this.end();
   }

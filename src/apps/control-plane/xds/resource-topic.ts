@@ -4,7 +4,7 @@ import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
 
-/** A resource as it is now, for one kind of client. */
+/** The current content of a resource, for one kind of client. */
 export interface TopicContent {
   readonly resource: XdsResource;
   readonly keepsDraining?: boolean;
@@ -18,18 +18,18 @@ export interface ResourceTopicOptions {
   readonly view: ServiceView | undefined;
   readonly make: (client: XdsClientKind) => TopicContent;
   readonly answering: Answering;
-  /** Everything that the content depends on; left out when that is all of the service. */
+  /** Returns a cache key of all inputs to the content. If omitted, every service change rebuilds the content. */
   readonly basis?: () => string;
 }
 
-/** One resource, which is sent whole. */
+/** A topic for a single xDS resource, which is always sent in full. */
 export class ResourceTopic<Subscription> implements Topic<Subscription> {
   readonly type: XdsType;
   readonly name: string;
   readonly view: ServiceView | undefined;
   readonly subscriptions = new Set<Subscription>();
   readonly #options: ResourceTopicOptions;
-  /** Made once for all clients of a kind. */
+  /** Caches one update per kind of client. */
   readonly #updates = new Map<XdsClientKind, TopicUpdate>();
   readonly #answers = new Map<string, XdsAnswer>();
   #madeFor: string | undefined;

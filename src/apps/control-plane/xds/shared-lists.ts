@@ -2,19 +2,19 @@ import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { XdsEncoder, XdsVariant } from "./ports/xds-service.ts";
 import type { XdsAnswer, XdsForm } from "./topic.ts";
 
-/** What an answer tells. */
+/** The content of an xDS response. */
 export interface XdsList {
   readonly type: XdsType;
-  /** What clients asked for. */
+  /** The subscribed names that the response covers. */
   readonly names: readonly string[];
   readonly resources: readonly XdsResource[];
   readonly removed: readonly string[];
 }
 
-/** Clients that start together mostly ask for one list or two. A list of all services can have megabytes. */
+/** The cache is small: clients that start together mostly request one or two lists, and a list can be megabytes. */
 const MAX_LISTS = 4;
 
-/** Answers about many names. After a restart thousands of proxies get the same one. */
+/** Caches encoded multi-resource responses. After a restart, thousands of proxies need the same response. */
 export class SharedLists {
   readonly #encoder: XdsEncoder;
   readonly #nextNonce: () => string;
@@ -25,7 +25,7 @@ export class SharedLists {
     this.#nextNonce = nextNonce;
   }
 
-  /** @param lastNonce of the stream's last answer: the next one needs another */
+  /** @param lastNonce the nonce of the stream's last response, which the next response must not reuse */
   answer(list: XdsList, { kind, variant }: XdsForm, lastNonce: string): XdsAnswer {
     if (list.removed.length > 0) return this.encode(list, variant);
     let sum = 0n;
@@ -47,7 +47,7 @@ export class SharedLists {
     return { nonce, frame, names };
   }
 
-  /** What was listed has changed. */
+  /** Empties the cache. Call it when a listed resource changes. */
   clear(): void {
     this.#answers.clear();
   }

@@ -7,46 +7,46 @@ import {
 import type { RegistrationId } from "../../../core/model/names.ts";
 import type { Topic, TopicUpdate } from "./topic.ts";
 
-/** What a stream follows of one type, as its subscriptions know it. */
+/** The per-type stream that owns a subscription. */
 export interface SubscriptionOwner {
   readonly agentId: string;
-  /** Whether the client learns from this type which endpoints it may call. */
+  /** Whether this resource type provides the client's endpoint list. */
   readonly tellsEndpoints: boolean;
-  /** The topic changed. */
+  /** Notifies the stream that the subscription's topic has changed. */
   offer(subscription: XdsSubscription): void;
-  /** Whether the client had no request under way to the cluster at some time since. */
+  /** Whether the client had no in-flight request to the cluster at some time after `sinceMs`. */
   wasIdleSince(cluster: string, sinceMs: number): boolean;
-  /** Why the client lacks the present clusters, routes or listeners; `""` when it has them. */
+  /** Returns why the client lacks the current clusters, routes or listeners, or `""` if it has them. */
   whyNotConfigured(): string;
   nowMs(): number;
 }
 
 const NONE: readonly RegistrationId[] = [];
 
-/** In place of a first version: older than all. */
+/** The `#firstVersion` of a reconnecting client. It is lower than every real version. */
 const RETURNING = -2;
 
-/** What a client has of processes that drain. Most never have any. */
+/** The draining processes in one client's endpoint list. Most subscriptions never have any. */
 interface Drains {
-  /** Whether the list that it was sent last has them, because there are no others. */
+  /** Whether the last list sent uses draining endpoints because no others exist. */
   readonly isSent: boolean;
-  /** The same of the list that it has applied. */
+  /** Whether the list that the client has applied uses draining endpoints because no others exist. */
   isHolding: boolean;
-  /** Those that it was sent last for their sessions. */
+  /** The draining processes that the last list included for their existing sessions. */
   readonly listed: readonly RegistrationId[];
-  /** Since when it has sent no session to each; `undefined` while it may. */
+  /** When the client stopped sending session requests to each process; `undefined` while it may still do so. */
   readonly leftAtMs: Map<RegistrationId, number | undefined>;
 }
 
-/** A stream's cursor in one topic. A stream has two for each service, so every field counts. */
+/** A stream's position in one topic. Keep it small: each stream has two subscriptions per service. */
 export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   readonly owner: SubscriptionOwner;
   readonly topic: Topic<XdsSubscription>;
-  /** Of the content that the client has, or is being sent; `""` for none. */
+  /** The version of the content that the client has or is being sent; `""` for none. */
   contentVersion = "";
-  /** The service's version with that content; -1 before the first answer. */
+  /** The service version that was last sent; -1 before the first response. */
   sentVersion = -1;
-  /** The service's version when the client heard of it first. */
+  /** The first service version that the client received. */
   #firstVersion: number | undefined;
   #drains: Drains | undefined;
 
@@ -57,7 +57,7 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
     if (isReturning) this.#firstVersion = RETURNING;
   }
 
-  /** The client has a list of an earlier stream. */
+  /** Whether the client holds an endpoint list from an earlier stream. */
   get isReturning(): boolean {
     return this.#firstVersion === RETURNING;
   }
@@ -74,12 +74,12 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
     return this.version;
   }
 
-  /** Whether the client may call endpoints of the service: not before its first list. */
+  /** Whether the client may be calling the service, which requires that it has received an endpoint list. */
   get mayCall(): boolean {
     return this.owner.tellsEndpoints && (this.isReturning || this.sentVersion >= 0);
   }
 
-  /** @returns whether the client needs it: it has this content already, or is getting it */
+  /** Records an update as sent. @returns false if the client already has this content or is receiving it */
   sending({ contentVersion, keepsDraining, sessionsAt = NONE }: TopicUpdate): boolean {
     this.sentVersion = this.topic.view?.version ?? 0;
     if (!keepsDraining) this.#firstVersion ??= this.sentVersion;
@@ -93,7 +93,7 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
     return true;
   }
 
-  /** The client goes by what it was sent last. */
+  /** Records that the client has applied the last update sent. */
   acknowledged(nowMs: number): void {
     this.applied(this.sentVersion, nowMs);
     if (this.#drains === undefined) return;
@@ -114,13 +114,13 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
     return this.owner.whyNotConfigured();
   }
 
-  /** Libraries do not report what they have at a single endpoint. */
+  /** Always `undefined`, because gRPC libraries do not report in-flight requests per endpoint. */
   inFlightTo(): undefined {
     return undefined;
   }
 
   callsBefore(version: number): EarlierCalls {
-    // It never heard of what was there before.
+    // The client never received an earlier version, so it has no earlier calls.
     if ((this.#firstVersion ?? -1) >= version) return "over";
     return callsOfBefore(this, this.sinceMs(version));
   }

@@ -4,57 +4,57 @@ import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { XdsVariant } from "./ports/xds-service.ts";
 
-/** Streams of one form get the same bytes. */
+/** A client kind and protocol variant. Streams with the same form receive identical bytes. */
 export interface XdsForm {
   readonly kind: XdsClientKind;
   readonly variant: XdsVariant;
 }
 
-/** An answer on its way. Many streams share one. */
+/** An encoded xDS response, which many streams may share. */
 export interface XdsAnswer {
   readonly nonce: string;
   readonly frame: Uint8Array;
-  /** What it is about: names that clients asked for. */
+  /** The subscribed names that the response covers. */
   readonly names: readonly string[];
 }
 
-/** What a client needs to have the present content. */
+/** The changes that bring a client up to date with a topic. */
 export interface TopicUpdate {
-  /** Names that content. */
+  /** The version of the content after this update. */
   readonly contentVersion: string;
   readonly resources: readonly XdsResource[];
-  /** Names of resources that are gone. */
+  /** The names of removed resources. */
   readonly removed: readonly string[];
-  /** Endpoints that drain are listed, because there are no others. */
+  /** Whether draining endpoints are listed because no others exist. */
   readonly keepsDraining: boolean;
-  /** Processes that drain, and are listed for their sessions. */
+  /** The draining processes that are still listed for their existing sessions. */
   readonly sessionsAt?: readonly RegistrationId[] | undefined;
-  /** An address is being looked up, and there is none yet. */
+  /** Whether the endpoint list is empty while a host name lookup is pending. */
   readonly isProvisional: boolean;
 }
 
-/** Something that clients ask for by one name, with the streams that follow it. */
+/** A named xDS resource or collection, with its subscriptions. */
 export interface Topic<Subscription> {
   readonly type: XdsType;
   readonly name: string;
-  /** The cluster that it belongs to. */
+  /** The name of the xDS cluster to which the topic belongs. */
   readonly cluster: string;
-  /** The service that it tells of; `undefined` for what never changes. */
+  /** The service that the topic describes; `undefined` for a topic that never changes. */
   readonly view: ServiceView | undefined;
   readonly subscriptions: Set<Subscription>;
   /**
-   * @param from the content that the client has; `""` for none
-   * @param held versions of resources that it has from an earlier stream, by name
-   * @returns `undefined` when too much has changed since: the client has to begin anew
+   * @param from the client's content version; `""` for none
+   * @param held the resource versions that the client holds from an earlier stream, by name
+   * @returns `undefined` if too much has changed since `from`, so the client must start over
    */
   update(
     kind: XdsClientKind,
     from: string,
     held?: ReadonlyMap<string, string>,
   ): TopicUpdate | undefined;
-  /** The message with that update alone, the same for all streams of a form. */
+  /** Returns a response with only this topic's update, shared by all streams of the same form. */
   answer(form: XdsForm, from: string): XdsAnswer | undefined;
-  /** The service changed. @returns whether that can concern this topic */
+  /** Called when the service changes. @returns whether the change may affect this topic */
   changed(): boolean;
 }
 

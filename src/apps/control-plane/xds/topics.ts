@@ -39,16 +39,17 @@ export interface TopicsOptions {
   readonly hosts: HostAddresses;
   readonly sessions: DrainingSessions;
   readonly lists: SharedLists;
-  /** Left out in the topics of clients without an identity. */
+  /** Omitted for clients without a TLS identity. */
   readonly trust?: (() => Trust | undefined) | undefined;
 }
 
-/** Why a client may not watch a service; `undefined` when it may. */
+/** Returns why a client may not watch a service, or `undefined` if it may. */
 export type Refusal = (key: ServiceKey) => string | undefined;
 
 /**
- * Makes resources of services. There is one for every name: a client that is told nothing waits for its whole deadline.
- * A name that cannot be served leads to an empty cluster whose name says why, because clients quote that in their errors.
+ * Builds the xDS resources of services. Every name gets a resource, because a client without a response waits for its
+ * whole deadline. A name that cannot be served routes to an empty cluster whose name gives the reason, because clients
+ * quote the cluster name in their errors.
  */
 export class Topics {
   readonly #options: TopicsOptions;
@@ -72,7 +73,7 @@ export class Topics {
     });
   }
 
-  /** Names of all resources of a type that the client may have. */
+  /** Returns the names of all resources of a type that the client may watch. */
   all(type: XdsType, refusal: Refusal): string[] {
     if (type !== "cluster") return [];
     return this.#options.discovery
@@ -85,7 +86,7 @@ export class Topics {
     return [...(this.#byService.get(service) ?? [])];
   }
 
-  /** Called when a stream no longer follows the topic. */
+  /** Releases the topic if it has no subscriptions left. Called when a stream unsubscribes. */
   left(topic: Topic<XdsSubscription>): void {
     const { view } = topic;
     if (view === undefined || topic.subscriptions.size > 0) return;
@@ -133,7 +134,7 @@ export class Topics {
     return new ResourceTopic({ type, name, view, make, basis, answering: this.#answering });
   }
 
-  /** A resource that changes only with the service's policy and rules. */
+  /** Creates the topic of a resource that depends only on the service's policy and rules. */
   #ofPolicy(
     type: "listener" | "route" | "filter",
     name: string,
@@ -266,7 +267,7 @@ export class Topics {
     this.#options.lists.encode({ type, names: [name], resources, removed }, variant);
 }
 
-/** The clusters that a proxy gets for a service without asking for them. */
+/** Returns the names of a service's clusters that a proxy receives through a wildcard subscription. */
 export function clusterNamesOf(view: ServiceView): string[] {
   const rules = guardlessRulesOf(view);
   return [clusterName({ key: view.key, port: undefined }), ...(rules ? splitClusters(rules) : [])];
@@ -276,7 +277,7 @@ function policyTextOf({ defaults }: ServiceView): string {
   return defaults?.policy ?? "";
 }
 
-/** Of what never changes. */
+/** The update flags of a topic that never changes. */
 const FINAL = { keepsDraining: false, isProvisional: false };
 
 const TRAFFIC: Readonly<Record<Protocol, Traffic>> = {
@@ -286,7 +287,7 @@ const TRAFFIC: Readonly<Record<Protocol, Traffic>> = {
   tcp: "tcp",
 };
 
-/** @param hosts the addresses of host names; `undefined` for one that has none */
+/** @param hosts the resolved addresses by host name; `undefined` for a name that did not resolve */
 function addressFor(
   address: Address,
   isProxy: boolean,
@@ -297,12 +298,12 @@ function addressFor(
   return value === undefined ? undefined : { kind: "ip", value };
 }
 
-/** Python's client puts the name of a cluster into JSON as it is. */
+/** Replaces double quotes and backslashes: Python's client inserts cluster names into JSON without escaping. */
 function unquoted(text: string): string {
   return text.replace(/["\\]/g, "'");
 }
 
-/** The same at every replica, so that a client that moves is sent only what differs. */
+/** The hash is the same at every replica, so a client that switches replicas receives only the differences. */
 function hashOf(body: Uint8Array): bigint {
   return hash64(Buffer.from(body.buffer, body.byteOffset, body.length).toString("latin1"));
 }

@@ -13,18 +13,18 @@ import { type SubscriptionOwner, XdsSubscription } from "./subscription.ts";
 import type { Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
 import type { Refusal, Topics } from "./topics.ts";
 
-/** Far more than a client needs; a proxy that needs more asks for all. */
+/** The limit on subscribed names per type. A proxy that needs more uses a wildcard subscription. */
 const MAX_NAMES = 10_000;
 
-/** A namespace, a service and a port. */
+/** Long enough for a namespace, a service and a port. */
 const MAX_NAME_LENGTH = 320;
 
-/** Far below what a client takes as one message. A single resource may be larger. */
+/** A soft limit, far below clients' maximum message size. A single resource may exceed it. */
 const MAX_ANSWER_BYTES = 1024 * 1024;
 
 const WILDCARD = "*";
 
-/** Shared by all streams. */
+/** The dependencies that all xDS streams share. */
 export interface XdsContext {
   readonly clock: Clock;
   readonly discovery: Pick<FollowedServices, "isComplete" | "progressed">;
@@ -32,21 +32,21 @@ export interface XdsContext {
   readonly topics: Topics;
   readonly loads: LoadReports;
   readonly lost: LostClients;
-  /** Those that follow every cluster, also of services to come. */
+  /** The streams with a wildcard subscription to all clusters, including those of future services. */
   readonly wildcards: Set<TypeStream>;
 }
 
-/** The stream that carries this type, and others. */
+/** The ADS stream that multiplexes the streams of all resource types. */
 export interface CarryingStream {
   readonly agentId: string;
   readonly form: XdsForm;
   readonly client: XdsClient;
-  /** A new client has waited long enough for a replica that just started. */
+  /** Whether a new client has waited the maximum time for a just-started replica to become complete. */
   readonly hasWaited: boolean;
   mayAnswer(type: XdsType): boolean;
   whyNotConfigured(): string;
   write(frame: Uint8Array): void;
-  /** Called after each answer with the clusters that it was about. */
+  /** Called after each response, with the clusters that the response covered. */
   sent(type: XdsType, clusters: ReadonlySet<string>): void;
   end(): void;
 }
@@ -54,52 +54,52 @@ export interface CarryingStream {
 export interface XdsClient {
   readonly node: XdsNode;
   readonly variant: XdsVariant;
-  /** `host:port` of its connection. */
+  /** The remote `host:port` of the client's connection. */
   readonly peer: string;
   readonly refusal: Refusal;
 }
 
-/** What an answer tells of one topic. */
+/** One topic's part of a response. */
 interface Part {
   readonly topic: Topic<XdsSubscription>;
-  /** The content that the client had before. */
+  /** The client's content version before this update. */
   readonly from: string;
   readonly update: TopicUpdate;
-  /** Other clients with the same content get the same. */
+  /** Whether other clients at the same content version get the same update. */
   readonly isShared: boolean;
 }
 
 /**
- * What a stream follows of one type of resource. One answer is out at a time: what changes until it is acknowledged
- * follows in the next one.
+ * An xDS stream's subscriptions to one resource type. Only one response is in flight at a time. Changes that occur
+ * before the client acknowledges it go into the next response.
  */
 export class TypeStream implements SubscriptionOwner {
   readonly type: XdsType;
   readonly subscriptions = new Map<string, XdsSubscription>();
-  /** Why the client refused its last answer; `""` when it did not. */
+  /** The client's reason for rejecting the last response; `""` if it was not rejected. */
   rejection = "";
   readonly #stream: CarryingStream;
   readonly #context: XdsContext;
-  /** Of listeners and clusters this form of the protocol always lists all: what is left out is gone. */
+  /** Whether each response must list all resources, as for state-of-the-world listeners and clusters. */
   readonly #listsAll: boolean;
-  /** The client holds resources of an earlier stream: those of its first request. */
+  /** Whether the client holds the resources of its first request from an earlier stream. */
   #isReturning: boolean;
-  /** Their versions by name, until they are followed again; known in the delta form only. */
+  /** The resource versions held from an earlier stream, by name, until resubscribed. Only in delta xDS. */
   readonly #held: Map<string, string>;
-  /** The same, by the collection that they are members of. */
+  /** The member versions held from an earlier stream, by collection and member name. */
   readonly #heldIn: Map<string, Map<string, string>> | undefined;
-  /** Follows every resource of the type, also those to come. */
+  /** Whether the client subscribes to every resource of the type, including future ones. */
   #isWildcard = false;
-  /** Names that it asked for beside all: each keeps its answer. */
+  /** The explicitly subscribed cluster names, which stay subscribed when their service is removed. */
   #named: Set<string> | undefined;
-  /** It asked for all, and an empty list is an answer, too. */
+  /** Whether a wildcard subscription needs a response, even if the list is empty. */
   #owesList = false;
-  /** Those that may need an answer. */
+  /** The subscriptions that may need a response. */
   readonly #due = new Set<XdsSubscription>();
   #awaiting: XdsAnswer | undefined;
   #lastNonce = "";
 
-  /** @param first its first request for this type */
+  /** @param first the client's first request for this type */
   constructor(stream: CarryingStream, context: XdsContext, first: XdsRequest) {
     this.type = first.type;
     this.#stream = stream;
@@ -109,7 +109,7 @@ export class TypeStream implements SubscriptionOwner {
     this.#isReturning = first.isReturning;
     this.#held = new Map(first.type === "member" ? [] : first.held);
     if (first.type === "member" && first.held.size > 0) this.#heldIn = byCollection(first.held);
-    // Later an empty list says that it wants nothing any more.
+    // An empty name list is a wildcard only in the first request. In later requests it unsubscribes.
     if ((first.names ?? first.subscribe).length === 0) this.#followAll();
   }
 
@@ -144,19 +144,19 @@ export class TypeStream implements SubscriptionOwner {
     if (names !== undefined) this.#want(names);
     for (const name of subscribe) this.#subscribe(name);
     for (const name of unsubscribe) this.#unsubscribe(name);
-    // What it asks for later is new to it.
+    // The client holds no earlier copy of resources that it subscribes to after its first request.
     if (!this.#isWildcard) this.#isReturning = false;
     this.pump();
   }
 
-  /** A service that is new. */
+  /** Adds a new service's resource to the wildcard subscription. */
   appeared(name: string, service: ServiceKey): void {
     if (this.subscriptions.has(name) || this.#stream.client.refusal(service) !== undefined) return;
     this.#follow(name);
     this.pump();
   }
 
-  /** A service that is forgotten. */
+  /** Removes a deleted service's resource from the wildcard subscription. */
   disappeared(name: string): void {
     const subscription = this.subscriptions.get(name);
     if (subscription === undefined || this.#named?.has(name)) return;
@@ -171,7 +171,7 @@ export class TypeStream implements SubscriptionOwner {
     this.pump();
   }
 
-  /** Sends again what belongs to these clusters, although the client has it. */
+  /** Resends the resources of these clusters, even if the client already has them. */
   repeat(clusters: ReadonlySet<string>): void {
     for (const subscription of this.subscriptions.values()) {
       if (clusters.has(subscription.topic.cluster)) this.#renew(subscription);
@@ -179,7 +179,7 @@ export class TypeStream implements SubscriptionOwner {
     this.pump();
   }
 
-  /** Sends what is due, as far as the client can take it. */
+  /** Sends the pending updates if the client is ready for a response. */
   pump(): void {
     if (this.#awaiting || !this.#stream.mayAnswer(this.type) || this.#mustWait) return;
     const parts: Part[] = [];
@@ -194,14 +194,14 @@ export class TypeStream implements SubscriptionOwner {
     if (parts.length > 0 || this.#owesList) this.#send(parts);
   }
 
-  /** @returns what the client needs now; `undefined` when it has it, or has to wait */
+  /** @returns the update to send, or `undefined` if the client is up to date or must wait */
   #next(subscription: XdsSubscription): Part | undefined {
     const { topic, contentVersion: from } = subscription;
     const held = from === "" ? this.#heldIn?.get(topic.name) : undefined;
     const update = topic.update(this.#stream.form.kind, from, held);
     if (update === undefined) {
       this.#due.delete(subscription);
-      // It tells what it has when it connects again.
+      // End the stream. The client reports the versions that it holds when it reconnects.
       this.#stream.end();
       return undefined;
     }
@@ -213,7 +213,7 @@ export class TypeStream implements SubscriptionOwner {
     return undefined;
   }
 
-  /** @param isByClient see `LostClients.add` */
+  /** @param isByClient true if the client ended the stream; false if its connection broke */
   close(isByClient: boolean): void {
     this.#context.wildcards.delete(this);
     for (const subscription of this.subscriptions.values()) this.#leave(subscription, isByClient);
@@ -229,13 +229,13 @@ export class TypeStream implements SubscriptionOwner {
     if (clusters.size > 0) this.#stream.sent(this.type, clusters);
   }
 
-  /** Most answers tell of one service, and are the same for all clients of a kind. */
+  /** Returns the shared response for the common case of a single topic, or else `undefined`. */
   #topicAnswer([only, ...others]: readonly Part[]): XdsAnswer | undefined {
     if (only === undefined || others.length > 0 || this.#listsAll || this.#owesList) {
       return undefined;
     }
     const answer = only.isShared ? only.topic.answer(this.#stream.form, only.from) : undefined;
-    // A request that still acknowledges the former one must not count for this one.
+    // Never repeat a nonce: a late acknowledgement of the previous response would count for this response.
     return answer?.nonce === this.#lastNonce ? undefined : answer;
   }
 
@@ -256,21 +256,21 @@ export class TypeStream implements SubscriptionOwner {
     return this.#context.lists.answer(list, form, this.#lastNonce);
   }
 
-  /** Names that the client holds from an earlier stream, and that do not exist any more. */
+  /** Returns and clears the names that the client still holds but that no longer exist. */
   #takeGone(): string[] {
     const gone = [...this.#held.keys()];
     this.#held.clear();
     return gone;
   }
 
-  /** What a list of all leaves out, the client drops: this replica may not know all yet. */
+  /** Whether to delay a wildcard response until the replica is complete. Clients drop unlisted resources. */
   get #mustWait(): boolean {
     return this.#isWildcard && this.#isReturning && !this.#context.discovery.isComplete;
   }
 
   /**
-   * Whether the client should be told what this replica knows of the service. One that just started may know too little:
-   * a client that has a list keeps it meanwhile, and one that has none waits a moment rather than fail.
+   * Whether this replica knows enough about the service to respond. A just-started replica may lack instances, so a
+   * reconnecting client keeps its old list, and a new client waits briefly rather than failing.
    */
   #isKnown(subscription: XdsSubscription, isProvisional = false): boolean {
     const { topic, sentVersion, isReturning } = subscription;
@@ -287,7 +287,7 @@ export class TypeStream implements SubscriptionOwner {
     for (const name of names) {
       const subscription = this.subscriptions.get(name);
       if (subscription === undefined) continue;
-      // A client uses the good resources of an answer that it refuses.
+      // A client still applies the valid resources of a response that it rejects.
       const isRefused = rejection !== "" && (refused.length === 0 || refused.includes(name));
       if (isRefused) subscription.contentVersion = "";
       else this.#applied(subscription);
@@ -300,11 +300,11 @@ export class TypeStream implements SubscriptionOwner {
     if (view !== undefined) this.#context.discovery.progressed(view.key);
   }
 
-  /** @param names all that the client wants now */
+  /** @param names the client's full list of subscribed names */
   #want(names: readonly string[]): void {
     const { subscriptions } = this;
     if (this.#isWildcard && names.length === 0) return;
-    // Most requests only acknowledge.
+    // Fast path: most requests are acknowledgements with unchanged names.
     if (names.length === subscriptions.size && names.every((name) => subscriptions.has(name)))
       return;
     const wanted = new Set(names);
@@ -316,7 +316,7 @@ export class TypeStream implements SubscriptionOwner {
   #subscribe(name: string): void {
     const known = this.subscriptions.get(name);
     if (name === WILDCARD) this.#followAll();
-    // A client that asks again wants an answer, whatever it has.
+    // A client that resubscribes expects a response, even if it is up to date.
     else if (known !== undefined) this.#renew(known);
     else {
       this.#check(name);
@@ -359,7 +359,7 @@ export class TypeStream implements SubscriptionOwner {
     subscription.contentVersion = this.#held.get(name) ?? "";
     this.#held.delete(name);
     topic.subscriptions.add(subscription);
-    // The same string for all streams, and not what this one sent.
+    // Key by the topic's name string, which all streams share, rather than by this request's copy.
     this.subscriptions.set(topic.name, subscription);
     this.#due.add(subscription);
   }
@@ -390,7 +390,7 @@ export class TypeStream implements SubscriptionOwner {
   }
 }
 
-/** Whether a text names this resource, and not one whose name contains it. */
+/** Whether `text` contains `name` as a whole name, not as part of a longer name. */
 function isNamed(name: string, text: string): boolean {
   for (let at = text.indexOf(name); at >= 0; at = text.indexOf(name, at + 1)) {
     const around = `${text[at - 1] ?? " "}${text[at + name.length] ?? " "}`;

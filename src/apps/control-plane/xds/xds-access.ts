@@ -13,7 +13,7 @@ import type {
 } from "./ports/xds-service.ts";
 import type { XdsSessions } from "./xds-sessions.ts";
 
-/** xDS with access checks: each service that a client asks for needs its right to watch it. */
+/** Adds access checks to xDS: a client needs the `watch` permission for each service that it requests. */
 export class XdsAccess implements XdsService {
   readonly loadIntervalMs = LOAD_INTERVAL_MS;
   readonly #guard: Guard;
@@ -27,7 +27,7 @@ export class XdsAccess implements XdsService {
   open(caller: Principal, node: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession {
     this.#guard.checkResources();
     const decisions = new Decisions(this.#guard, caller, (error) => sink.end(error));
-    // One stream may carry the services of a whole process: a refusal must not end it.
+    // A denied service must not end the stream, which may carry all services of a process.
     const refusal = (key: ServiceKey): string | undefined => {
       const error = decisions.refusal(key);
       return error && `PERMISSION_DENIED: ${error.message}`;

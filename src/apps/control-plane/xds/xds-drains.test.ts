@@ -32,7 +32,7 @@ function registerAs(id: number, more: Parameters<typeof anInput>[0] = {}): void 
   clock.advance(10);
 }
 
-/** Drains the instance 1 of `orders`. */
+/** Starts draining instance `i1` of `orders`. */
 function startDrain(): { readonly ends: string[]; readonly result: Promise<DrainResult> } {
   const result = plane.replica.drain(aLease("i1"), 60_000, new AbortController().signal);
   const ends: string[] = [];
@@ -40,7 +40,7 @@ function startDrain(): { readonly ends: string[]; readonly result: Promise<Drain
   return { ends, result };
 }
 
-test("a drain waits for a proxy until it applied the change of that endpoint", async () => {
+test("a drain waits until a proxy has acknowledged the endpoint's removal", async () => {
   register(1, 2);
   const proxy = aProxy(plane);
   const drain = startDrain();
@@ -53,7 +53,7 @@ test("a drain waits for a proxy until it applied the change of that endpoint", a
   expect((await drain.result).outcome).toBe("safe");
 });
 
-test("a drain waits until clients chose other instances for 10 s, and says so", async () => {
+test("a drain waits 10 s after gRPC clients acknowledge, and reports them as assumed idle", async () => {
   register(1, 2);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const drain = plane.replica.drain(aLease("i1"), 60_000, new AbortController().signal);
@@ -74,7 +74,7 @@ test("a drain waits until clients chose other instances for 10 s, and says so", 
   ]);
 });
 
-test("calls count from when another instance is there, not from the drain", async () => {
+test("a drain's 10 s wait for calls starts when a replacement instance is available", async () => {
   register(1);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const drain = startDrain();
@@ -92,7 +92,7 @@ test("calls count from when another instance is there, not from the drain", asyn
   expect((await drain.result).outcome).toBe("safe");
 });
 
-test("calls count also when the registration ends during the drain, or the client forgets the service", async () => {
+test("a drain still waits for calls after the instance deregisters or a client unsubscribes", async () => {
   register(1, 2);
   const staying = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const leaving = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
@@ -109,7 +109,7 @@ test("calls count also when the registration ends during the drain, or the clien
   expect((await drain.result).outcome).toBe("safe");
 });
 
-test("reports of one service say nothing of another one that the same process calls", async () => {
+test("an idle load report for another service of the same client does not end a drain", async () => {
   register(1, 2);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const caller = { name: "anonymous", peer: "10.0.0.9:1" };
@@ -131,7 +131,7 @@ test("reports of one service say nothing of another one that the same process ca
   expect(drain.ends).toEqual([]);
 });
 
-test("a drain ends sooner when a client reports that it has no call under way", async () => {
+test("a drain ends sooner when a client reports no calls in flight", async () => {
   register(1, 2);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const loads = plane.access.xds.openLoads({ name: "anonymous", peer: "10.0.0.9:1" });
@@ -155,7 +155,7 @@ test("a drain ends sooner when a client reports that it has no call under way", 
   expect(await drain).toMatchObject({ outcome: "safe", pending: [] });
 });
 
-test("a client that left counts for 10 s, and one whose connection broke for 30 s", async () => {
+test("a drain waits 10 s for a client that closed its stream, and 30 s if the connection broke", async () => {
   register(1, 2);
   for (const [isByClient, countsForMs] of [
     [true, 10_000],
@@ -176,7 +176,7 @@ test("a client that left counts for 10 s, and one whose connection broke for 30 
   }
 });
 
-test("a drain does not wait for clients that never heard of the instance", async () => {
+test("a drain does not wait for clients that never received the instance", async () => {
   register(1, 2);
   const drain = startDrain();
   await new Promise(setImmediate);
@@ -225,7 +225,7 @@ test.each([
   ["promote", ["10.0.0.2", "10.0.0.1"], ["10.0.0.2"]],
   ["abort", ["10.0.0.1"], ["10.0.0.1"]],
 ] as const)(
-  "only a replaced version stays listed for sessionDrain: %s",
+  "an instance stays listed for sessionDrain only if a rollout replaced its version: %s",
   async (action, during, after) => {
     for (const id of [1, 2]) registerAs(id, { metadata: new Map([["version", `v${id}`]]) });
     await withPolicy("adaptive?session=cookie:home&sessionDrain=30s");

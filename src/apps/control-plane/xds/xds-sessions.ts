@@ -33,10 +33,10 @@ import { clusterNamesOf, Topics } from "./topics.ts";
 import type { TypeStream, XdsClient } from "./type-stream.ts";
 import { XdsStream, type XdsStreamContext } from "./xds-stream.ts";
 
-/** Clients of three languages open one for each service that they call. */
+/** The limit is high because the gRPC libraries of three languages open one stream per service. */
 export const MAX_XDS_STREAMS = 20_000;
 
-/** How soon clients learn of another mode. */
+/** The polling interval for changes to the mesh's TLS mode. */
 const MODE_CHECK_MS = 250;
 
 export interface XdsSessionsOptions {
@@ -48,22 +48,22 @@ export interface XdsSessionsOptions {
   readonly trust?: (() => Trust | undefined) | undefined;
 }
 
-/** Clients that speak xDS: gRPC libraries and Envoy. */
+/** Manages the xDS streams of gRPC libraries and Envoy. */
 export class XdsSessions implements Follower {
   readonly #clock: Clock;
   readonly #discovery: FollowedServices;
   readonly #context: XdsStreamContext;
-  /** Clients with an identity get other clusters and endpoints under the same names. */
+  /** Clients with a TLS identity get different clusters and endpoints under the same names. */
   readonly #contextWithIdentity: XdsStreamContext;
   readonly #stopModeChecks: (() => void) | undefined;
   readonly #lists: SharedLists;
   readonly #loads = new LoadReports();
   readonly #lost = new LostClients();
   readonly #wildcards = new Set<TypeStream>();
-  /** With the function that removes each from its connection. */
+  /** The open streams, each with the function that removes it from its connection. */
   readonly #streams = new Map<XdsStream, () => void>();
   readonly #connections: MovableConnections;
-  /** Set while a change is offered to many streams. */
+  /** Collects the services with progress while a change is sent to many streams; otherwise `undefined`. */
   #progressed: Set<ServiceKey> | undefined;
   #opened = 0;
   #isDraining = false;
@@ -108,7 +108,7 @@ export class XdsSessions implements Follower {
     return this.#streams.size;
   }
 
-  /** Requests that clients reported. */
+  /** The request totals that clients have reported, by service. */
   get requests(): ReadonlyMap<ServiceKey, ReportedRequests> {
     return this.#loads.totals;
   }
@@ -158,7 +158,7 @@ export class XdsSessions implements Follower {
     const { key, exists } = view;
     if (!exists) this.#loads.totals.delete(key);
     if (this.#wildcards.size === 0 && this.#topicsOf(key).length === 0) return false;
-    // The cluster of a rule that is gone stays as long as the service: a proxy may still have a route to it.
+    // Keep a deleted rule's cluster until the service is removed, because a proxy may still route to it.
     const names = exists ? clusterNamesOf(view) : this.#topicsOf(key).map(({ name }) => name);
     for (const clusters of this.#wildcards) {
       for (const name of names) {
@@ -198,7 +198,7 @@ export class XdsSessions implements Follower {
     return clientViews([...this.#streams.keys()], this.#clock.nowMs());
   }
 
-  /** Ends all streams; their clients connect again, and keep what they have meanwhile. */
+  /** Ends all streams. Clients keep their resources while they reconnect. */
   end(): void {
     this.#isDraining = true;
     this.#stopModeChecks?.();
@@ -219,7 +219,7 @@ export class XdsSessions implements Follower {
     });
   }
 
-  /** Sends what changed of a service. All resources are made anew before one is sent: some belong together. */
+  /** Sends a service's changes. All topics are invalidated before any is sent, because some depend on others. */
   #refresh(service: ServiceKey): void {
     const topics = this.#topicsOf(service).filter((topic) => topic.changed());
     if (topics.length > 0) this.#lists.clear();
@@ -230,13 +230,13 @@ export class XdsSessions implements Follower {
     for (const key of progressed) this.#discovery.progressed(key);
   }
 
-  /** Drains look at all agents each time: once is enough for a change that reaches many. */
+  /** Reports progress once per service during a broadcast, because each report makes drains scan all agents. */
   #progress(key: ServiceKey): void {
     if (this.#progressed === undefined) this.#discovery.progressed(key);
     else this.#progressed.add(key);
   }
 
-  /** @returns whether the report counts: clients could make up any number of names */
+  /** Adds a report to the totals. @returns false for an unknown or forbidden service; clients can invent names */
   #count(load: XdsLoad, mayWatch: (key: ServiceKey) => boolean): boolean {
     const parsed = parseResourceName(load.cluster);
     if (typeof parsed === "string" || !mayWatch(parsed.key)) return false;

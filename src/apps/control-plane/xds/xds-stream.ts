@@ -5,14 +5,14 @@ import type { XdsRequest, XdsSession, XdsSink } from "./ports/xds-service.ts";
 import type { XdsForm } from "./topic.ts";
 import { type CarryingStream, TypeStream, type XdsClient, type XdsContext } from "./type-stream.ts";
 
-/** Instances of a control plane that restarted are back after one renewal. */
+/** How long a new client waits at a just-started replica. Instances register again within one lease renewal. */
 const PATIENCE_MS = 5_000;
 
 export interface XdsStreamContext extends XdsContext {
   readonly closed: (stream: XdsStream) => void;
 }
 
-/** One open stream, which carries resources of all types. */
+/** One open ADS stream, which carries resources of all types. */
 export class XdsStream implements XdsSession, CarryingStream {
   readonly client: XdsClient;
   readonly form: XdsForm;
@@ -24,10 +24,10 @@ export class XdsStream implements XdsSession, CarryingStream {
   readonly #sink: XdsSink;
   readonly #context: XdsStreamContext;
   #isSentAway = false;
-  /** A proxy got a cluster, and may not have its endpoints yet. */
+  /** Whether a proxy has received a cluster but may not have its endpoints yet. */
   #isWarming = false;
 
-  /** @param run tells streams apart whose clients have the same id, at all replicas */
+  /** @param run distinguishes the streams of clients with the same node id, across all replicas */
   constructor(client: XdsClient, sink: XdsSink, context: XdsStreamContext, run: string) {
     this.client = client;
     this.form = {
@@ -53,7 +53,7 @@ export class XdsStream implements XdsSession, CarryingStream {
     if (request.type !== "route") this.types.get("route")?.pump();
   }
 
-  /** A proxy fails the requests of a route whose cluster is not ready. gRPC's libraries wait for it by themselves. */
+  /** Holds back Envoy's routes until their clusters are ready, or requests would fail. gRPC libraries wait. */
   mayAnswer(type: XdsType): boolean {
     if (type !== "route" || !isEnvoy(this.form.kind)) return this.isWritable;
     const lags = (one: XdsType): boolean => this.types.get(one)?.isUpToDate === false;
@@ -61,7 +61,7 @@ export class XdsStream implements XdsSession, CarryingStream {
     return this.isWritable && !this.#isWarming && !lags("cluster");
   }
 
-  /** Endpoints are judged by their versions instead, because they may change all the time. */
+  /** Returns why the client's config is outdated, or `""`. Endpoints change often and are checked by version. */
   whyNotConfigured(): string {
     for (const { type, rejection, isUpToDate } of this.types.values()) {
       if (type === "endpoints" || type === "member") continue;
@@ -71,7 +71,7 @@ export class XdsStream implements XdsSession, CarryingStream {
     return "";
   }
 
-  /** Sends what is due of every type. */
+  /** Sends the pending updates of every resource type. */
   pump(): void {
     for (const type of this.types.values()) type.pump();
   }
@@ -85,7 +85,7 @@ export class XdsStream implements XdsSession, CarryingStream {
     this.pump();
   }
 
-  /** A client that gets a changed cluster waits for all that belongs to it, although it has that. */
+  /** Resends endpoints after a cluster update, because a client waits for them even if they are unchanged. */
   sent(type: XdsType, clusters: ReadonlySet<string>): void {
     if (type !== "cluster") return;
     this.#isWarming = true;
@@ -105,7 +105,7 @@ export class XdsStream implements XdsSession, CarryingStream {
   closed(isByClient: boolean): void {
     this.isWritable = false;
     this.#context.closed(this);
-    // A client that was sent away goes on calling what it knows, so drains wait for it as for one that is lost.
+    // A client told to reconnect keeps calling its endpoints, so drains treat it like a broken connection.
     for (const type of this.types.values()) type.close(isByClient && !this.#isSentAway);
   }
 }

@@ -27,7 +27,7 @@ function registerAs(id: number, more: Parameters<typeof anInput>[0] = {}): void 
   clock.advance(10);
 }
 
-test("a client of gRPC is led from the name in its target to the endpoints", () => {
+test("a gRPC client resolves its target through listener, route and cluster to the endpoints", () => {
   register(1);
   const client = new XdsTestClient(plane);
   client.ask("listener", "orders").ask("route", "orders");
@@ -41,7 +41,7 @@ test("a client of gRPC is led from the name in its target to the endpoints", () 
   expect(client.endpoints).toBe("0 10.0.0.1:8080*100");
 });
 
-test("every name has an answer, and a service without instances an empty list", () => {
+test("every xDS name gets a response, and a service without instances has an empty endpoint list", () => {
   const client = new XdsTestClient(plane)
     .ask("listener", "orders")
     .ask("cluster", "default/orders");
@@ -65,12 +65,12 @@ test("a cluster stays when its last instance leaves", async () => {
   expect(client.resourcesOf("cluster")).toEqual(["default/orders"]);
 });
 
-test("a client of Java gets an address that refuses connections instead of an empty list", () => {
+test("a Java client gets an address that refuses connections instead of an empty endpoint list", () => {
   const client = new XdsTestClient(plane, { userAgent: "gRPC Java" });
   expect(client.ask("endpoints", "default/orders").endpoints).toBe("0 127.0.0.1:1*1");
 });
 
-test("changes that come before an acknowledgement follow in one answer", () => {
+test("changes that occur before an acknowledgement are sent together in the next response", () => {
   register(1);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders");
   register(2, 3);
@@ -80,7 +80,7 @@ test("changes that come before an acknowledgement follow in one answer", () => {
   expect(client.endpoints).toBe("0 10.0.0.1:8080*100, 0 10.0.0.2:8080*100, 0 10.0.0.3:8080*100");
 });
 
-test("a stream under back-pressure gets one answer when it takes messages again", () => {
+test("a stream under back-pressure gets one combined response when it becomes writable", () => {
   register(1);
   const client = new XdsTestClient(plane);
   client.canTake = false;
@@ -104,7 +104,7 @@ test("endpoints are sent again after each change of their cluster", async () => 
   ]);
 });
 
-test("a proxy is sent single endpoints as they change, and its list only when there are other groups", async () => {
+test("a proxy receives single endpoint changes, and a new endpoint list only when the groups change", async () => {
   register(1, 2);
   const proxy = aProxy(plane);
   expect(proxy.resourcesOf("member")).toEqual(["10.0.0.1:8080*100, 10.0.0.2:8080*100"]);
@@ -125,7 +125,7 @@ test("a proxy is sent single endpoints as they change, and its list only when th
   expect(proxy.collections).toHaveLength(2);
 });
 
-test("a proxy that returns is sent the endpoints that differ, and told those that are gone", () => {
+test("a reconnecting proxy receives only the changed and the removed endpoints", () => {
   register(1, 2);
   const before = aProxy(plane);
   const collection = before.collections[0] ?? "";
@@ -137,7 +137,7 @@ test("a proxy that returns is sent the endpoints that differ, and told those tha
   expect(back.answers[0]?.removed).toEqual([collection.replace("*", "gone")]);
 });
 
-test("a client that refuses an answer is not sent it again, is listed, and gets the next change", () => {
+test("a client that rejects a response gets no repeat, is listed as nacked, and receives the next change", () => {
   register(1);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders");
   client.ack("endpoints", "default/orders: bad locality");
@@ -150,7 +150,7 @@ test("a client that refuses an answer is not sent it again, is listed, and gets 
   expect(plane.admin.agents({ size: 10, token: "" }).items[0]?.state).toBe("synced");
 });
 
-test("a proxy hears of all services, also of those to come", () => {
+test("a proxy's wildcard subscription covers existing and future services", () => {
   register(1);
   for (const variant of ["state", "delta"] as const) {
     const proxy = new XdsTestClient(plane, { userAgent: "envoy", variant }).request("cluster");
@@ -169,7 +169,7 @@ test("a proxy hears of all services, also of those to come", () => {
   }
 });
 
-test("an empty list of names means all at first, and nothing later", () => {
+test("an empty name list is a wildcard in the first request, and unsubscribes in later requests", () => {
   register(1);
   const client = new XdsTestClient(plane).ask("cluster", "default/orders").ack("cluster");
   client.request("cluster", { names: [] });
@@ -179,7 +179,7 @@ test("an empty list of names means all at first, and nothing later", () => {
   expect(client.resourcesOf("endpoints")).toEqual(["default/orders"]);
 });
 
-test("a proxy that returns is sent what differs, and told what is gone", () => {
+test("a reconnecting proxy receives only the changed and the removed resources", () => {
   register(1);
   const before = new XdsTestClient(plane, { userAgent: "envoy", variant: "delta" });
   before.request("cluster").ask("endpoints", "default/orders");
@@ -196,7 +196,7 @@ test("a proxy that returns is sent what differs, and told what is gone", () => {
   expect(back.resourcesOf("endpoints")).toEqual(["default/orders"]);
 });
 
-test("a client waits for the first answer of a resolver, and not for one that has none", async () => {
+test("the first endpoint response waits for a pending DNS lookup, and unresolved hosts are omitted", async () => {
   registerAs(1, { address: { kind: "hostname", value: "db.local" } });
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders");
   expect(client.answers).toEqual([]);
@@ -209,7 +209,7 @@ test("a client waits for the first answer of a resolver, and not for one that ha
   expect(client.endpoints).toBe("0 192.0.2.1:8080*100, 0 10.0.0.3:8080*100");
 });
 
-test("a replica that just started takes nothing from a client that has a list", () => {
+test("a just-started replica sends nothing to reconnecting clients until it has settled", () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   const back = new XdsTestClient(plane);
   back.request("endpoints", { names: ["default/orders"], isReturning: true });
@@ -223,7 +223,7 @@ test("a replica that just started takes nothing from a client that has a list", 
   expect(proxy.resourcesOf("cluster")).toEqual(["default/orders"]);
 });
 
-test("a replica that just started tells a client that is back at once of services that are new to it", () => {
+test("a just-started replica responds immediately to a reconnecting client's new subscriptions", () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   register(1);
   const back = new XdsTestClient(plane);
@@ -232,7 +232,7 @@ test("a replica that just started tells a client that is back at once of service
   expect(back.resourcesOf("endpoints")).toEqual(["default/orders"]);
 });
 
-test("a replica that just started lets a new client wait for the first instance, and not for long", () => {
+test("a just-started replica makes a new client wait for the first instance, for at most 5 s", () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders");
   const other = new XdsTestClient(plane).ask("endpoints", "default/other");
@@ -244,7 +244,7 @@ test("a replica that just started lets a new client wait for the first instance,
   expect(other.endpoints).toBe("");
 });
 
-test("a name that cannot be served leads to an empty cluster whose name says why", () => {
+test("a name that cannot be served routes to an empty cluster whose name gives the reason", () => {
   const refusal = () => 'no right to "orders"';
   plane = aControlPlane(clock, { authorizer: { refusal } });
   const client = new XdsTestClient(plane).ask("route", "orders", "Bad_Name");
@@ -255,7 +255,7 @@ test("a name that cannot be served leads to an empty cluster whose name says why
   expect(client.ask("endpoints", "default/orders").endpoints).toBe("");
 });
 
-test("reported requests are counted, of services that exist", () => {
+test("load reports are counted only for services that exist", () => {
   register(1);
   new XdsTestClient(plane).ask("endpoints", "default/orders", "default/none");
   const counts = { inProgress: 0, succeeded: 3, failed: 1, dropped: 0 };

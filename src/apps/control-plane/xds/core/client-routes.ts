@@ -50,7 +50,7 @@ export function splitClusters({ service: key, rules, fallback }: ServiceRules): 
     .map(({ name }) => clusterName({ key, port: undefined, split: name }));
 }
 
-/** Matches non-normalized paths. Envoy compares paths as sent, so these could bypass an access-restricted rule. */
+/** Matches non-normalized paths. Envoy compares paths as sent, so these could bypass a deny-all rule. */
 const UNUSUAL_PATHS = {
   host: "*",
   pathKind: "regex",
@@ -59,8 +59,8 @@ const UNUSUAL_PATHS = {
 } as const;
 
 /**
- * Drops the conditions that a client cannot test from an access-restricted rule. Skipping the rule instead would send
- * its requests to a broader rule.
+ * Drops the conditions that a client cannot test from a deny-all rule. Skipping the rule instead would send its
+ * requests to a broader rule.
  */
 function widened(client: XdsClientKind, match: Match<Rule>): Match<Rule> {
   const host = isEnvoy(client) ? match.host : "*";

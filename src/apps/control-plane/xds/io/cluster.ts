@@ -103,7 +103,7 @@ const BY_LOAD = any(
 
 const ROUND_ROBIN = any("extensions.load_balancing_policies.round_robin.v3.RoundRobin");
 
-/** Each client takes the first policy that it knows. Some refuse least requests when that stands alone. */
+/** Clients use the first listed policy that they support. Some reject a list with only least-request. */
 function grpcBalancing(policy: string): LoadBalancingPolicy {
   const endpointPickingPolicy = IN_TURN.includes(policy)
     ? policies(ROUND_ROBIN)
@@ -138,7 +138,7 @@ function httpOptions(protocol: Protocol, { hashOn = "ip" }: Balancing): Any {
     "extensions.upstreams.http.v3.HttpProtocolOptions",
     HttpProtocolOptions.encode({
       upstreamProtocolOptions: { $case: "explicitHttpConfig", value: { protocolConfig } },
-      // It overrides that of the route, which is in a file that no policy changes.
+      // Overrides the route's hash policy, which is in a static file that Weir's policies cannot change.
       hashPolicy: hashOn === "ip" ? [] : hashPolicies(hashOn, "address"),
     }),
   );

@@ -3,7 +3,7 @@ import {
   type ConfigSource,
 } from "../../../../gen/envoy/config/core/v3/config_source.ts";
 
-/** The same stream as this answer. */
+/** Directs the client to fetch a referenced resource over the same ADS stream. */
 export const THIS_STREAM: ConfigSource = {
   configSourceSpecifier: { $case: "ads", value: {} },
   resourceApiVersion: ApiVersion.V3,

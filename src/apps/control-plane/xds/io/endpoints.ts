@@ -9,8 +9,8 @@ import { THIS_STREAM } from "./config-source.ts";
 import { MARKED } from "./transport-socket.ts";
 
 /**
- * `envoy.config.endpoint.v3.ClusterLoadAssignment`.
- * @param collectionOf names the collection with a group's members; without it the list has them itself
+ * Encodes an `envoy.config.endpoint.v3.ClusterLoadAssignment`.
+ * @param collectionOf returns the name of a group's member collection; if omitted, members are listed inline
  */
 export function encodeEndpoints(
   clusterName: string,
@@ -29,7 +29,7 @@ export function encodeEndpoints(
   return ClusterLoadAssignment.encode({ clusterName, endpoints }).finish();
 }
 
-/** `envoy.config.endpoint.v3.LbEndpoint`. */
+/** Encodes an `envoy.config.endpoint.v3.LbEndpoint`. */
 export function encodeMember(member: GroupMember): Uint8Array {
   return LbEndpoint.encode(memberToWire(member)).finish();
 }

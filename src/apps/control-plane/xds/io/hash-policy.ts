@@ -3,13 +3,13 @@ import type { RouteAction_HashPolicy as HashPolicy } from "../../../../gen/envoy
 
 type Key = HashPolicy["policySpecifier"];
 
-/** To gRPC's libraries a channel is what a client's address is to an agent. */
+/** The hash keys that identify a client: its source address, or the channel id for gRPC libraries. */
 const CLIENTS: Readonly<Record<"address" | "channel", Key>> = {
   address: { $case: "connectionProperties", value: { sourceIp: true } },
   channel: { $case: "filterState", value: { key: "io.grpc.channel_id" } },
 };
 
-/** Hashes the key that `hashOn` names; a request without that key is hashed by its client, as in agents. */
+/** Hashes the key that `hashOn` names. As in agents, a request without that key is hashed by client identity. */
 export function hashPolicies(
   hashOn: HashOn | undefined,
   client: keyof typeof CLIENTS,

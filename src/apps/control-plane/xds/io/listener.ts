@@ -6,7 +6,7 @@ import { THIS_STREAM } from "./config-source.ts";
 import { FAULT_FILTER, faultOf } from "./routes.ts";
 import { sessionFilter } from "./session-filter.ts";
 
-/** `envoy.config.listener.v3.Listener` for a client of gRPC: its calls go where the route of the same name says. */
+/** Encodes an `envoy.config.listener.v3.Listener` for a gRPC client, which uses the route of the same name. */
 export function encodeListener(
   name: string,
   session?: ServiceSession,
@@ -15,7 +15,7 @@ export function encodeListener(
   const filters = [
     ...(session === undefined ? [] : [{ name: "session", value: sessionFilter(session) }]),
     ...(hasFaults ? [{ name: FAULT_FILTER, value: faultOf() }] : []),
-    // Most clients refuse a listener without it.
+    // Most clients reject a listener without the router filter.
     { name: "router", value: any("extensions.filters.http.router.v3.Router") },
   ];
   const manager = HttpConnectionManager.encode({
@@ -27,7 +27,7 @@ export function encodeListener(
     httpFilters: filters.map(({ name: filter, value }) => ({
       name: filter,
       configType: { $case: "typedConfig", value },
-      // Older versions of the C core do not know the session filter.
+      // Older versions of gRPC's C core do not support the session filter.
       isOptional: filter === "session",
     })),
   });

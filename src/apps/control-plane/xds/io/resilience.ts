@@ -6,16 +6,16 @@ import type {
 import { RoutingPriority } from "../../../../gen/envoy/config/core/v3/base.ts";
 import { msToDuration } from "../../../../io/wire/duration.ts";
 
-/** Clients stop at 1,024 requests by themselves. Limits belong to those that know the service. */
+/** Disables the clients' default limit of 1,024 requests. Limits are for the service's operators to set. */
 const NO_LIMIT = 4_294_967_295;
 
 /**
- * Envoy allows three retries at a time by default. Its budget counts concurrent retries, and also those of requests that
- * were never sent, which cost an agent nothing: it has to cover all requests of one crashed instance of two.
+ * Replaces Envoy's default of three concurrent retries. Unlike an agent, Envoy also counts retries of requests that
+ * were never sent, so the budget must cover all requests to one crashed instance out of two.
  */
 const RETRY_BUDGET = { budgetPercent: { value: 100 }, minRetryConcurrency: 1_000 };
 
-/** gRPC's libraries read only the limit of requests. */
+/** Of these thresholds, gRPC libraries read only `maxRequests`. */
 export const CIRCUIT_BREAKERS: CircuitBreakers = {
   thresholds: [
     {
@@ -33,17 +33,17 @@ const FAILURES = 5;
 const EJECTION = {
   baseEjectionTime: msToDuration(4_000),
   maxEjectionTime: msToDuration(LONGEST_EJECTION_MS),
-  // On by default, and it needs five endpoints.
+  // Disables success rate ejection, which is on by default and needs five endpoints.
   enforcingSuccessRate: 0,
 };
 
-/** Five failures in a row: 5xx responses, resets and failed connects. */
+/** Ejects an endpoint after five consecutive failures: 5xx responses, resets and failed connects. */
 export const ENVOY_OUTLIERS: OutlierDetection = {
   ...EJECTION,
   consecutive5xx: FAILURES,
-  // Ejections end only at these times.
+  // Envoy checks for expired ejections only at this interval.
   interval: msToDuration(1_000),
-  // Envoy counts the candidate in: one of two, one of three, and never the only one.
+  // The percentage includes the candidate, so Envoy can eject one of two or three endpoints, but never a sole one.
   maxEjectionPercent: 50,
   failurePercentageThreshold: undefined,
   enforcingFailurePercentage: undefined,
@@ -51,14 +51,14 @@ export const ENVOY_OUTLIERS: OutlierDetection = {
   failurePercentageRequestVolume: undefined,
 };
 
-/** gRPC's libraries know no failures in a row, only their share in an interval. Source: gRFC A50. */
+/** Ejects by failure percentage, because gRPC libraries do not count consecutive failures. Source: gRFC A50. */
 export const GRPC_OUTLIERS: OutlierDetection = {
   ...EJECTION,
   consecutive5xx: undefined,
   interval: msToDuration(2_000),
-  // They eject while fewer than this are out: one of two, and one of three.
+  // gRPC ejects while the ejected percentage is below this value, so it can eject one of two or three endpoints.
   maxEjectionPercent: 33,
-  // High, because every status but OK counts, NOT_FOUND too.
+  // The threshold is high because every status except OK counts as a failure, even NOT_FOUND.
   failurePercentageThreshold: 90,
   enforcingFailurePercentage: 100,
   failurePercentageMinimumHosts: 2,

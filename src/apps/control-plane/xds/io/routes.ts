@@ -38,7 +38,7 @@ import type { XdsContent } from "../core/resource.ts";
 import { any } from "./any.ts";
 import { hashPolicies } from "./hash-policy.ts";
 
-/** The name under which Envoy's documentation puts the filter into a listener. */
+/** The fault filter's name in a listener, as in Envoy's documentation. */
 export const FAULT_FILTER = "envoy.filters.http.fault";
 
 const NO_ROUTE = Route.decode(Buffer.alloc(0));
@@ -48,11 +48,11 @@ interface Translation {
   readonly client: XdsClientKind;
   readonly named: NamedPort;
   readonly rules: ServiceRules;
-  /** What every action has. */
+  /** The base settings that all route actions share. */
   readonly action: RouteAction;
 }
 
-/** `envoy.config.route.v3.RouteConfiguration`. Without rules, every call goes to one cluster, whatever host it names. */
+/** Encodes an `envoy.config.route.v3.RouteConfiguration`. Without rules, all calls go to a single cluster. */
 export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Uint8Array {
   const { name, cluster, hashOn, routing } = content;
   const action: RouteAction = {
@@ -68,7 +68,7 @@ export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Ui
   const plain: Route = { ...NO_ROUTE, match, action: { $case: "route", value: action } };
   const matches = routing === undefined ? [] : matchesFor(routing.client, routing.rules);
   const hosts = new Set(["*", ...matches.map(({ host }) => host)]);
-  // A proxy looks at one host only, the one that fits best: it needs the routes of the wider ones, too.
+  // Envoy uses only the best-matching virtual host, so each also needs the routes of broader host patterns.
   const virtualHosts = [...hosts].map((host) => {
     const own = matches.filter((one) => coversHost(one.host, host));
     const routes =
@@ -117,7 +117,10 @@ function routesOf(match: Match<Rule>, translation: Translation): Route[] {
   }));
 }
 
-/** gRPC's libraries refuse a prefix of whole segments, and a proxy cannot replace one: it is a path and a plain prefix. */
+/**
+ * Returns a match's path specifiers. A whole-segment prefix becomes an exact path plus a plain prefix where needed:
+ * gRPC libraries reject segment prefixes, and Envoy cannot rewrite them.
+ */
 function pathsOf(
   { pathKind, path }: Match<Rule>,
   isProxy: boolean,
@@ -155,13 +158,13 @@ function stringMatcher({ exact, prefix, regex = ".+" }: TextSpec): StringMatcher
   return { matchPattern: { $case: "safeRegex", value: { regex } } };
 }
 
-/** Envoy removes first, and reads `%` as the start of a variable. */
+/** Returns the headers to add, which Envoy applies after removals. Escapes `%`, which starts a variable. */
 function added(changes: HeaderChanges | undefined): HeaderValueOption[] {
   const pairs = changes?.added ?? [];
   return pairs.map(([key, value]) => ({ header: { key, value: value.replaceAll("%", "%%") } }));
 }
 
-/** Envoy writes a group as `\1`. */
+/** Builds a regex rewrite, converting `$1` group references to Envoy's `\1` syntax. */
 function substitutionOf(path: string, { pattern, path: regex }: Match<Rule>) {
   const plain = path.replaceAll("\\", "\\\\");
   const count = groupCount(pattern);
@@ -218,7 +221,7 @@ const OTHER_HOST = {
   },
 } as const;
 
-/** As in agents, what was not processed is retried twice unless the rule says otherwise. */
+/** As in agents, an unprocessed request is retried twice unless the rule overrides the number of attempts. */
 function proxyRetries({ handling: { retries, attemptTimeoutMs } }: Rule): RetryPolicy {
   const { attempts = 2, on = [] } = retries ?? {};
   const statuses = on.length === 0 ? [] : ["retriable-status-codes"];
@@ -254,7 +257,7 @@ function redirectOf(spec: RedirectSpec, prefixRewrite: string, match: Match<Rule
   };
 }
 
-/** The fault filter's settings; without a fault, those that inject nothing. */
+/** Returns the fault filter's config. Without `fault`, the config injects nothing. */
 export function faultOf(fault?: Fault, isProxy = false): Any {
   const { delayMs = 0, delayShare = 0, abortStatus = 0, abortShare = 0 } = fault ?? {};
   const faultDelaySecifier = { $case: "fixedDelay", value: msToDuration(delayMs) } as const;

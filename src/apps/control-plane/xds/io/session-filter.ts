@@ -7,12 +7,12 @@ import type { Any } from "../../../../gen/google/protobuf/any.ts";
 import type { ServiceSession } from "../core/resource.ts";
 import { any } from "./any.ts";
 
-/** `envoy.config.core.v3.TypedExtensionConfig` with the filter below. */
+/** Encodes the session filter as an `envoy.config.core.v3.TypedExtensionConfig`. */
 export function encodeSessionFilter(name: string, session: ServiceSession | undefined): Uint8Array {
   return TypedExtensionConfig.encode({ name, typedConfig: sessionFilter(session) }).finish();
 }
 
-/** The HTTP filter that keeps sessions. Without a session it does nothing. */
+/** Returns the config of Envoy's stateful session filter. Without `session`, the filter does nothing. */
 export function sessionFilter(session: ServiceSession | undefined): Any {
   return any(
     "extensions.filters.http.stateful_session.v3.StatefulSession",
@@ -22,7 +22,7 @@ export function sessionFilter(session: ServiceSession | undefined): Any {
 
 function stateOf({ service, field }: ServiceSession): TypedExtensionConfig {
   const [kind, name = ""] = field.split(":", 2);
-  // Not the cookie of agents, whose tokens these clients cannot read: each would overwrite the other's.
+  // xDS clients cannot read the agents' session tokens, so they need their own cookie to avoid overwrites.
   const cookie = { name: `${serviceCookie(name, service)}.xds`, path: "/" };
   const typedConfig =
     kind === "header"

@@ -38,7 +38,7 @@ function withOrders(mode: "permissive" | "strict", ...instances: object[]) {
   return secured;
 }
 
-test("gRPC gets the server's name in the form that it checks, and nothing that it rejects", () => {
+test("a gRPC client gets the server identity as a SAN matcher, and no TLS field that it rejects", () => {
   const { plane } = withOrders("permissive", MARKED);
   const { commonTlsContext } = tlsOf(clusterOf(aClient(plane, "gRPC Go")).transportSocket) ?? {};
   expect(commonTlsContext).toMatchObject({
@@ -49,7 +49,7 @@ test("gRPC gets the server's name in the form that it checks, and nothing that i
   });
 });
 
-test.each(["gRPC Go", "envoy"])("%s without a source of certificates gets no TLS", (userAgent) => {
+test.each(["gRPC Go", "envoy"])("%s gets no TLS settings without a certificate source", (userAgent) => {
   const { plane } = withOrders("strict", MARKED);
   aClient(plane, userAgent);
   expect(clusterOf(aClient(plane, userAgent, false))).toMatchObject({
@@ -58,7 +58,7 @@ test.each(["gRPC Go", "envoy"])("%s without a source of certificates gets no TLS
   });
 });
 
-test("gRPC calls a partly marked service in plaintext, and in strict mode only its marked part", () => {
+test("gRPC uses plaintext if some endpoints lack mTLS, and only the mTLS endpoints in strict mode", () => {
   const { plane, setMode } = withOrders("permissive", MARKED, {});
   const client = aClient(plane, "gRPC Go");
   expect(clusterOf(client).transportSocket).toBeUndefined();
@@ -69,7 +69,7 @@ test("gRPC calls a partly marked service in plaintext, and in strict mode only i
   expect(client.endpoints).toBe("0 10.0.0.1:8080*100");
 });
 
-test("Envoy chooses mutual TLS for each marked endpoint", () => {
+test("Envoy uses mutual TLS for exactly the endpoints that accept it", () => {
   const ports = [{ name: "db", port: 5432, protocol: "tcp" }];
   const { plane } = withOrders("permissive", { ...MARKED, ports }, { ports });
   const proxy = aClient(plane, "envoy");

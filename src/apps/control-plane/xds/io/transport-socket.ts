@@ -24,15 +24,15 @@ type Sockets = Pick<Cluster, "transportSocket" | "transportSocketMatches">;
 
 const MARK = { [MESH_TLS_MARK.key]: MESH_TLS_MARK.value };
 
-/** Of an endpoint: selects the cluster's socket for mutual TLS. */
+/** The endpoint metadata that selects the cluster's mutual TLS transport socket. */
 export const MARKED: Metadata = {
   filterMetadata: new Map([["envoy.transport_socket_match", MARK]]),
 };
 
-/** Where Envoy's own images have it: Envoy cannot ask the system. */
+/** The CA bundle's path in the official Envoy images. Envoy cannot query the system's trust store. */
 const SYSTEM_CA_FILE = "/etc/ssl/certs/ca-certificates.crt";
 
-/** No certificate has it (RFC 6761). Without any name, Envoy would accept all. */
+/** A name that no certificate has (RFC 6761). With no name to match, Envoy would accept any certificate. */
 const NO_NAME = "none.invalid";
 
 const NONE: Sockets = { transportSocket: undefined, transportSocketMatches: [] };
@@ -72,12 +72,13 @@ const BARE: CommonTlsContext = {
   tlsCertificateProviderInstance: undefined,
 };
 
-/** Older Envoys stop at TLS 1.2 unless told. */
+/** Older Envoy versions default to at most TLS 1.2. */
 const UP_TO_1_3 = { tlsMaximumProtocolVersion: TlsProtocol.TLSv1_3 };
 
 /**
- * gRPC's libraries have one kind of connection for a cluster, so they use mutual TLS once all endpoints take it. They
- * reject `tls_params` and SDS, and ignore `match_typed_subject_alt_names`: with that alone, they would accept any service.
+ * Returns the TLS settings for gRPC libraries. They use one transport per cluster, so mutual TLS needs every endpoint
+ * to accept it. They reject `tls_params` and SDS, and ignore `match_typed_subject_alt_names`, so
+ * `match_subject_alt_names` must verify the service.
  */
 export function grpcSockets(tls: ClusterTls | undefined): Sockets {
   if (tls?.serverId === undefined || !tls.isMutualOnly) return NONE;
@@ -97,7 +98,7 @@ export function grpcSockets(tls: ClusterTls | undefined): Sockets {
   return { ...NONE, transportSocket };
 }
 
-/** Envoy chooses for each endpoint. */
+/** Returns the TLS settings for Envoy, which selects a transport socket per endpoint. */
 export function envoySockets(tls: ClusterTls | undefined, protocol: Protocol): Sockets {
   if (tls === undefined || (tls.serverId ?? tls.backend) === undefined) return NONE;
   const marked = tls.serverId === undefined ? PLAINTEXT : mutualSocket(tls.serverId, protocol);
@@ -116,7 +117,7 @@ function mutualSocket(serverId: string, protocol: Protocol): TransportSocket {
     validationContextSdsSecretConfig: { name: SECRET_NAMES.roots, sdsConfig: AGENT },
   };
   return tlsSocket({
-    // A resumed session is not verified again.
+    // Disables session resumption, because a resumed session is not verified again.
     maxSessionKeys: 0,
     commonTlsContext: {
       ...BARE,

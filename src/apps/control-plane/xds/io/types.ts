@@ -1,6 +1,5 @@
 import type { XdsType } from "../core/resource.ts";
 
-/** `type_url` of each type of resource. */
 export const TYPE_URLS: Readonly<Record<XdsType, string>> = {
   listener: "type.googleapis.com/envoy.config.listener.v3.Listener",
   route: "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",

@@ -39,7 +39,7 @@ import type {
 } from "../ports/xds-service.ts";
 import { typeOfUrl } from "./types.ts";
 
-/** Answers are encoded once for all streams, so serializers pass their bytes through. */
+/** Passes bytes through unchanged, because responses are encoded once for all streams. */
 const responseSerialize = (bytes: unknown): Buffer => bytes as Buffer;
 
 const ADS = AggregatedDiscoveryServiceService;
@@ -95,7 +95,7 @@ class XdsConnection<Request extends AnyRequest> implements XdsSink, StreamListen
   }
 
   message(message: Request): void {
-    // Only the first request has to say it.
+    // Only the first request has to include the node.
     this.#session ??= this.#xds.open(
       this.#context.principal,
       nodeFromWire(message.node),
@@ -103,7 +103,7 @@ class XdsConnection<Request extends AnyRequest> implements XdsSink, StreamListen
       this,
     );
     const request = this.#read(message);
-    // Of other types Weir has nothing, and clients stop waiting after 15 s.
+    // Requests for unsupported types get no response. Clients time out after 15 s.
     if (request !== undefined) this.#session.request(request);
   }
 
@@ -163,7 +163,7 @@ function deltaRequest(request: DeltaDiscoveryRequest): XdsRequest | undefined {
   };
 }
 
-/** Names of refused resources are looked for in it. */
+/** The limit is generous because the error message is searched for the names of rejected resources. */
 const MAX_REJECTION_LENGTH = 16_384;
 
 function rejectionOf({ errorDetail }: AnyRequest): string {
@@ -198,14 +198,14 @@ class LoadStream implements StreamListener<LoadStatsRequest> {
     this.#intervalMs = xds.loadIntervalMs;
   }
 
-  /** The first one introduces the client; reports follow once it was told how often. */
+  /** The first message identifies the client. Load reports follow after the server sends the interval. */
   message({ clusterStats }: LoadStatsRequest): void {
     if (this.#isAnswered) {
       this.#session.reported(clusterStats.map(loadFromWire));
       return;
     }
     this.#isAnswered = true;
-    // Node's client would leave out the first of a list of clusters.
+    // Request all clusters, because Node's client would skip the first entry of an explicit list.
     const loadReportingInterval = msToDuration(this.#intervalMs);
     this.#call.write({ sendAllClusters: true, loadReportingInterval });
   }
@@ -222,7 +222,7 @@ function loadFromWire(stats: ClusterStats): XdsLoad {
     load.succeeded += Number(locality.totalSuccessfulRequests);
     load.failed += Number(locality.totalErrorRequests);
   }
-  // An Envoy's own cluster may have another name than the service behind it.
+  // A cluster in Envoy's own config may be named differently from its service.
   const cluster = stats.clusterServiceName || stats.clusterName;
   return { cluster, ...load, dropped: Number(stats.totalDroppedRequests) };
 }

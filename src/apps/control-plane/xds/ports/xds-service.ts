@@ -4,88 +4,86 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { XdsContent, XdsType, XdsUpdate } from "../core/resource.ts";
 
 /**
- * The two forms of the protocol. `state`: each answer about listeners and clusters lists all that the client asked for.
- * `delta`: answers hold what changed.
+ * The xDS protocol variants. In `state` (state of the world), each listener or cluster response lists all subscribed
+ * resources. In `delta`, responses contain only changes.
  */
 export type XdsVariant = "state" | "delta";
 
-/** A client as it introduced itself. */
+/** The identity that an xDS client sends in its first request. */
 export interface XdsNode {
-  /** Often the same for many processes, because it comes from a file. */
+  /** Often shared by many processes, because it comes from a bootstrap file. */
   readonly id: string;
   readonly userAgent: string;
   readonly version: string;
   readonly locality: Locality;
-  /** Its bootstrap names a source of certificates, so it can be told to use mutual TLS. */
+  /** Whether the client's bootstrap names a certificate source, so that it can use mutual TLS. */
   readonly hasIdentity?: boolean;
 }
 
-/** One request on a stream. */
 export interface XdsRequest {
   readonly type: XdsType;
-  /** Of the answer that this acknowledges or refuses; `""` for none. */
+  /** The nonce of the response that this request acknowledges or rejects; `""` for none. */
   readonly nonce: string;
-  /** Why the client refuses that answer; `""` when it does not. */
+  /** The client's reason for rejecting the response; `""` if it was not rejected. */
   readonly rejection: string;
-  /** All names that it wants now; `undefined` in the delta form. */
+  /** The full list of subscribed names; `undefined` in delta xDS. */
   readonly names: readonly string[] | undefined;
   readonly subscribe: readonly string[];
   readonly unsubscribe: readonly string[];
-  /** Whether it holds resources of this type from an earlier stream. */
+  /** Whether the client holds resources of this type from an earlier stream. */
   readonly isReturning: boolean;
-  /** Versions of these, by name; known in the delta form only. */
+  /** The versions of the resources that the client already holds, by name. Only in delta xDS. */
   readonly held: ReadonlyMap<string, string>;
 }
 
 /** The server's end of a stream. */
 export interface XdsSink {
-  /** Sends one encoded answer. @returns false on back-pressure: nothing more until `writable`. */
+  /** Sends one encoded response. @returns false on back-pressure: send nothing more until `writable` is called */
   send(frame: Uint8Array): boolean;
-  /** Ends the stream; without an error with status OK. */
+  /** Ends the stream, with status OK if there is no error. */
   end(error?: MeshError): void;
   /** Ends the stream, and makes the client open its next one on a new connection, which may lead to another replica. */
   sendAway(): void;
 }
 
-/** One open stream, as the gRPC handler drives it. */
+/** The callbacks through which the gRPC handler drives one open xDS stream. */
 export interface XdsSession {
   request(request: XdsRequest): void;
   writable(): void;
-  /** @param isByClient it ended the stream, or its process is gone; false when the connection broke */
+  /** @param isByClient true if the client ended the stream or exited; false if the connection broke */
   closed(isByClient: boolean): void;
 }
 
-/** Requests of a client to one service since its last report. */
+/** A client's request counts for one service since its last report. */
 export interface XdsLoad {
-  /** As the client was told it. */
+  /** The cluster name that the client received over xDS. */
   readonly cluster: string;
   readonly inProgress: number;
   readonly succeeded: number;
   readonly failed: number;
-  /** Never sent, because no endpoint was there or a limit was reached. */
+  /** The requests that were never sent, because no endpoint was available or a limit was reached. */
   readonly dropped: number;
 }
 
-/** One stream of reports. */
+/** The callbacks of one load report stream. */
 export interface XdsLoadSession {
-  /** All services that the client called since its last report, or has requests at. */
+  /** Receives the load of each service that the client called since its last report, or is still calling. */
   reported(loads: readonly XdsLoad[]): void;
   closed(): void;
 }
 
-/** Clients that speak xDS: gRPC libraries and Envoy. */
+/** Serves xDS clients: gRPC libraries and Envoy. */
 export interface XdsService {
-  /** A name that the caller may not watch gets an answer that says so. @throws MeshError LIMIT_REACHED or DRAINING */
+  /** Opens a stream. An unauthorized name gets a response with the reason. @throws MeshError LIMIT_REACHED or DRAINING */
   open(caller: Principal, node: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession;
   /** How often clients report their load. */
   readonly loadIntervalMs: number;
-  /** A client begins to report what it sends. */
+  /** Opens a load report stream for a client. */
   openLoads(caller: Principal, sink?: Pick<XdsSink, "sendAway">): XdsLoadSession;
 }
 
-/** Encodes for xDS. */
 export interface XdsEncoder {
   resource(content: XdsContent): Uint8Array;
-  /** A whole message, which may be sent on many streams. */
+  /** Encodes a complete response, which may be sent on many streams. */
   update(update: XdsUpdate, variant: XdsVariant): Uint8Array;
 }
