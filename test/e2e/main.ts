@@ -143,7 +143,7 @@ async function main(): Promise<number> {
   return shortfalls.length === 0 ? 0 : 1;
 }
 
-// Through `exit`, whose listeners end what was started.
+// Calls `process.exit`, so that the `exit` listeners stop all child processes.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(130));
 
 main().then(

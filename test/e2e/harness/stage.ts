@@ -10,35 +10,34 @@ import type { Run } from "./scale.ts";
 
 const COMPILE_CACHE = new URL("compile-cache.ts", import.meta.url).href;
 
-/** A program asked to end gets as long as its own graceful end may take, then SIGKILL. */
+/** The time that a program gets for its graceful shutdown before SIGKILL. */
 const STOP_TIMEOUT_MS = 15_000;
 
-/** How much of each log a failure quotes. */
+/** The number of lines of each log that a failure message includes. */
 const QUOTED_LINES = 12;
 
-/** Of each line: enough for what happened, not for every frame of a stack. */
+/** The length limit per quoted log line. Enough for an error message, but not for a whole stack trace. */
 const QUOTED_CHARACTERS = 400;
 
 /** A running `weir` process. */
 export interface Program {
   readonly name: string;
   readonly pid: number;
-  /** What it wrote on stdout and stderr. */
+  /** The file that contains the process's stdout and stderr. */
   readonly logPath: string;
   /** Exit code, or the signal's name. */
   readonly exited: Promise<number | string>;
   signal(signal: ProgramSignal): void;
 }
 
-/** A program that can also be talked to. */
+/** A running program with access to its `ChildProcess`, for stdio and IPC. */
 export interface Started extends Program {
   readonly child: ChildProcess;
 }
 
-/** `SIGSTOP` freezes a program and `SIGCONT` wakes it. */
 export type ProgramSignal = NodeJS.Signals;
 
-/** The directory, the logs and the progress lines of an end-to-end run. Its fixture ends everything that the run starts. */
+/** The environment of an end-to-end run: its directory, logs and progress output. Stops all processes at the end. */
 export class Stage {
   readonly directory: string;
   readonly #programs = new Map<number, Program>();
@@ -54,8 +53,8 @@ export class Stage {
   }
 
   /**
-   * Runs `body`, then ends what it started. When it fails or falls short, the logs stay, and their directory is named.
-   * @param say gets one line per step, for people.
+   * Runs `body`, then stops everything that it started. If the run fails, keeps the logs and reports their directory.
+   * @param say receives one progress line per step.
    */
   static async run(
     say: (line: string) => void,
@@ -84,7 +83,7 @@ export class Stage {
     this.#say(`${seconds.padStart(6)} s  ${line}`);
   }
 
-  /** Something to end with the run; what was opened last ends first. */
+  /** Registers a cleanup function. Cleanups run in reverse order when the run ends. */
   onClose(close: () => Promise<unknown> | undefined): void {
     this.#fixture.defer(close);
   }
@@ -108,8 +107,8 @@ export class Stage {
   }
 
   /**
-   * Starts a program of Node, which may talk over `child`'s channel; its output goes to `NAME.log`.
-   * @param within a command that runs it elsewhere, for example in a network namespace.
+   * Starts a Node script with an IPC channel. The output goes to `NAME.log`.
+   * @param within a wrapper command, for example to run the script in a network namespace.
    */
   script(
     name: string,
@@ -122,7 +121,7 @@ export class Stage {
     return this.#start(name, command, ["ignore", "pipe", "pipe", "ipc"]);
   }
 
-  /** Starts a program of any kind, which may be talked to on its stdin; its output goes to `NAME.log`. */
+  /** Starts any command with a writable stdin. The output goes to `NAME.log`. */
   foreign(name: string, command: readonly string[]): Started {
     return this.#start(name, command, ["pipe", "pipe", "pipe"]);
   }
@@ -157,9 +156,7 @@ export class Stage {
     return program;
   }
 
-  /**
-   * Runs `weir ARGS` to its end. `onOutput` sees stdout as it grows, before the process has ended.
-   */
+  /** Runs `weir ARGS` to completion. `onOutput` receives the accumulated stdout after each chunk. */
   async command(
     args: readonly string[],
     onOutput: (stdout: string) => void = () => undefined,

@@ -24,10 +24,7 @@ const LIBRARIES: Readonly<Record<string, () => Promise<GrpcPrograms>>> = {
 /** `python`, `node`, `go`, `java` or `envoy`. */
 export type XdsClientName = string;
 
-/**
- * Starts clients that find a service by xDS, each told where the control plane is by what `weir xds` prints. Nothing in them
- * is Weir's.
- */
+/** Starts third-party clients that discover a service by xDS, each configured by `weir xds bootstrap`. */
 export async function startXdsClients(
   stage: Stage,
   plane: Pick<ControlPlane, "address">,
@@ -72,7 +69,7 @@ async function startProxy(
   return listen;
 }
 
-/** @param gateways documents for `weir xds listeners` @param flags of `weir xds bootstrap` @returns the URL of its admin port */
+/** @param gateways YAML for `weir xds listeners` @param flags for `weir xds bootstrap` @returns Envoy's admin URL */
 export async function startEnvoy(
   stage: Stage,
   plane: Pick<ControlPlane, "address"> | undefined,
@@ -87,7 +84,7 @@ export async function startEnvoy(
   await print(stage, undefined, listeners, ["xds", "listeners", gateway]);
   const options = ["--envoy", "--listeners", listeners, "--id", "edge", ...flags];
   await print(stage, plane, bootstrap, ["xds", "bootstrap", ...options]);
-  // Several Envoys on one machine need different ids for their shared memory, and ports for their operators.
+  // Several Envoys on one machine need distinct shared memory ids and admin ports.
   const adminPort = await freePort();
   const admin = `admin: { address: { socket_address: { address: 127.0.0.1, port_value: ${adminPort} } } }`;
   const apart = ["--base-id", String(adminPort), "--config-yaml", admin];

@@ -5,7 +5,7 @@ import { needs } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { identityClients } from "./identity-clients.ts";
 
-test("gRPC programs and Envoy accept the right server, and refuse wrong ones", async (context) => {
+test("third-party gRPC clients and Envoy accept a server with the expected identity, and reject other servers", async (context) => {
   await needs(context, pythonPrograms, envoyBinary);
   const { result, shortfalls } = await identityClients(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -7,7 +7,7 @@ import { startWorkloadMesh } from "./workload-mesh.ts";
 
 const CALLS = 20;
 
-/** Libraries read their files every 5 s, and wait between attempts to connect. */
+/** Allows for gRPC libraries, which reload certificate files every 5 s and back off between connection attempts. */
 const PATIENCE_MS = 40_000;
 
 const WRONG_SERVERS = [
@@ -15,7 +15,7 @@ const WRONG_SERVERS = [
   ["stranger", /unknown authority|CERTIFICATE_VERIFY_FAILED|local issuer|fail_verify_error/],
 ] as const;
 
-/** Clients that were not made for Weir accept the right server and refuse wrong ones, with what an agent keeps for them. */
+/** Checks that third-party clients, using certificates from an agent, accept only the expected server identity. */
 export function identityClients(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const mesh = await startWorkloadMesh(stage);
@@ -70,7 +70,7 @@ class Judge {
     if (!isRight(report)) this.shortfalls.push(line);
   }
 
-  /** A failure for another reason would prove nothing. */
+  /** Checks that all calls fail with an error that matches `why`. Any other error would prove nothing. */
   async refuses(client: GrpcCaller, why: RegExp, explain?: () => Promise<string[]>): Promise<void> {
     const { failures } = await client.equal(CALLS);
     this.wronglyAllowed += CALLS - failures.length;

@@ -1,4 +1,4 @@
-/** A program and a caller for each protocol that agents relay. */
+/** Echo servers and load generators for each protocol that agents proxy. */
 import { once } from "node:events";
 import { createServer, Agent as HttpAgent, request } from "node:http";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
@@ -12,12 +12,12 @@ import type { Stage } from "../harness/stage.ts";
 export const PROTOCOLS = ["http1", "http2", "grpc", "websocket", "tcp"] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
 
-/** WebSockets go to the service of HTTP/1.1. */
+/** Maps each test service to its protocol. WebSockets use the HTTP/1.1 service. */
 export const SERVICES = { pages: "http1", frames: "http2", calls: "grpc", bytes: "tcp" } as const;
 
 const TIMEOUT_MS = 20_000;
 
-/** A tunnel ends with the certificate that opened it, so callers replace theirs, as a database pool does. */
+/** How often callers reopen a tunnel, like a database pool, because a tunnel closes when its certificate expires. */
 const TUNNEL_LIFE_MS = 1_000;
 
 const same = (bytes: Buffer) => bytes;
@@ -27,7 +27,7 @@ export const SAY = {
   ...{ responseSerialize: same, responseDeserialize: same },
 };
 
-/** Starts a program of each service that echoes. @param seen gets each text that reached one. @returns their ports */
+/** Starts an echo server per service. @param seen called with each received text @returns the servers' ports */
 export async function startPrograms(stage: Stage, seen: (word: string) => void) {
   const echoed = <T>(word: T) => {
     seen(String(word));
@@ -73,7 +73,7 @@ export interface Listener {
 }
 
 interface Caller {
-  /** @returns the echo. */
+  /** Sends `word`. @returns the echoed text */
   say(word: string): Promise<string>;
   close(): void;
 }
@@ -142,15 +142,15 @@ const CALLERS: Record<Protocol, (at: Listener) => Caller> = {
   },
 };
 
-/** One caller for each protocol, each sending one word after the other. */
+/** Runs one caller per protocol. Each caller sends messages sequentially and checks their echoes. */
 export class ProtocolLoad {
   readonly echoed: Record<string, number> = {};
-  /** A line for each word without its echo. */
+  /** One line for each message that was not echoed. */
   readonly others: string[] = [];
   readonly #running: Promise<unknown>;
   #isStopped = false;
 
-  /** @param name begins each word */
+  /** @param name the prefix of each message */
   constructor(name: string, at: Listener, pauseMs: number) {
     this.#running = Promise.all(
       PROTOCOLS.map((protocol) => this.#run(name, protocol, at, pauseMs)),

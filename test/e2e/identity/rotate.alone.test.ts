@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { rotate } from "./rotate.ts";
 
-test("a mesh turns strict and has all certificates replaced, without a failed request", async () => {
+test("switching a mesh to strict mode and rotating all certificates fails no request", async () => {
   const { result, shortfalls } = await rotate(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ failed: 0, wrongly_allowed: 0 });

@@ -1,4 +1,4 @@
-/** `npm run e2e -- rotate`: a running mesh becomes secure, and then has every certificate replaced. */
+/** `npm run e2e -- rotate`: enables strict mutual TLS in a running mesh, and then rotates every certificate. */
 import { X509Certificate } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
 import { PROTOCOLS, ProtocolLoad, SERVICES, startPrograms } from "./protocol-load.ts";
 
-/** Short enough to see leaves renewed and the former root retired by themselves. */
+/** Certificate lifetimes in seconds. Short enough to observe automatic leaf renewal and root retirement. */
 const LIFE = { full: 30, small: 16 };
 const STEP_MS = 120_000;
 const FORBIDDEN = "mallory";
@@ -30,7 +30,7 @@ export function rotate(scale: Scale, say: (line: string) => void): Promise<Run> 
     stage.onClose(() => Promise.all(loads.map((load) => load.stop())));
 
     await mesh.initialise(scale.alarms.isSmall ? LIFE.small : LIFE.full);
-    // Callers and services that have joined meet those that have not, both ways.
+    // Mixes agents with and without an identity, both as callers and as servers.
     await servers[0]?.rejoin();
     const web = await mesh.caller("web", "web");
     loads.push(new ProtocolLoad("web", web, 10));
@@ -83,9 +83,9 @@ async function stopped(program: Program): Promise<void> {
   await program.exited;
 }
 
-/** The steps, as an operator takes them. */
+/** Performs an operator's steps to secure the mesh and rotate its certificates. */
 class Mesh {
-  /** Words of forbidden callers that reached a program. */
+  /** The number of messages from forbidden callers that reached a server. */
   wronglySeen = 0;
   readonly #stage: Stage;
   readonly #cluster: Cluster;
@@ -101,7 +101,7 @@ class Mesh {
     return stdout.trim();
   }
 
-  /** @param service that it joins for. Default: it does not join */
+  /** Starts a calling agent. @param service the identity that the agent joins with. Default: no identity */
   async caller(id: string, service?: string) {
     const tcpPort = await freePort();
     const agent = await this.#agent(id, {
@@ -112,7 +112,7 @@ class Mesh {
     return { agent, tcpPort, port: Number(new URL(agent.origin).port) };
   }
 
-  /** An agent with an instance of each service. */
+  /** Starts an agent with one instance of each service. */
   async server(id: string) {
     const ports = await startPrograms(this.#stage, (word) => {
       if (word.includes(FORBIDDEN)) this.wronglySeen++;
@@ -158,7 +158,7 @@ class Mesh {
     }
   }
 
-  /** @returns a shortfall unless `weir security strict` names the caller that has not joined, and changes nothing */
+  /** Checks that `weir security strict` lists the plaintext caller and stays permissive. @returns any failure */
   async heldByPlaintextCaller(): Promise<string[]> {
     const { exit, stdout } = await this.#command(["security", "strict"]);
     const isHeld =
@@ -166,14 +166,14 @@ class Mesh {
     return isHeld ? [] : [`strict did not list the plaintext caller: ${stdout}`];
   }
 
-  /** @returns the loads of a member that no rule allows, and of a caller without an identity */
+  /** Applies access rules and strict mode. @returns the loads of a denied caller and of a caller without an identity */
   async turnStrict(): Promise<ProtocolLoad[]> {
     const rules = NAMES.map(
       (name) => `kind: Access\nname: ${name}\nspec: {allow: [{callers: [web]}]}\n`,
     );
     await writeFile(join(this.#stage.directory, "access.yaml"), rules.join("---\n"));
     const callers = [await this.caller(FORBIDDEN, FORBIDDEN), await this.caller("stranger")];
-    // In steps, because one call cannot outlast the operator's short certificate.
+    // Retries with a short deadline, because a call cannot outlast the operator's short-lived certificate.
     const apply = () => this.weir("apply", "-f", "access.yaml", "--deadline", "4s");
     await waitUntil("all agents have the rules", apply, { timeoutMs: STEP_MS });
     await this.weir("security", "strict", "--force");
@@ -181,7 +181,7 @@ class Mesh {
     return callers.map((at) => new ProtocolLoad(FORBIDDEN, at, 100));
   }
 
-  /** Waits until that certificate in the chain of every member is another one than now. */
+  /** Waits until the certificate at `depth` in every member's chain has been replaced. */
   async replaced(what: string, members: readonly string[], depth: number): Promise<void> {
     const serial = async (id: string) =>
       certificatesIn(await this.#file(id, "cert.pem"))[depth]?.serialNumber;
@@ -196,7 +196,7 @@ class Mesh {
     this.#stage.note(`${what} are replaced`);
   }
 
-  /** The replica that made the root is killed in the middle. */
+  /** Rotates the root CA, and kills the replica that created the root during the rotation. */
   async replaceRoot(members: readonly string[]): Promise<void> {
     const former = new X509Certificate(await this.#file("web", "ca.pem")).toString();
     await this.weir("ca", "rotate");

@@ -7,10 +7,10 @@ import type { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
 import { idOf, SERVICES, type Service, type WorkloadMesh } from "./workload-mesh.ts";
 
-/** @param asksForTls false for a program of gRPC that uses insecure credentials */
+/** Starts a client. @param asksForTls false for a gRPC client that uses insecure credentials */
 type StartClient = (name: string, service: Service, asksForTls?: boolean) => Promise<GrpcCaller>;
 
-/** Starts Envoy. Clients have the identity `web`. */
+/** Starts Envoy, and returns a factory for clients with the identity `web`. */
 export async function workloadClients(stage: Stage, mesh: WorkloadMesh) {
   const bootstrap = join(stage.directory, "bootstrap.json");
   await writeFile(bootstrap, await mesh.weir("xds", "bootstrap", "--workload", mesh.folder));
@@ -41,7 +41,7 @@ export async function workloadClients(stage: Stage, mesh: WorkloadMesh) {
     const language = `${name}-${service}`;
     return new GrpcCaller(stage, { ...programs, language, call }, target, "any.host");
   };
-  /** Envoy tells its clients only that it could not connect. */
+  /** Reads TLS failure reasons from Envoy's stats, because its clients get only a generic connection error. */
   const envoyFailures = async (service: Service): Promise<string[]> => {
     const lines = (await (await fetch(`${admin}/stats?filter=ssl.fail_verify`)).text()).split("\n");
     return lines.filter((line) => line.includes(service) && !line.endsWith(": 0"));

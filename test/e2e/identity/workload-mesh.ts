@@ -14,8 +14,9 @@ import { testAuthority } from "../../support/security/test-identity.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /**
- * `echo` is behind an inbound listener. `impostor` shows the certificate of `web`, and `stranger` its own name from another CA.
- * `mixed` is permissive, with a marked and an unmarked endpoint. `backend` speaks HTTPS.
+ * The test servers. `echo` is behind an inbound listener. `impostor` presents the certificate of `web`, and `stranger`
+ * a certificate from another CA. `mixed` is permissive, with one mesh TLS endpoint and one plaintext endpoint.
+ * `backend` serves HTTPS.
  */
 export const SERVICES = ["echo", "impostor", "stranger", "mixed", "backend"] as const;
 export type Service = (typeof SERVICES)[number];
@@ -30,11 +31,11 @@ export interface WorkloadMesh {
   weir(...args: string[]): Promise<string>;
   /** Requests that reached `impostor` or `stranger`. */
   wrongRequests(): number;
-  /** Afterwards the former root is not trusted, and no connection to `echo` is left. */
+  /** Rotates the root CA until the old root is untrusted, and restarts the agent of `echo` to close its connections. */
   replaceRoot(): Promise<void>;
 }
 
-/** A strict cluster, an agent that keeps a workload's folder, and the servers of `SERVICES`. */
+/** Starts a strict cluster, an agent that maintains a workload's identity folder, and the servers of `SERVICES`. */
 export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
   const { weir, access } = await startCluster(stage);
   const agent = async (name: string, ...flags: string[]) => {
@@ -128,7 +129,7 @@ async function startCluster(stage: Stage) {
 
 const pairOf = ({ cert, key }: { cert: string; key: string }) => ({ cert, key });
 
-/** Answers each unary call of gRPC with `NAME hello`, whatever its caller. @returns its address */
+/** Responds to every unary gRPC call with `NAME hello`, without checking the caller. @returns the address */
 async function serve(
   stage: Stage,
   server: Pick<Http2Server, "on" | "listen" | "close" | "address">,

@@ -1,4 +1,4 @@
-/** The client process of the library's run: a program that calls two services of the mesh. Argument: CONTROL_PLANE. */
+/** The client process of the `library` run, which calls two services of the mesh. Argument: CONTROL_PLANE. */
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { LibraryLoad } from "./library-load.ts";
 import {
@@ -14,7 +14,7 @@ const mesh = await Mesh.connect({
   controlPlane: [controlPlane],
   id: "client",
   subscribe: [HTTP_SERVICE, GRPC_SERVICE],
-  // Its calls may happen twice: they only read.
+  // The calls are read-only, so retries are safe.
   grpc: { retryUnavailable: true },
 });
 let load: LibraryLoad | undefined;

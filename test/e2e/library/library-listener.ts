@@ -6,7 +6,7 @@ import type { ClientAnswer, ClientCommand, ClientReport } from "./library-protoc
 
 const CLIENT_FILE = fileURLToPath(new URL("library-client.ts", import.meta.url));
 
-/** The client process of the library's run, as the run talks to it. */
+/** Controls the client process of the `library` run over IPC. */
 export class LibraryClient {
   readonly #child: ChildProcess;
 
@@ -28,7 +28,7 @@ export class LibraryClient {
     this.#child.send(command);
   }
 
-  /** Which instances answered since the last call. */
+  /** Returns the instances that responded since the previous call of this method. */
   async names(): Promise<readonly string[]> {
     const answer = await this.#ask({ do: "names" });
     return answer.is === "names" ? answer.names : [];

@@ -1,4 +1,4 @@
-/** Calls both services through one mesh at a steady rate, whatever the answers take. */
+/** An open-loop load on the HTTP and the gRPC service, sent through the Weir library. */
 import { credentials, Metadata } from "@grpc/grpc-js";
 import { request } from "undici";
 import type { Mesh } from "../../../src/apps/library/main.ts";
@@ -7,11 +7,11 @@ import { type ClientReport, GRPC_SERVICE, HTTP_SERVICE } from "./library-protoco
 
 const TICK_MS = 5;
 
-/** Of the requests: answers that take a while, and bodies that cannot be sent twice. */
+/** The periods, in requests, of slow requests and of non-retryable POSTs. */
 const SLOW_EVERY = 50;
 const POST_EVERY = 5;
 
-/** Above every answer's time, below the time of a run. */
+/** Longer than any response time, and shorter than a run. */
 const CALL_TIMEOUT_MS = 10_000;
 
 const MAX_FAILURES_KEPT = 10;
@@ -34,14 +34,14 @@ export class LibraryLoad {
     this.#timer = setInterval(() => this.#tick(requestsPerSecond), TICK_MS);
   }
 
-  /** Who answered since the last call. */
+  /** Returns the instances that responded since the previous call of this method. */
   names(): string[] {
     const names = [...this.#names];
     this.#names.clear();
     return names;
   }
 
-  /** Sends nothing more, and reports when everything is answered. */
+  /** Stops sending, waits for the requests in flight, and returns the report. */
   async finish(): Promise<ClientReport> {
     clearInterval(this.#timer);
     const seconds = (performance.now() - this.#startedAt) / 1_000;
@@ -84,7 +84,7 @@ export class LibraryLoad {
       });
   }
 
-  /** Half by `fetch`, half by `request`: both doors lead to the same mesh. */
+  /** Alternates between `mesh.fetch` and undici's `request`, to test both APIs. */
   async #http(i: number, isSlow: boolean, isPost: boolean): Promise<string> {
     const url = `http://${HTTP_SERVICE}.weir/${isSlow ? "slow" : ""}`;
     const options = isPost ? { method: "POST", body: "hello" } : { method: "GET" };

@@ -1,15 +1,13 @@
-/** What the run of the library tells its client process, and what it hears. */
+/** The IPC messages between the `library` run and its client process. */
 
-/** A service of each protocol. */
 export const HTTP_SERVICE = "items";
 export const GRPC_SERVICE = "checks";
 
-/** Both in the same run: a program that serves HTTP and one that serves gRPC. */
 export type ServiceKind = "http" | "grpc";
 
 export type ClientCommand =
   | { readonly do: "start"; readonly requestsPerSecond: number }
-  /** Only requests that may happen twice from here on: what is killed cannot be asked what it did. */
+  /** Switches to idempotent requests, because only those can be retried after an instance is killed. */
   | { readonly do: "only-idempotent" }
   | { readonly do: "names" }
   | { readonly do: "finish" };
@@ -17,12 +15,12 @@ export type ClientCommand =
 export interface ClientReport {
   readonly requests: number;
   readonly failed: number;
-  /** The first ones, in words. */
+  /** Descriptions of the first failures. */
   readonly failures: readonly string[];
   readonly seconds: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** In flight after the last answer: what was never counted out. */
+  /** The library's in-flight count after the last response. A value above 0 is a leak. */
   readonly leftInFlight: number;
 }
 

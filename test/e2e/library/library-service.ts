@@ -1,7 +1,6 @@
 /**
- * A program that serves HTTP or gRPC and joins the mesh through the library. SIGTERM ends it as a
- * deployment does: `close` drains, and the process exits the instant that it resolves.
- * Arguments: KIND ID CONTROL_PLANE.
+ * An HTTP or gRPC server that registers through the library. On SIGTERM, it drains through `close` and exits as soon as
+ * that resolves. Arguments: KIND ID CONTROL_PLANE.
  */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -16,10 +15,10 @@ import { GRPC_SERVICE, HTTP_SERVICE } from "./library-protocol.ts";
 
 const [kind = "", id = "", controlPlane = ""] = process.argv.slice(2);
 
-/** Some answers take this long, so that a drain has something to wait for. */
+/** The duration of slow responses, which give a drain requests to wait for. */
 const SLOW_MS = 300;
 
-/** A short lease: what is killed leaves the lists while the run still looks. */
+/** Short enough for a killed instance to expire during the run. */
 const LEASE = "5s";
 
 async function serveHttp(): Promise<number> {
@@ -35,8 +34,8 @@ async function serveHttp(): Promise<number> {
 }
 
 /**
- * Names itself in a header: the health protocol has no room for it. With the answer, as unary
- * services do: gRPC repeats no call whose headers have come.
+ * Returns the instance id in a header, because the health protocol has no field for it. The header is sent only with
+ * the response, because gRPC does not retry a call after receiving headers.
  */
 const check: handleUnaryCall<HealthCheckRequest, HealthCheckResponse> = (call, callback) => {
   const answer = (): void => {

@@ -18,10 +18,10 @@ import {
 
 const SERVICE_FILE = fileURLToPath(new URL("library-service.ts", import.meta.url));
 
-/** A drain waits for answers of 0.3 s; the rest is patience with a busy machine. */
+/** A drain waits for responses of 0.3 s. The rest is a margin for a busy machine. */
 const END_TIMEOUT_MS = 20_000;
 
-/** Longer than the killed one's lease of 5 s: the client must live through all of it. */
+/** Longer than the killed instance's 5 s lease, so that the client is tested until the lease expires. */
 const AFTER_KILL_MS = 8_000;
 
 const KINDS: readonly ServiceKind[] = ["http", "grpc"];
@@ -38,9 +38,9 @@ interface Served {
 }
 
 /**
- * A client that calls an HTTP and a gRPC service through the library, while every instance of
- * both is replaced: the first ones end on SIGTERM and drain themselves, one of each is drained by
- * an operator and killed at SAFE, and one of each is killed without a word. No call may fail.
+ * Calls an HTTP and a gRPC service through the library while all instances are replaced. Per service, one instance is
+ * drained by an operator and killed at SAFE, one is killed without warning, and the others drain themselves on SIGTERM.
+ * No call may fail.
  */
 export function library(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -96,7 +96,7 @@ async function successor(setting: Setting, kind: ServiceKind, old: Served): Prom
   await waitUntil(`the client calls ${id}`, async () => (await client.names()).includes(id));
 }
 
-/** As a deployment does it. @returns how long the old one took to end. */
+/** Starts a successor, then sends SIGTERM to `old`. @returns how long `old` took to exit, in ms */
 async function replace(setting: Setting, kind: ServiceKind, old: Served): Promise<number> {
   await successor(setting, kind, old);
   const startedAt = performance.now();
@@ -126,7 +126,7 @@ async function drainAndKill(setting: Setting, kind: ServiceKind, old: Served): P
 async function killUnannounced(setting: Setting, kind: ServiceKind, old: Served): Promise<void> {
   await successor(setting, kind, old);
   setting.client.send({ do: "only-idempotent" });
-  // Bodies that are on their way may not be sent twice: let them arrive.
+  // Lets the POSTs in flight finish, because they cannot be retried.
   await delay(1_000);
   old.program.signal("SIGKILL");
   await old.program.exited;

@@ -3,7 +3,7 @@ import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { rateLimit } from "./rate-limit.ts";
 
-test("agents at three replicas share one rate, also when the demand shifts and the control plane dies", async (context) => {
+test("agents at three replicas enforce one shared rate limit, even after a demand shift or a control plane outage", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   const { result, shortfalls } = await rateLimit(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

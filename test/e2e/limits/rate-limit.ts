@@ -13,14 +13,14 @@ import { Stage } from "../harness/stage.ts";
 const LIMIT = 200;
 const MAX_ERROR = 0.1;
 
-/** Shares follow a change within some reports. */
+/** The wait for the agents' shares of the limit to adapt to a change in demand, which takes several reports. */
 const SETTLE_MS = 5_000;
 const MEASURE_MS = 8_000;
 
-/** A share of the limit and of every demand, and a shorter measurement. */
+/** For small runs: the factor that scales the limit and all demands, and a shorter measurement. */
 const SMALL = { share: 0.25, measureMs: 3_000 };
 
-/** Three agents with unequal demand, each at another replica, share one rate. */
+/** Checks that three agents with unequal demand, each at a different replica, enforce one shared rate limit. */
 export function rateLimit(scale: Scale, say: (line: string) => void): Promise<Run> {
   const { share, measureMs } = scale.isSmall ? SMALL : { share: 1, measureMs: MEASURE_MS };
   const limit = share * LIMIT;
@@ -90,12 +90,12 @@ export function rateLimit(scale: Scale, say: (line: string) => void): Promise<Ru
 }
 
 interface Counts {
-  /** Each agent's requests a second. */
+  /** The allowed requests per second, for each agent. */
   readonly allowed: readonly number[];
   readonly refused: number;
 }
 
-/** Sends requests by the clock, whatever the responses are. */
+/** An open-loop load generator with an adjustable rate per agent. */
 class Load {
   readonly failures: string[] = [];
   readonly #pool = new HttpAgent({ keepAlive: true });

@@ -6,13 +6,13 @@ import { type Mesh, SERVICE_NAMES } from "./mesh.ts";
 import { Supervised } from "./supervised.ts";
 import { PORTS } from "./zones.ts";
 
-/** Of each caller: 32 requests a second in all. */
+/** The interval between each caller's requests. Four callers send 32 requests per second in total. */
 const PAUSE_MS = 125;
 
-/** Longer than an agent's own limit, so that its reason is recorded. */
+/** Longer than the agent's request timeout, so that the agent's error is recorded. */
 const REQUEST_TIMEOUT_MS = 20_000;
 
-/** Beside the agent of its zone. */
+/** The gateway's ports, which must differ from those of the agent on the same machine. */
 const GATEWAY_PORTS = { http: 8080, admin: 15002 };
 
 const PROGRAM = fileURLToPath(new URL("web-program.ts", import.meta.url));
@@ -27,13 +27,13 @@ export interface Caller {
   readonly process: Supervised;
   readonly origin: string;
   readonly adminOrigin: string;
-  /** Follows the name of a service in `Host`. */
+  /** The domain that follows the service name in the `Host` header. */
   readonly domain: string;
-  /** Of an agent's instance of `web`, which only probes call. */
+  /** The inbound address of the agent's `web` instance, which only security probes call. */
   readonly inbound?: string;
 }
 
-/** An agent in each zone, and a gateway in the last one. */
+/** Starts an agent in each zone, and a gateway in the last zone. */
 export function startCallers(mesh: Mesh): Promise<Caller[]> {
   const starts = mesh.zones.flatMap(({ callerMachine: machine }, zone) => {
     const listen = `${machine.ip}:${PORTS.proxy}`;
@@ -64,7 +64,7 @@ export function startCallers(mesh: Mesh): Promise<Caller[]> {
   return Promise.all(starts);
 }
 
-/** Sends requests at a fixed rate, whether or not the former ones have ended, until the run ends. */
+/** Sends an open-loop load at a fixed rate until the run ends. */
 export function sendLoad({ recorder }: Mesh, { name, origin, domain }: Caller): void {
   const send = async (service: string) => {
     const record = await recorder.timed(async () => {

@@ -4,10 +4,10 @@ import type { StampRecord } from "./history.ts";
 import type { Mesh } from "./mesh.ts";
 import { pick, ZONES } from "./schedule.ts";
 
-/** The first one's Route is only replaced; the second one's is also deleted. */
+/** The services whose Routes change. The Route of `orders` is only replaced; that of `mail` is also deleted. */
 const CHANGED = ["orders", "mail"] as const;
 
-/** Makes the next change of a Route, as an operator does, and records it. */
+/** Applies or deletes a Route with the CLI, and records the change. */
 export async function changeRoute(mesh: Mesh, random: Random): Promise<void> {
   const { changes } = mesh.recorder.history;
   const service = pick(random, CHANGED);
@@ -27,7 +27,7 @@ export async function changeRoute(mesh: Mesh, random: Random): Promise<void> {
   changes.push({ service, stamp, ...record });
 }
 
-/** Asks each replica for the Routes that it has. */
+/** Reads the stamps of the changed Routes from each replica. */
 export async function readStamps(mesh: Mesh): Promise<StampRecord[]> {
   const readings = mesh.replicas.map(async (replica) => {
     const { exit, stdout, startMs, endMs } = await mesh.recorder.timed(() =>

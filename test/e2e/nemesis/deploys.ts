@@ -4,26 +4,26 @@ import { type Instance, startInstance } from "./instance.ts";
 import { type Mesh, SERVICES } from "./mesh.ts";
 import { pick, ZONES } from "./schedule.ts";
 
-/** Two processes of one id run side by side for that long, at most. */
+/** The maximum time for which two processes with the same id run concurrently. */
 const OVERLAP_MS = 30_000;
 
 type Strategy = "new-id" | "same-id-beside" | "same-id-after-leave" | "same-id-after-crash";
 
 const RESTARTS = ["same-id-after-leave", "same-id-after-crash"] as const;
 
-/** The id of a Nacos instance is its address, which no two processes of a run share. */
+/** Deploy strategies by service. Nacos instances always get a new id, because the id is the address. */
 const STRATEGIES: Readonly<Record<string, readonly Strategy[]>> = {
   orders: ["new-id"],
   ledger: ["same-id-beside", "same-id-beside", ...RESTARTS],
   stock: ["new-id"],
 };
 
-/** The instances of one service, and their replacement. */
+/** Starts the instances of one service, and replaces them in rolling deploys. */
 export class Deployment {
   readonly #mesh: Mesh;
   readonly #service: string;
   readonly #random: Random;
-  /** Those that deploys replace, the oldest first. */
+  /** The instances that deploys replace, oldest first. */
   readonly #rolling: Instance[] = [];
   #ids = 0;
 
@@ -33,7 +33,7 @@ export class Deployment {
     this.#random = random;
   }
 
-  /** Two with agents, which are all replaced. Other services also have one at each replica that stays. */
+  /** Starts two replaceable instances if agents register them, else one plus a permanent instance per zone. */
   async start(): Promise<void> {
     const way = SERVICES[this.#service];
     const staying = (way === "agent" ? [] : ZONES).map((zone) => {
@@ -44,7 +44,7 @@ export class Deployment {
     for (let count = way === "agent" ? 2 : 1; count > 0; count--) await this.#add(this.#newId());
   }
 
-  /** Replaces the oldest instance. A new one that does not become ready holds the deploy up. */
+  /** Replaces the oldest instance. Blocks until the new instance is ready. */
   async deploy(): Promise<void> {
     const old = this.#rolling.shift();
     if (old === undefined) return;

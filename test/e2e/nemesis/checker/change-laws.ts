@@ -7,7 +7,7 @@ interface Reading extends Span {
   readonly stamp?: number | undefined;
 }
 
-/** Without a fault, every change is confirmed. */
+/** Reports Route changes that failed although no fault was active. */
 export function refusedChanges(timeline: Timeline): Violation[] {
   return timeline.history.changes.flatMap((change) => {
     const { failure, service, startMs } = change;
@@ -16,7 +16,7 @@ export function refusedChanges(timeline: Timeline): Violation[] {
   });
 }
 
-/** A confirmed change comes into force everywhere, and no caller goes back behind one that it has applied. */
+/** Reports confirmed Route changes that did not take effect everywhere, or that a caller applied and then reverted. */
 export function lostChanges(timeline: Timeline): Violation[] {
   const { requests, last, changes } = timeline.history;
   const readings: Reading[] = [
@@ -30,7 +30,7 @@ export function lostChanges(timeline: Timeline): Violation[] {
   });
 }
 
-/** @param changes of one service, which are made one after the other */
+/** @param changes the sequential changes of one service */
 function lostAt(
   timeline: Timeline,
   subject: string,
@@ -53,7 +53,7 @@ function lostAt(
     };
     if (index < owed) broken("change-lost", owed);
     else if (index < seen.index && startMs > seen.atMs) broken("change-undone", seen.index);
-    // All deletions look alike, so none proves how far the viewer has come.
+    // All deletions have stamp 0, so a deletion does not show which change the viewer has reached.
     else if (index > seen.index && stamp !== 0) Object.assign(seen, { index, atMs: endMs });
   }
   return violations;

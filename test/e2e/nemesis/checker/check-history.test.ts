@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { emptyHistory, type History, type ProcessRecord, type ViewRecord } from "../history.ts";
 import { checkHistory } from "./check-history.ts";
 
-/** Times are in seconds. */
+/** Builds a span in milliseconds from times in seconds. */
 const span = (from: number, to = from) => ({ startMs: from * 1_000, endMs: to * 1_000 });
 const by = (replica: string, at: number) => ({ replica, ...span(at) });
 
-/** From 100 s to 200 s; all is owed again at 233 s. */
+/** A partition from 100 s to 200 s. All guarantees apply again at 233 s. */
 const SPLIT = { name: "split", ...span(100, 200) };
 
 function aProcess(port: number, readyAt: number, more: Partial<ProcessRecord> = {}): ProcessRecord {
@@ -14,7 +14,7 @@ function aProcess(port: number, readyAt: number, more: Partial<ProcessRecord> = 
   return { service: "s", id: `s-${port}`, port, way: "agent", reports: [], ...times, ...more };
 }
 
-/** A client of Consul whose reports are confirmed every 5 s, except in the gap. */
+/** A Consul client whose heartbeats are confirmed every 5 s, except during the gap. */
 function reporting(port: number, [gapFrom, gapTo] = [0, 0]): ProcessRecord {
   const times = Array.from({ length: 80 }, (_, at) => 5 * at);
   const reports = times.filter((at) => at <= gapFrom || at >= gapTo).map((at) => by("r1", at));
@@ -155,7 +155,7 @@ test.each<[string, string, Partial<History>]>([
   ],
   ["never-ready", "a deploy hangs", { processes: [UNREADY] }],
   ["program-ended", "a replica crashes", { exits: [{ atMs: 1, program: "r1", exit: 1 }] }],
-])("%s is found when %s", (law, _, history) => {
+])("the history checker reports %s when %s", (law, _, history) => {
   expect(lawsBrokenBy(history)).toEqual([law]);
 });
 
@@ -213,11 +213,11 @@ test.each<[string, Partial<History>]>([
     "the later process has the id",
     { processes: [FIRST, SUCCESSOR], views: [aView(240, [2])], ...atEnd(aView(300, [2])) },
   ],
-])("no law is broken when %s", (_, history) => {
+])("the history checker reports no violation when %s", (_, history) => {
   expect(lawsBrokenBy(history)).toEqual([]);
 });
 
-test("a failed step of a recovery is a violation", () => {
+test("the history checker reports a failed recovery step as a violation", () => {
   const step = { name: "a machine returns", startMs: 0, endMs: 1 };
   const recoveries = [step, { ...step, failure: "it accepted a change" }];
   expect(checkHistory({ ...emptyHistory(), recoveries })).toMatchObject([

@@ -24,13 +24,13 @@ const LAWS: readonly ((timeline: Timeline) => Violation[])[] = [
   failedRecoveries,
 ];
 
-/** Judges a history by all laws. @returns the earliest first */
+/** Checks a history against all invariants. @returns the violations, earliest first */
 export function checkHistory(history: History): Violation[] {
   const timeline = new Timeline(history);
   return LAWS.flatMap((law) => law(timeline)).sort((a, b) => a.atMs - b.atMs);
 }
 
-/** One line for each law and subject. */
+/** Formats the violations as one line per law and subject. */
 export function summarise(violations: readonly Violation[]): string[] {
   const groups = Map.groupBy(violations, ({ law, subject }) => `${law}: ${subject}`);
   return [...groups].map(([title, group]) => {

@@ -1,7 +1,10 @@
 import { NO_IDENTITY, type ProbeRecord } from "../history.ts";
 import { overlap, SPREAD_MS, type Timeline, type Violation } from "./timeline.ts";
 
-/** No replica or agent accepts a caller without an identity, nor a credential that it has refused, or whose end is due. */
+/**
+ * Reports probes that were accepted without an identity, or with a credential that the replica or agent had already
+ * rejected or should have known to be invalid.
+ */
 export function wronglyAllowed(timeline: Timeline): Violation[] {
   const groups = Map.groupBy(timeline.history.probes, (one) => `${one.viewer} ${one.credential}`);
   return [...groups.values()].flatMap((probes) => {
@@ -14,7 +17,7 @@ export function wronglyAllowed(timeline: Timeline): Violation[] {
   });
 }
 
-/** Without a fault, a valid credential is accepted. This also shows that the probes can get through. */
+/** Reports valid credentials that were rejected while no fault was active. Also verifies that the probes work. */
 export function wronglyRefused(timeline: Timeline): Violation[] {
   const { probes, trustChanges } = timeline.history;
   return probes.flatMap((probe) => {
@@ -33,7 +36,7 @@ interface Reason {
   readonly text: string;
 }
 
-/** @param probes of one credential at one viewer */
+/** @param probes the probes of one credential at one replica or agent */
 function reasonsToRefuse(timeline: Timeline, probes: readonly ProbeRecord[]): Reason[] {
   const { viewer, credential } = probes[0] as ProbeRecord;
   if (credential === NO_IDENTITY) return [{ fromMs: 0, text: "although the mesh is strict" }];
@@ -52,8 +55,9 @@ function reasonsToRefuse(timeline: Timeline, probes: readonly ProbeRecord[]): Re
 }
 
 /**
- * One that shows knowledge of the end, unlike a refusal for a wrong clock or an unknown root. A deleted token is only "not known",
- * as is one that the viewer has not heard of: that proves something once it was accepted there, with the same disk.
+ * Finds the first rejection that proves the viewer knew of a revocation or deletion. Clock and unknown-root errors do
+ * not. A deleted token looks like an unknown one, so it counts only if the viewer accepted it earlier with the same
+ * disk.
  */
 function firstRefusal(
   { history }: Timeline,

@@ -2,7 +2,7 @@ import type { ViewRecord } from "../history.ts";
 import { nameOf, type Timeline, type Violation } from "./timeline.ts";
 import { violationIn } from "./view-laws.ts";
 
-/** Once all is repaired, everybody lists the latest process of each id that runs, and no other. */
+/** Checks that, after all repairs, every viewer lists exactly the latest running process of each instance id. */
 export function wrongEnd(timeline: Timeline): Violation[] {
   const { views, stamps } = timeline.history.last;
   const unanswered = stamps
@@ -18,7 +18,7 @@ export function wrongEnd(timeline: Timeline): Violation[] {
   ];
 }
 
-/** Every process that was left to run has become ready. */
+/** Reports processes that were not stopped but never became ready. */
 export function neverReady({ history }: Timeline): Violation[] {
   return history.processes
     .filter(({ readyMs, stoppedMs }) => readyMs === undefined && stoppedMs === undefined)
@@ -30,7 +30,7 @@ export function neverReady({ history }: Timeline): Violation[] {
     }));
 }
 
-/** No program ends by itself. */
+/** Reports programs that exited unexpectedly. */
 export function unaskedExits({ history }: Timeline): Violation[] {
   return history.exits.map(({ atMs, program, exit }) => ({
     ...{ law: "program-ended", atMs },
@@ -38,7 +38,7 @@ export function unaskedExits({ history }: Timeline): Violation[] {
   }));
 }
 
-/** The cluster regains its redundancy, and shuts out the machines that a rebuild has revoked. */
+/** Reports failed recovery steps, such as restoring redundancy or rejecting machines that a rebuild revoked. */
 export function failedRecoveries({ history }: Timeline): Violation[] {
   return history.recoveries.flatMap(({ name, failure, startMs }) =>
     failure === undefined

@@ -8,7 +8,7 @@ import {
   type Violation,
 } from "./timeline.ts";
 
-/** No request fails while its service has a live instance that the caller can know. */
+/** Reports requests that failed although the caller should have known a live instance of the service. */
 export function failedRequests(timeline: Timeline): Violation[] {
   return timeline.history.requests.flatMap((request) => {
     const { caller, service, failure, startMs } = request;
@@ -23,13 +23,13 @@ function ableToServe(timeline: Timeline, request: RequestRecord) {
   const { caller, service } = request;
   const { faults } = timeline.history;
   if (faults.some((fault) => fault.stops?.includes(caller) && overlap(fault, request))) return [];
-  // One that restarts serves from its disk until it reaches a replica.
+  // A restarted caller uses its saved endpoints until it reaches a replica, so it counts as cut off.
   const isCutOff = faults.some(
     ({ cutsOff = [], stops = [], startMs, endMs }) =>
       [...cutsOff, ...stops].includes(caller) &&
       overlap({ startMs, endMs: endMs + RECOVERY_MS + SPREAD_MS }, request),
   );
-  // Only an agent's /serving promises that callers can learn of an instance.
+  // Only an agent's /serving endpoint guarantees that callers can discover an instance.
   const ready = isCutOff
     ? []
     : timeline.live(service, request).filter(({ way }) => way === "agent");

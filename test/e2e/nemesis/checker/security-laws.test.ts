@@ -9,15 +9,15 @@ import {
 } from "../history.ts";
 import { checkHistory } from "./check-history.ts";
 
-/** Times are in seconds. */
+/** Builds a span in milliseconds from times in seconds. */
 const span = (from: number, to = from) => ({ startMs: from * 1_000, endMs: to * 1_000 });
 
-/** From 100 s to 200 s; all is owed again at 233 s. */
+/** A partition from 100 s to 200 s. All guarantees apply again at 233 s. */
 const SPLIT = { name: "split", ...span(100, 200) };
 
 const ISSUE: TrustChangeRecord = { action: "issue", subjects: ["h"], replica: "r1", ...span(0) };
 
-/** The holder `h` is issued at the start, and revoked at replica `r1`. */
+/** A history in which the holder `h` is issued at the start, and revoked at replica `r1` at second `at`. */
 function revokedAt(at: number, more: Partial<TrustChangeRecord> = {}): Partial<History> {
   return { trustChanges: [ISSUE, { ...ISSUE, action: "revoke", ...span(at), ...more }] };
 }
@@ -105,7 +105,7 @@ test.each<[string, string, Partial<History>]>([
     "a replica refuses the operator at the end",
     atEnd({ attempts: [{ ...ISSUE, ...span(300), failure: "unknown certificate" }] }),
   ],
-])("%s is found when %s", (law, _, history) => {
+])("the history checker reports %s when %s", (law, _, history) => {
   expect(lawsBrokenBy(history)).toEqual([law]);
 });
 
@@ -137,6 +137,6 @@ test.each<[string, Partial<History>]>([
     "a member that is cut off hears of a rotation late",
     { ...ROTATED, trusts: [trust(230), trust(234, { generation: 2 })] },
   ],
-])("no law is broken when %s", (_, history) => {
+])("the history checker reports no security violation when %s", (_, history) => {
   expect(lawsBrokenBy(history)).toEqual([]);
 });

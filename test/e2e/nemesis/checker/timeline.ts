@@ -6,31 +6,34 @@ import {
   type Span,
 } from "../history.ts";
 
-/** After a repair: 15 s until NATS and replicas notice, and 10 s until they agree (docs/reference/guarantees.md, B1 and B4). */
+/**
+ * The recovery time after a repair: 15 s for NATS and the replicas to notice, plus 10 s to converge
+ * (docs/reference/guarantees.md, B1 and B4).
+ */
 export const RECOVERY_MS = 25_000;
 
-/** Without a fault, a change is everywhere in milliseconds; the rest is for a busy machine. */
+/** The time allowed for a change to propagate. It normally takes milliseconds; the rest is for a busy machine. */
 export const SPREAD_MS = 8_000;
 
-/** A replica waits 30 s from its start, which is some seconds before the end of its fault. */
+/** A replica waits 30 s for its peers. This is shorter, because the replica starts before its fault ends. */
 const WAITS_FOR_PEERS_MS = 20_000;
 
-/** A report that comes later than this share of its lease may have come too late. */
+/** The fraction of a lease within which a heartbeat counts as on time. */
 const LEASE_SHARE = 0.8;
 
-/** A law that a history breaks. */
+/** A violation of an invariant ("law") in a recorded history. */
 export interface Violation {
   readonly law: string;
   readonly atMs: number;
-  /** The same for all violations that one cause is likely to explain. */
+  /** Groups the violations that probably have the same cause. */
   readonly subject: string;
   readonly detail: string;
 }
 
-/** What the mesh owes at each moment of a history. */
+/** Determines which guarantees apply at each moment of a recorded history. */
 export class Timeline {
   readonly history: History;
-  /** The faults with their recovery, by their start. */
+  /** The spans of all faults and stalls, including their recovery time, sorted by start. */
   readonly #troubles: readonly Span[];
   readonly #stalls: readonly Span[];
 
@@ -47,12 +50,12 @@ export class Timeline {
     this.#troubles = [...faults, ...this.#stalls].sort((a, b) => a.startMs - b.startMs);
   }
 
-  /** Whether no fault, and no recovery from one, overlaps it. */
+  /** Whether the span overlaps no fault and no recovery period. */
   isCalm(span: Span): boolean {
     return !this.#troubles.some((trouble) => overlap(trouble, span));
   }
 
-  /** From when everybody must know what happened at that time. No later fault excuses forgetting it. */
+  /** The deadline by which all nodes must know of an event at `atMs`. Later faults do not excuse losing it. */
   knownFrom(atMs: number): number {
     let fromMs = atMs;
     for (const trouble of this.#troubles) {
@@ -61,7 +64,7 @@ export class Timeline {
     return fromMs + SPREAD_MS;
   }
 
-  /** Whether the replica lost its disk before it had to have told the others. */
+  /** Whether the confirming replica lost its disk before the change was guaranteed to have replicated. */
   mayBeLost({ replica, ...span }: Confirmation): boolean {
     const untold = this.#untilKnown(span);
     return this.history.faults.some(
@@ -72,7 +75,7 @@ export class Timeline {
     );
   }
 
-  /** Those of a service that are ready and report during the whole span, and are the latest of their id. */
+  /** The service's processes that are ready, renew their lease, and own their id throughout the span. */
   live(service: string, span: Span): ProcessRecord[] {
     if (this.#stalls.some((stall) => overlap(stall, span))) return [];
     return this.history.processes.filter(
@@ -80,14 +83,14 @@ export class Timeline {
     );
   }
 
-  /** The live ones that everybody must know by then. */
+  /** The live processes that all nodes must know at the start of the span. */
   due(service: string, span: Span): ProcessRecord[] {
     return this.live(service, span).filter(
       (one) => this.knownFrom(this.#liveSince(one, span) ?? span.endMs) <= span.startMs,
     );
   }
 
-  /** Whether it still runs at that time, and no later process has its id. */
+  /** Whether the process still runs at `atMs`, and no later process has taken its id. */
   holdsItsId(one: ProcessRecord, atMs: number): boolean {
     if (one.stoppedMs !== undefined && one.stoppedMs <= atMs) return false;
     return !this.history.processes.some(
@@ -96,7 +99,7 @@ export class Timeline {
     );
   }
 
-  /** Whether its one registration, which its client never repeats, may have been lost with a disk. */
+  /** Whether a disk wipe may have lost the process's registration, which its client never repeats. */
   mayBeForgotten({ way, reports, startedMs }: ProcessRecord, atMs: number): boolean {
     if (way !== "consul-http") return false;
     const wipes = this.history.faults
@@ -107,14 +110,14 @@ export class Timeline {
     return reports.every((report) => this.mayBeLost(report)) || wipes.some(isLastCopyLost);
   }
 
-  /** Whether all replicas have restarted, and need not have met since. */
+  /** Whether all replicas have restarted and may not have synchronized yet. */
   isRebuilding(span: Span): boolean {
     return this.history.faults.some(
       (fault) => fault.isTotal && overlap(this.#untilKnown(fault), span),
     );
   }
 
-  /** Whether a replica has waited in vain for its peers since a restart. It cannot tell whether all are cut off, and serves what it has. */
+  /** Whether a restarted replica may have timed out waiting for its peers, and so serves only its own state. */
   servesAlone(replica: string, span: Span): boolean {
     return this.history.faults.some(
       (fault) =>
@@ -135,7 +138,7 @@ export class Timeline {
   }
 }
 
-/** The start of the unbroken series of confirmed reports that covers the span. */
+/** The start of the unbroken series of confirmed heartbeats that covers the span. */
 function reportingSince({ reports }: ProcessRecord, leaseMs: number, span: Span) {
   let sinceMs: number | undefined;
   let untilMs = Number.NEGATIVE_INFINITY;
@@ -149,12 +152,10 @@ function reportingSince({ reports }: ProcessRecord, leaseMs: number, span: Span)
     : undefined;
 }
 
-/** Whether they have a moment in common. */
 export function overlap(a: Span, b: Span): boolean {
   return a.startMs <= b.endMs && b.startMs <= a.endMs;
 }
 
-/** For people. */
 export function nameOf({ id, port }: ProcessRecord): string {
   return `${id} (port ${port})`;
 }

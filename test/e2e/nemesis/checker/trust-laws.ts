@@ -1,7 +1,7 @@
 import type { TrustChangeRecord, TrustRecord } from "../history.ts";
 import type { Timeline, Violation } from "./timeline.ts";
 
-/** A confirmed revocation or rotation reaches every member, and none forgets one. */
+/** Reports members that missed or lost a confirmed revocation or CA rotation. */
 export function lostTrust(timeline: Timeline): Violation[] {
   const { trusts, trustChanges, lastTrust } = timeline.history;
   const members = Map.groupBy([...trusts, ...lastTrust.members], ({ viewer }) => viewer);
@@ -20,14 +20,17 @@ export function lostTrust(timeline: Timeline): Violation[] {
   );
 }
 
-/** Without a fault, every change of trust is confirmed. */
+/** Reports credential or CA changes that failed although no fault was active. */
 export function refusedTrustChanges(timeline: Timeline): Violation[] {
   return timeline.history.trustChanges
     .filter((change) => change.failure !== undefined && timeline.isCalm(change))
     .map((change) => refusal("change-refused", change));
 }
 
-/** Once all is repaired, the operator is obeyed by every replica, all have one root, and members have renewed. */
+/**
+ * Checks that, after all repairs, every replica accepts the operator, all nodes share one root, and all members have
+ * renewed their certificates.
+ */
 export function wrongTrustAtEnd({ history: { lastTrust } }: Timeline): Violation[] {
   const { attempts, members, roots } = lastTrust;
   const all = [...roots, ...members];

@@ -1,7 +1,7 @@
 import type { ViewRecord } from "../history.ts";
 import { nameOf, SPREAD_MS, type Timeline, type Violation } from "./timeline.ts";
 
-/** A viewer may refuse to answer while it is in trouble, but what it says is true. */
+/** Reports registry responses with missing or deregistered instances, and errors while no fault was active. */
 export function misleadingViews(timeline: Timeline): Violation[] {
   return timeline.history.views.flatMap((view) =>
     view.refusal === undefined
@@ -10,7 +10,7 @@ export function misleadingViews(timeline: Timeline): Violation[] {
   );
 }
 
-/** No replica tells a client that reports in time that its instance is unknown. */
+/** Reports replicas that answered a timely heartbeat with "unknown instance". */
 export function wrongDenials(timeline: Timeline): Violation[] {
   const { denials, processes } = timeline.history;
   return denials.flatMap((denial) => {
@@ -22,7 +22,7 @@ export function wrongDenials(timeline: Timeline): Violation[] {
   });
 }
 
-/** Names the viewer, the registry and the service. */
+/** Creates a violation whose subject names the view's service, registry and viewer. */
 export function violationIn(view: ViewRecord, law: string, detail: string): Violation {
   const subject = `${view.service} in ${view.registry} at ${view.viewer}`;
   return { law, atMs: view.startMs, subject, detail };

@@ -4,10 +4,10 @@ import { httpCall } from "../http-call.ts";
 import { Supervised } from "../supervised.ts";
 import type { Registrant, Registrar } from "./registrar.ts";
 
-/** As often as a deploy tool asks. */
+/** The readiness polling interval, typical of a deploy tool. */
 const READY_POLL_MS = 250;
 
-/** Starts the agent beside a program. It takes the requests for it at the port of the record. */
+/** Starts a sidecar agent that registers the program, and accepts its requests at `record.port`. */
 export async function startAgentRegistrar(
   { mesh, record, zone }: Registrant,
   programPort: number,
@@ -24,7 +24,7 @@ export async function startAgentRegistrar(
     ...{ id: name, controlPlane: mesh.addresses(zone), join: mesh.tokens.services },
     ...{ listen: `${network.ip}:${mesh.newPort()}`, admin, insecure: true },
     ...{ stateDir: join(stage.directory, name), drainDeadline: "5s", instances: [instance] },
-    // No machine can join while NATS has no majority, so the hosts of a deploy have joined before.
+    // No machine can join while NATS lacks a majority, so deploys reuse an identity that joined earlier.
     identity: join(stage.directory, "hosts-identity"),
   });
   const process = new Supervised(recorder, `http://${admin}/healthz`, () =>

@@ -5,12 +5,12 @@ import { REPORT_MS, type Registrant, type Registrar } from "./registrar.ts";
 
 type Request = Call & { readonly path: string };
 
-/** The calls of a registry's protocol. */
+/** The HTTP requests of the Consul or Eureka registration protocol. */
 export interface HttpProtocol {
   readonly port: "consul" | "eureka";
 
   readonly register: Request;
-  /** Not set if the server checks the instance. */
+  /** The heartbeat request. Not set if the server health-checks the instance. */
   readonly report?: Request;
   readonly deregister: Request;
 }
@@ -55,7 +55,7 @@ export class HttpRegistrar implements Registrar {
       const { status, confirmation } = await this.#send(report);
       if (status === 200) record.reports.push(confirmation);
       if (status !== 404) return;
-      // To Eureka's clients, 404 is the usual request to register again.
+      // Recorded only for Consul, because in Eureka a 404 is the normal way to request re-registration.
       if (port === "consul")
         mesh.recorder.history.denials.push({ ...confirmation, port: record.port });
     }

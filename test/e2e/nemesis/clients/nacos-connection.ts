@@ -5,20 +5,20 @@ import {
   RequestClient,
 } from "../../../../src/gen/nacos/nacos_grpc_service.ts";
 
-/** As Nacos' clients have it. */
+/** The request timeout of the official Nacos clients. */
 const TIMEOUT_MS = 3_000;
 
 /** The fields of responses that the run reads. */
 export interface NacosAnswer {
-  /** 0 without a response. */
+  /** The Nacos result code, or 0 if no response arrived. */
   readonly resultCode: number;
   readonly message?: string;
   readonly serviceInfo?: { readonly hosts: readonly { port: number; healthy: boolean }[] | null };
 }
 
-/** One connection for requests and the server's stream, as Nacos' clients open it. */
+/** One gRPC connection that carries both requests and the server's push stream, as in the Nacos clients. */
 export class NacosConnection {
-  /** The server ended the stream, or a request got no response. */
+  /** Whether the server ended the stream or a request failed. */
   isBroken = false;
   readonly #requests: RequestClient;
   readonly #cancel: () => void;

@@ -2,7 +2,7 @@ import { ZONES } from "../schedule.ts";
 import { NacosConnection } from "./nacos-connection.ts";
 import { REPORT_MS, type Registrant, type Registrar } from "./registrar.ts";
 
-/** It notices the end of its stream at once. */
+/** The polling interval. Short, because a real Nacos client notices a closed stream immediately. */
 const STEP_MS = 100;
 
 /** A client of Nacos: when its connection fails, it opens one to the next replica, and registers again. */

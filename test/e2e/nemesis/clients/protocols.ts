@@ -1,7 +1,7 @@
 import type { HttpProtocol } from "./http-registrar.ts";
 import { LEASE_MS, type Registrant } from "./registrar.ts";
 
-/** As Spring Cloud Consul registers, with heartbeats or with a check of its health page. */
+/** The requests that Spring Cloud Consul sends, with either a TTL check or an HTTP health check. */
 export function consulProtocol({ mesh, record }: Registrant): HttpProtocol {
   const { id, service, port, way } = record;
   const { ip } = mesh.network;
@@ -23,7 +23,7 @@ export function consulProtocol({ mesh, record }: Registrant): HttpProtocol {
   };
 }
 
-/** As Netflix's client registers. */
+/** The requests that Netflix's Eureka client sends. */
 export function eurekaProtocol({ mesh, record }: Registrant): HttpProtocol {
   const app = record.service.toUpperCase();
   const { ip } = mesh.network;

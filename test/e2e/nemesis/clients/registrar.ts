@@ -5,24 +5,24 @@ import type { Mesh } from "../mesh.ts";
 export interface Registrant {
   readonly mesh: Mesh;
   readonly record: ProcessRecord;
-  /** Whose replica it tries first. */
+  /** The zone whose replica the client tries first. */
   readonly zone: number;
-  /** Whether it knows only that replica, as a client of Consul usually does. */
+  /** Whether the client uses only its own zone's replica, as Consul clients usually do. */
   readonly isPinned: boolean;
 }
 
-/** Keeps one process registered, and notes in its record what replicas confirm. */
+/** Keeps one process registered, and adds the replicas' confirmations to the process's record. */
 export interface Registrar {
-  /** Deregisters it. */
+  /** Deregisters the process. */
   leave(): Promise<void>;
-  /** Ends without a word. */
+  /** Stops without deregistering. */
   crash(): Promise<void>;
-  /** Whether a call without an answer may still take effect, also on a later process of the same id. */
+  /** Whether an unanswered call may still take effect, possibly on a later process with the same id. */
   readonly isInDoubt: boolean;
 }
 
-/** The lease or TTL of all clients, as short as their users set it. */
+/** The lease or TTL of all clients: the shortest value in common use. */
 export const LEASE_MS = 15_000;
 
-/** Between two reports. */
+/** The interval between heartbeats. */
 export const REPORT_MS = 2_500;
