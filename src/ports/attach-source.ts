@@ -87,7 +87,6 @@ export interface AttachSession {
   close(): void;
 }
 
-/** Opens Attach sessions. */
 export interface AttachSource {
   open(
     destination: Destination,

@@ -53,28 +53,28 @@ export interface AttemptListener {
   /** Whether the endpoint should be asked to report its load with the response. */
   readonly wantsReport: boolean;
 
-  /** Sent to the endpoint in place of the client's `traceparent`. Default: that of the client is passed on, if there is one. */
+  /** Replaces the client's `traceparent` header. By default, the client's header is forwarded. */
   readonly traceparent?: string | undefined;
 
-  /** The endpoint told its load with the response. Called before `attemptEnded`, mostly once. */
+  /** Called with the load report from the response, before `attemptEnded` and usually once. */
   reported(report: LoadReport): void;
 
   /**
-   * For an agent beside the endpoint, which reports its load in its place: called when the response begins, for clients that
-   * ask. The endpoint then gets no such request.
-   * @param status of that response, as for `attemptEnded`
+   * Set when the endpoint's agent reports load on its behalf, so that the endpoint is not asked. Called when the
+   * response begins, if the client requested a report.
+   * @param status the response status, as for `attemptEnded`
    */
   readonly ownReport?: ((status: number) => ServedReport) | undefined;
 
   /**
-   * The first part of the response arrived, in an attempt that may last much longer (a stream): the response
-   * time counts until now, not until the end. Called at most once, before `attemptEnded`.
+   * Called when a long-lived response (a stream) begins, so that latency is measured up to this point. Called at most
+   * once, before `attemptEnded`.
    */
   responseBegan(): void;
 
   /**
-   * The same for a response whose time counts until its end in the statistics. Balancing goes by the first byte, because a
-   * download or a WebSocket says nothing about the endpoint's speed. May be called again.
+   * Called, possibly repeatedly, on the headers of a response that statistics time until its end. Balancing uses the
+   * time to first byte, because the duration of a download or WebSocket does not reflect the endpoint's speed.
    */
   headReceived?(): void;
 
@@ -84,26 +84,28 @@ export interface AttemptListener {
   /** The instance has replied on a TCP connection. Called at most once. */
   replied?(): void;
 
-  /** The client has closed its sending side. It has probably given up, but the attempt continues, because it may still read. */
+  /** Called when the client half-closes. It has probably disconnected, but may still read, so the attempt continues. */
   clientEnded?(): void;
 
-  /** Asked when the attempt finds no free connection in time. With `false`, it ends as `pool-full`. Default: it waits until its timeout. */
+  /**
+   * Called when no connection becomes free in time. Returning `false` ends the attempt as `pool-full`. By default, the
+   * attempt waits until its timeout.
+   */
   keepsWaiting?(): boolean;
 
   /**
-   * Asked at the head of the final response, before the client gets any of it. If the answer is `true`, the response is dropped
-   * for a retry, and the attempt ends as `refused`.
+   * Called on the final response's headers, before anything is relayed. Returning `true` discards the response for a
+   * retry, and ends the attempt as `refused`.
    */
   dropsResponse?(status: number): boolean;
 
-  /** The agent beside the endpoint refused the request; `cause` is the value of its header. Called before `attemptEnded`. */
+  /** Called before `attemptEnded` if the endpoint's agent rejected the request. `cause` comes from that agent's header. */
   refusedBy?(cause: string): void;
 
   /**
    * Called exactly once for each attempt.
-   *
-   * @param status of the response; 0 without one.
-   * @param detail what went wrong, for people; `""` on success.
+   * @param status the response status; 0 if there was no response.
+   * @param detail a human-readable error; `""` on success.
    */
   attemptEnded(end: AttemptEnd, status: number, detail: string): void;
 }
@@ -122,7 +124,7 @@ export type ReasonFlag =
   | "UT"
   /** An endpoint's response is not valid HTTP. */
   | "UP"
-  /** A guard cannot judge the request, because its keys or its service are not available. */
+  /** A guard cannot authorise the request, because its keys or its authorisation service are unavailable. */
   | "UA"
   /** Too many requests in flight. */
   | "UO"
@@ -141,30 +143,30 @@ export type ReasonFlag =
   /** The request is invalid. */
   | "BR";
 
-/** `not-sent`: the endpoint received nothing of the request; `broken`: its connection broke off without a response. */
+/** `not-sent`: the endpoint received none of the request. `broken`: the connection failed before a response. */
 export type SeenFailure = "not-sent" | "broken";
 
 /** The path that is forwarded to an endpoint. */
 export interface RoutedPath {
-  /** With its query. */
+  /** Includes the query string. */
   readonly path: string;
   /** The prefix that a route removed; `""` when it removed none. */
   readonly strippedPrefix: string;
-  /** What a rule changes in the request and its response; the same object for the same changes. */
+  /** A rule's changes to the request and response. Equal changes are represented by the same object. */
   readonly changes?: MessageChanges | undefined;
 }
 
-/** A response that a rule gives in place of an endpoint. */
+/** A response that a routing rule returns directly, without contacting an endpoint. */
 export interface OwnResponse {
   readonly status: number;
   readonly reason: ReasonFlag;
   readonly message: string;
   readonly headers: HeaderList;
-  /** Sent in place of `message`, with no other headers than `headers`. gRPC calls get `message` all the same. */
+  /** Replaces `message` and the default headers, except for gRPC calls, which still receive `message`. */
   readonly body?: Uint8Array;
-  /** The rule or limit that refuses the request, as `RequestResult.cause` names it. */
+  /** The rule or limit that rejected the request, in the format of `RequestResult.cause`. */
   readonly by?: string;
-  /** For a gRPC call. Default: the code that stands for `status`. */
+  /** The status code for a gRPC call. Defaults to the code that corresponds to `status`. */
   readonly grpcCode?: number;
 }
 
@@ -175,13 +177,13 @@ export type RequestCopy = Pick<Exchange, "attempt">;
 export interface Exchange {
   readonly traffic: Traffic;
   readonly method: string;
-  /** As the client sent it, port included; `""` when it sent none. */
+  /** The host as the client sent it, including any port; `""` if the client sent none. */
   readonly host: string;
-  /** Origin-form, with its query. */
+  /** The request target in origin form, including the query string. */
   readonly path: string;
   /** The peer's IP address; `""` on a unix socket. */
   readonly clientAddress: string;
-  /** Default: the client has no identity. */
+  /** Unset if the client has no identity. */
   readonly caller?: Caller | undefined;
   /** The client uses this agent as `http_proxy`, so the host may be outside the mesh. Defaults to `false`. */
   readonly isForAnyHost?: boolean;
@@ -189,41 +191,44 @@ export interface Exchange {
   readonly timeoutMs?: number;
   /** Whether a retry can still send the same body. */
   readonly canReplay: boolean;
-  /** Whether the client has sent its complete request. Default: it is not known. */
+  /** Whether the client has sent its complete request; `undefined` if unknown. */
   readonly isUploaded: boolean | undefined;
   /** Body bytes relayed to the client so far. */
   readonly bytesRelayed: number;
-  /** As the client sent it, `""` if it sent none. Missing where a request cannot be part of a trace. */
+  /** The client's `traceparent` header, or `""`. Unset for traffic that cannot be traced. */
   readonly traceparent?: string;
-  /** The header `grpc-status` of a response to a request that is no call, as gRPC-Web sends it with the status 200. */
+  /** The `grpc-status` header of a non-gRPC response, which gRPC-Web sends with HTTP status 200. */
   readonly webStatus?: number | undefined;
-  /** Whether the response declares its length, and so is no stream. Default: `false`. */
+  /** Whether the response declares its length, and is therefore not a stream. Default: `false`. */
   readonly hasLength: boolean;
-  /** Since a client of HTTP/1.1 closed its side before the response: it has left, or only has nothing more to send. */
+  /**
+   * The time since an HTTP/1.1 client half-closed before the response. It may have disconnected or just finished
+   * sending.
+   */
   readonly halfClosedForMs?: number | undefined;
-  /** The code that ended a gRPC call. */
+  /** The final status code of a gRPC call. */
   readonly grpcStatus?: number | undefined;
-  /** A filter of this process sends it. Default: `false`. */
+  /** Whether a filter in this process sent the request. Default: `false`. */
   readonly isOwn?: boolean;
   /** The process is overloaded, and the handler must reject the request without sending it. */
   isShed?: boolean;
-  /** This process has delayed the request by so much of its client's timeout that a missed deadline is not the instance's fault. */
+  /** Set if this process used up so much of the client's timeout that a missed deadline is not the instance's fault. */
   isDelayed?: boolean;
   /** The client has cancelled the request, or has closed at least its sending side. Default: `false`. */
   readonly seemsAbandoned?: boolean;
-  /** Added by `reject` and `respond`, unless the response has headers of these names. */
+  /** Headers that `reject` and `respond` add, unless the response already has headers with the same names. */
   ownHeaders?: HeaderList | undefined;
   /** Sent by `reject` and `respond` in place of their message, except to gRPC clients. */
   errorPage?: ErrorPage | undefined;
-  /** What a filter has chosen in place of the client's. */
+  /** The request id that a filter has set, which overrides the client's request id. */
   requestId?: string;
 
   /** @param name in lower case. @returns the header's value, joined by commas when repeated; `""` when absent. */
   header(name: string): string;
 
   /**
-   * Adds a header, once for each value, to the response of the next attempt; it replaces what was added before. Missing where no client would
-   * see it.
+   * Adds a header, once per value, to the next attempt's response, replacing any header added earlier. Not implemented
+   * where the client would not see headers.
    * @param name in lower case.
    */
   addHeader(name: string, values: readonly string[]): void;
@@ -244,31 +249,30 @@ export interface Exchange {
   ): void;
 
   /**
-   * Responds with an error of the mesh itself; `message` says why, and what to do.
-   *
-   * @param seenAs what another agent must see, which decides about retries as if it had connected to the endpoint itself.
+   * Responds with a mesh error; `message` gives the cause and the fix.
+   * @param seenAs the failure to show a calling agent, so that it retries as it would on a direct connection.
    */
   reject(status: number, reason: ReasonFlag, message: string, seenAs?: SeenFailure): void;
 
   /**
-   * An attempt ends as `body-too-large` when the body exceeds this, and its endpoint never gets the end of the body.
-   * @returns `false` if the body is known to be longer already
+   * Limits the body size. A larger body ends the attempt as `body-too-large`, and never reaches the endpoint in full.
+   * @returns `false` if the body is already known to exceed the limit
    */
   limitBody(maxBytes: number): boolean;
 
-  /** Breaks off a request that is no longer allowed; its attempt ends as `client-gone`. Missing where no inbound port takes it. */
+  /** Aborts a request whose access was revoked, ending its attempt as `client-gone`. Only inbound traffic needs this. */
   revoke?(message: string): void;
-  /** Ends the exchange with a response that the client takes as a service's own. Missing for connections. */
+  /** Ends the exchange with a response that appears to come from the service. Not implemented for TCP connections. */
   respond(response: OwnResponse): void;
 
   /**
-   * Calls `use` once the body is complete; never for a body that is too long to keep, or for an upgrade. Call it before the
-   * first attempt.
+   * Calls `use` with a copy of the request once the body is complete, unless the body is too large to buffer or the
+   * request is an upgrade. Must be called before the first attempt.
    */
   copy(use: (copy: RequestCopy) => void): void;
 }
 
-/** A request that a listener refused before it knew its service. */
+/** A request that a listener rejected before determining its target service. */
 export interface RejectedRequest extends Pick<Exchange, "clientAddress" | "caller"> {
   readonly status: number;
   readonly reason: ReasonFlag;
@@ -276,7 +280,7 @@ export interface RejectedRequest extends Pick<Exchange, "clientAddress" | "calle
 
 /** Handles the requests that a listener accepts. */
 export interface ExchangeHandler {
-  /** @param via the host for which the request's connection was opened, if it is a tunnel or at the port of an upstream */
+  /** @param via the target host of the tunnel or upstream port through which the request arrived, if any */
   handle(exchange: Exchange, via?: string): void;
 
   rejected?(request: RejectedRequest): void;
@@ -291,11 +295,11 @@ export interface ExchangeHandler {
    */
   protocolOf(host: string, fallback?: Protocol): Promise<Protocol | undefined>;
 
-  /** Whether a host that meant a service of the mesh no longer does, so that its tunnels must end. */
+  /** Whether a host has stopped referring to a mesh service, so that its tunnels must be closed. */
   hasLeft?(host: string): boolean;
 }
 
-/** A header of the mesh itself, for the final response. */
+/** A header that the mesh adds to the final response. */
 export interface AddedHeader {
   /** In lower case. */
   readonly name: string;

@@ -1,28 +1,27 @@
 import type { HeaderList } from "../core/routing/message-changes.ts";
 import type { Exchange } from "./exchange.ts";
 
-/** A GET that a filter sends. */
+/** A GET request that a filter sends. */
 export interface OwnCall {
   readonly host: string;
-  /** With its query. */
+  /** Includes the query string. */
   readonly path: string;
   readonly headers: HeaderList;
-  /** For all of it, including the response's body. */
+  /** The timeout for the whole call, including the response body. */
   readonly timeoutMs: number;
   readonly maxBodyBytes: number;
 }
 
 export interface CallResponse {
   readonly status: number;
-  /** Without those that frame the message. */
+  /** Excludes framing headers such as `content-length`. */
   readonly headers: HeaderList;
   readonly body: Uint8Array;
 }
 
-/** The response, or why there is none. */
+/** The response, or an error message. */
 export type CallResult = CallResponse | string;
 
-/** Why a token's signature is not good. */
 export type SignatureFault = "malformed" | "unknown-key" | "bad-signature";
 
 /** The keys of a JSON Web Key Set. */
@@ -32,25 +31,24 @@ export interface VerifyingKeys {
 }
 
 export interface SavedKeySet {
-  /** As the key server sent it. */
+  /** The key set as the key server sent it. */
   readonly text: string;
   readonly fetchedAtWallMs: number;
 }
 
-/** What checks tokens. Only `save` rejects. */
+/** The I/O and cryptography for verifying JWTs. Only `save` can reject its promise. */
 export interface TokenTools {
-  /** @returns `undefined` for a text that is no key set */
+  /** Parses a JSON Web Key Set. @returns `undefined` if the text is not a key set */
   keysOf(text: string): VerifyingKeys | undefined;
-  /** From a server outside the mesh; follows no redirect. */
+  /** Downloads from a server outside the mesh, without following redirects. */
   download(uri: string, limits: Pick<OwnCall, "timeoutMs" | "maxBodyBytes">): Promise<CallResult>;
   load(uri: string): SavedKeySet | undefined;
   save(uri: string, keySet: SavedKeySet): Promise<void>;
 }
 
-/** What the filters of rules need from outside. */
 export interface FilterDependencies {
-  /** @param done called once. @returns `undefined` for a request that is not valid, after `done` */
+  /** @param done is called once. @returns `undefined` for an invalid request, after calling `done` with the error */
   exchangeFor(call: OwnCall, done: (result: CallResult) => void): Exchange | undefined;
-  /** Loads them. */
+  /** Loads the token tools on demand. */
   tokenTools(): Promise<TokenTools>;
 }

@@ -3,39 +3,39 @@ import type { ServiceAgent } from "../core/drains/drain-barrier.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 
 /**
- * A protocol that brings services to its agents, such as Weir's own watch. It receives every change and reports what
- * its agents have applied: drains wait for the agents of all followers.
+ * A protocol that pushes service changes to agents, such as Watch. It receives every change and reports what its agents
+ * have applied, because drains wait for the agents of all followers.
  */
 export interface Follower {
   /**
-   * A service has a new version, which is already in place. Called once per version.
-   * @param before the previous version of its endpoints; the present one when only its defaults changed
-   * @returns whether any agent follows the service; if not, the next change can wait longer
+   * Called once for each new version of a service, after the view is updated.
+   * @param before the previous endpoints version, or the current version if only the defaults changed
+   * @returns whether any agent follows the service; if not, the next change can be delayed longer
    */
   changed(view: ServiceView, before: number): boolean;
-  /** `isComplete` became true: from now on a service that is not listed does not exist. */
+  /** Called when `isComplete` becomes true, after which an unlisted service is known not to exist. */
   completed?(): void;
-  /** Before that, the instances from before this replica's start arrived, or those of its peers: more lists may be given. */
+  /** Called before `completed`, when instances were restored from disk or from peers, so that more lists can be served. */
   restored?(): void;
   /** The agents that may send requests to the service. The follower reports changes to `FollowedServices.progressed`. */
   agentsOf(service: ServiceKey): Iterable<ServiceAgent>;
 }
 
-/** The services of a replica, for those that follow them. */
+/** A replica's services, as exposed to followers. */
 export interface FollowedServices {
-  /** Versions compare within one epoch, which is one run of one replica. */
+  /** Identifies one run of one replica. Versions are comparable only within an epoch. */
   readonly epoch: number;
-  /** Whether a service that is not listed does not exist. */
+  /** Whether the replica knows all services, so that an unlisted service does not exist. */
   readonly isComplete: boolean;
-  /** Tells `follower` of every change from now on. */
+  /** Subscribes `follower` to all future changes. */
   follow(follower: Follower): void;
-  /** An agent of the service applied something, became idle, came or went. */
+  /** Reports that one of the service's agents applied an update, became idle, connected or disconnected. */
   progressed(service: ServiceKey): void;
   views(): ServiceView[];
   find(service: ServiceKey): ServiceView | undefined;
-  /** The view of a service that may never exist. It stays the same until as many `release` it as hold it. */
+  /** Returns a reference-counted view, even of a nonexistent service. It stays valid until each `hold` is released. */
   hold(service: ServiceKey): ServiceView;
   release(service: ServiceKey): void;
-  /** Tells followers at once what has changed and still waits for more. */
+  /** Immediately notifies followers of changes that are waiting to be batched. */
   commit(): void;
 }

@@ -7,11 +7,11 @@ export interface ExposedRoute {
   readonly service: string;
 }
 
-/** Paths of PEM files. */
+/** The paths of a certificate and its key, in PEM format. */
 export interface PublicCertificate {
   readonly cert: string;
   readonly key: string;
-  /** A name or `*.example.com`. It is shown to clients that ask for this, whatever names it has. */
+  /** A name or `*.example.com`. Clients that request it get this certificate, regardless of the names it contains. */
   readonly host?: string | undefined;
 }
 
@@ -21,23 +21,22 @@ export interface PublicPort {
   readonly route: ExposedRoute;
   readonly scheme: "http" | "https";
   readonly certificates: readonly PublicCertificate[];
-  /** Whether the hosts of its Route get certificates by ACME. */
+  /** Whether the port obtains certificates for its Route's hosts through ACME. */
   readonly takesIssued?: boolean;
   /** Whether its requests are redirected to HTTPS. */
   readonly redirects: boolean;
-  /** The setting that gave its address, for errors. */
+  /** The name of the setting that supplied the address, for error messages. */
   readonly flag: string;
 }
 
-/** The public ports of an agent at the edge. */
 export interface GatewaySettings {
-  /** One that redirects comes after the port for HTTPS. */
+  /** A port that redirects to HTTPS is listed after the HTTPS port. */
   readonly ports: readonly PublicPort[];
-  /** Default: that of the first port for HTTPS, or else 443. */
+  /** The target port of HTTPS redirects. Defaults to the first HTTPS port, or else 443. */
   readonly redirectPort: number | undefined;
   /** The address of a port with only `/ready` and `/metrics`. */
   readonly probes: string | undefined;
-  /** Of each port. */
+  /** The connection limit for each port. */
   readonly maxConnections: number;
   readonly headTimeoutMs: number;
   readonly idleTimeoutMs: number;
@@ -46,15 +45,15 @@ export interface GatewaySettings {
   readonly acme: AcmeSettings | undefined;
 }
 
-/** The authority that issues a gateway's certificates. */
+/** The ACME certificate authority that issues a gateway's certificates. */
 export interface AcmeSettings {
   readonly directory: string;
   readonly email: string | undefined;
-  /** A file with the CAs of the directory's server. Default: those of the system. */
+  /** A file with the CAs that verify the ACME server. Defaults to the system's CAs. */
   readonly ca: string | undefined;
 }
 
-/** What every process of a gateway serves for ACME. */
+/** The ACME certificates and challenge responses that every process of a gateway serves. */
 export interface Issued {
   /** In PEM. */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
@@ -64,18 +63,18 @@ export interface Issued {
 /** The certificates of open public ports. */
 export interface PublicCertificates {
   useIssued(issued: Issued): void;
-  /** Whether the port that takes issued certificates has a file for this name or wildcard that is not about to expire. */
+  /** Whether the ACME port has a certificate file for this name or wildcard that is not about to expire. */
   hasFileFor(host: string, wallMs: number): boolean;
-  /** Of the files. */
+  /** Returns the states of the certificates that are loaded from files. */
   states(): CertificateState[];
 }
 
-/** What takes the requests of public ports. */
+/** Provides the request handlers and proxy trust rules for a gateway's public ports. */
 export interface Edge {
-  /** @param httpsPort plaintext requests are redirected there. Default: they are served. */
+  /** @param httpsPort if set, plaintext requests are redirected to this port instead of being served. */
   handler(route: ExposedRoute, httpsPort?: number): ExchangeHandler;
-  /** Whether the headers in which a peer speaks of earlier clients are believed. */
+  /** Whether to trust a peer's forwarding headers, such as X-Forwarded-For. */
   trusts(address: string): boolean;
-  /** Whether a peer begins its connections with a PROXY header. Default: none does. */
+  /** Whether a peer starts its connections with a PROXY header. Defaults to `false` for all peers. */
   readonly isBalancer?: (address: string) => boolean;
 }

@@ -1,9 +1,8 @@
-/** What a page or a call by HTTP answers. */
 export interface HttpAnswer<Body = unknown> {
   readonly status: number;
-  /** A text is sent as it is, anything else as JSON. */
+  /** A string is sent unchanged, and any other value as JSON. */
   readonly body: Body;
-  /** `text/plain` for a text unless said otherwise. */
+  /** Defaults to `text/plain` for a string body. */
   readonly contentType?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }

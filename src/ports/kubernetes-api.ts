@@ -1,34 +1,34 @@
 import type { KubernetesKind, KubernetesObject, ObjectName } from "../core/kubernetes/object.ts";
 
-/** Which objects of a kind. Default: all, of all namespaces. */
+/** Selects Kubernetes objects of one kind. By default, selects all objects in all namespaces. */
 export interface ObjectFilter {
   readonly namespace?: string | undefined;
   readonly labelSelector?: string | undefined;
   readonly fieldSelector?: string | undefined;
-  /** Asks the server to send only `metadata`, which is a fraction of a pod. */
+  /** Requests only each object's `metadata`, which is much smaller than a whole pod. */
   readonly isMetadataOnly?: boolean;
 }
 
 export interface FollowOptions<Given, Kept> extends ObjectFilter {
-  /** Reduces an object to what is needed of it. */
+  /** Extracts the part of an object to cache. */
   readonly keep: (object: Given) => Kept;
   /** After each change of `objects`, also during the first list. `kept` is `undefined` for a deleted object. */
   readonly onChange?: (key: string, kept: Kept | undefined, former: Kept | undefined) => void;
-  /** After each complete list: the first, and those that follow a gap. */
+  /** Called after each complete list: the initial list, and each relist after a gap in the watch. */
   readonly onListed?: () => void;
 }
 
-/** A local copy of some objects. Only the API server's word removes one, never its absence. */
+/** A local cache of Kubernetes objects. An API server outage never removes objects from it. */
 export interface FollowedObjects<Kept> {
   /** By `objectKey`. */
   readonly objects: ReadonlyMap<string, Kept>;
-  /** Whether a list has been complete. Until then, what is missing may exist. */
+  /** Whether the initial list has completed. Until then, an object missing from the cache may still exist. */
   readonly isListed: boolean;
-  /** The API server does not know the kind, such as one whose CRD is not installed. It is asked again. */
+  /** Whether the API server does not know the kind, for example because its CRD is missing. The list is retried. */
   readonly isUnknownKind: boolean;
-  /** The API server refuses this client the right to list or watch it. It is asked again. */
+  /** Whether the API server denies permission to list or watch the kind. The list is retried. */
   readonly isForbidden: boolean;
-  /** Why the copy may be out of date; `undefined` while it is watched. */
+  /** Why the cache may be stale; `undefined` while the watch is working. */
   readonly problem: string | undefined;
   stop(): void;
 }
@@ -43,13 +43,13 @@ export interface KubernetesApi {
   readonly server: string;
   /** @returns `undefined` when it does not exist. */
   get<T>(kind: KubernetesKind, name: ObjectName): Promise<T | undefined>;
-  /** All pages. */
+  /** Lists objects, fetching all pages. */
   list<T>(kind: KubernetesKind, filter?: ObjectFilter): Promise<T[]>;
-  /** Also for reviews, which have no name. */
+  /** Creates an object. Also accepts nameless review objects, such as a TokenReview. */
   create<T>(kind: KubernetesKind, body: object, namespace?: string): Promise<T>;
   /** Fails if `metadata.resourceVersion` is given and no longer current. */
   replace<T>(kind: KubernetesKind, body: KubernetesObject, subresource?: "status"): Promise<T>;
-  /** Server-side apply, as the manager `weir`. It creates the object, or takes the given fields over. */
+  /** Server-side apply with the field manager `weir`. Creates the object, or takes ownership of the given fields. */
   apply<T>(kind: KubernetesKind, body: KubernetesObject): Promise<T>;
   /** A JSON merge patch. With `metadata.resourceVersion` in it, a compare-and-set. */
   patch<T>(
@@ -58,13 +58,13 @@ export interface KubernetesApi {
     body: object,
     subresource?: "status",
   ): Promise<T>;
-  /** Succeeds for an object that is gone. With a `uid`, it spares another one of the same name. */
+  /** Deletes an object, and succeeds if it does not exist. With `uid`, another object of the same name is left alone. */
   remove(kind: KubernetesKind, name: ObjectName & { readonly uid?: string }): Promise<void>;
-  /** Lists and watches until it is stopped. */
+  /** Lists and watches objects until the result's `stop` is called. */
   follow<Given extends KubernetesObject, Kept>(
     kind: KubernetesKind,
     options: FollowOptions<Given, Kept>,
   ): FollowedObjects<Kept>;
-  /** Closes its connections. Stop what is followed first. */
+  /** Closes the client's connections. Stop all `follow` results first. */
   close(): void;
 }

@@ -18,7 +18,7 @@ export interface SavedService {
 /** An agent's last known state of all services. */
 export interface Knowledge {
   readonly services: readonly SavedService[];
-  /** How far the replicas were that sent it: the next replica must not be behind. */
+  /** The replication positions that this state reflects. The agent's next replica must not be behind them. */
   readonly positions: readonly OriginPosition[];
 }
 

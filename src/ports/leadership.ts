@@ -1,12 +1,11 @@
 /** Leader election, for jobs that only one replica may do. */
 export interface Leadership {
   /**
-   * This replica's term number while it leads, else `undefined`. Every write of the job carries it, and
-   * receivers reject lower terms than they have seen, so that a former leader that was paused between
-   * the check and the write does no harm.
+   * Returns this replica's term number while it leads, else `undefined`. Each write carries the term and receivers
+   * reject older terms, which fences a former leader that was paused between the check and the write.
    */
   term(): number | undefined;
-  /** The leading replica as far as this one knows; `""` for none. */
+  /** The id of the leader known to this replica; `""` if there is none. */
   readonly leader: string;
   /** See `LeaseCell.lacksQuorum`. */
   readonly lacksQuorum?: boolean;
@@ -16,7 +15,7 @@ export interface Leadership {
 
 /** One value in a quorum store, with a revision that grows with each write. */
 export interface LeaseCell {
-  /** `undefined` when it was never written. @throws LaterFormatError, or Error without an answer */
+  /** Returns `undefined` if never written. @throws LaterFormatError, or Error if the store does not respond */
   read(): Promise<{ readonly revision: number; readonly value: string } | undefined>;
   /**
    * Compare-and-set.
@@ -25,7 +24,7 @@ export interface LeaseCell {
    * @throws Error when the outcome is unknown
    */
   write(value: string, previous: number): Promise<number | undefined>;
-  /** The store has not answered yet, or did not the last time: most of its servers may be on another side of the network. */
+  /** Whether the store has not responded yet or failed to last time, so that it may be partitioned from its majority. */
   lacksQuorum?(): boolean;
   close(): Promise<void>;
 }

@@ -8,6 +8,6 @@ export interface ListenerSecurity {
   readonly certificates?: ServerCertificates | undefined;
   /** Callers must present one of these tokens. */
   readonly tokens?: BearerTokens | undefined;
-  /** Set for the control plane of an initialised cluster. Its members need neither of the above. */
+  /** Set for the control plane of an initialised cluster, whose members need no `certificates` or `tokens`. */
   readonly mesh?: MeshCallers | undefined;
 }

@@ -15,7 +15,6 @@ export interface BindOptions {
   readonly errorCode?: MeshErrorCode;
 }
 
-/** A listener that accepts connections. */
 export interface OpenListener {
   /** `host:port`, with the port that was bound. */
   readonly address: string;
@@ -27,7 +26,6 @@ export interface OpenListener {
   stop(graceMs: number, idleGraceMs?: number): Promise<void>;
 }
 
-/** Describes a listener that a configuration needs. */
 export interface ListenerSpec {
   /** Identifies what the listener serves. A reload keeps a listener whose key and address have not changed. */
   readonly key: string;

@@ -1,4 +1,4 @@
-/** The way from this machine to a host. */
+/** The network route from this machine to a host. */
 export interface Route {
   /** The IP address from which this machine would connect. */
   readonly source: string;
@@ -8,7 +8,7 @@ export interface Route {
 
 /** The addresses of this machine. */
 export interface LocalNetwork {
-  /** The same for all processes that share a loopback interface, and for no others: up to 16 hex digits; `""` where that is unknown. */
+  /** An id shared by exactly the processes that share a loopback interface: up to 16 hex digits, or `""` if unknown. */
   readonly machine: string;
   /** Whether an interface has this IP address. */
   has(ip: string): boolean;

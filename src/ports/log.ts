@@ -5,30 +5,30 @@ export interface Log {
   warn(fields: object, message: string): void;
   error(fields: object, message: string): void;
 
-  /** A request that ended, for formats with names of their own for its fields. Default: `info`. */
+  /** Logs a finished request, for formats that have their own field names. If absent, `info` is used. */
   request?(fields: RequestFields, message: string): void;
 }
 
 /** A line of the access log. */
 export interface RequestFields {
   readonly method: string;
-  /** As the client sent it, port included. */
+  /** The host as the client sent it, including any port. */
   readonly host: string;
-  /** Without its query. */
+  /** Excludes the query string. */
   readonly path: string;
   /** `NAMESPACE/SERVICE`. */
   readonly service: string | undefined;
   readonly endpoint: string | undefined;
-  /** 0 without a response. */
+  /** 0 if there was no response. */
   readonly status: number;
   readonly bytes: number;
   readonly ms: number;
   readonly attempts: number;
-  /** Why no response was relayed, and whether it was tried again; `""` for neither. */
+  /** Flags that show why no response was relayed and whether the request was retried; `""` if neither applies. */
   readonly flags: string;
   /** `inbound` for a request to an instance of this agent. */
   readonly direction?: "inbound" | "outbound";
-  /** From here on as in `AccessRecord`. */
+  /** This and the following fields are documented in `AccessRecord`. */
   readonly outcome?: string | undefined;
   readonly refusedBy?: string | undefined;
   readonly grpcCode?: string | undefined;
@@ -38,7 +38,7 @@ export interface RequestFields {
   readonly caller?: string | undefined;
   readonly userAgent?: string | undefined;
   readonly requestId?: string | undefined;
-  /** Of the client's `traceparent`, if it sent one. */
+  /** The trace id from the client's `traceparent` header, if any. */
   readonly traceId: string | undefined;
   readonly spanId: string | undefined;
 }

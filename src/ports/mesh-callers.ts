@@ -8,26 +8,26 @@ export interface Member {
   readonly holder: string;
   readonly services: readonly ServiceKey[];
   readonly expiresAtMs: number;
-  /** Judges the credential as of now. @returns why it is refused, with the remedy */
+  /** Rechecks the credential. @returns the rejection reason and its fix, or `undefined` if it is still valid */
   whyRefused(): string | undefined;
 }
 
-/** How the ports of an initialised control plane know their callers. */
+/** Authenticates callers at the ports of an initialised control plane. */
 export interface MeshCallers {
   /** This replica's certificate; `clientCa` holds the trusted roots. */
   readonly certificates: ServerCertificates;
   readonly trustDomain: string;
   readonly isStrict: boolean;
-  /** Whether the operator allowed callers without an identity from other machines, by `--insecure` or a certificate of the ports' own. */
+  /** Whether remote callers without an identity are allowed, by `--insecure` or a separate server certificate. */
   readonly allowsStrangers: boolean;
   /**
-   * @param leaf what a client showed in its handshake, as DER
-   * @param isVerified by that handshake, against the roots of `certificates`
-   * @returns why it is refused, for one that is not verified or names no identity of this cluster
+   * @param leaf the client's certificate, as DER
+   * @param isVerified whether the handshake verified it against the roots of `certificates`
+   * @returns the member, or the rejection reason if the certificate is unverified or has no identity in this cluster
    */
   ofCertificate(leaf: Uint8Array, isVerified: boolean): Member | string;
-  /** @returns `undefined` for another kind of token, and why it is refused for one of this kind */
+  /** @returns the member, the reason for rejecting a mesh token, or `undefined` for another kind of token */
   ofToken(token: string): Member | string | undefined;
-  /** Calls `listener` after each change that may end a credential, as long as the program runs. */
+  /** Calls `listener` after each change that may invalidate a credential. There is no way to unsubscribe. */
   onChange(listener: () => void): void;
 }

@@ -1,8 +1,8 @@
 import type { RemovalReason } from "../core/model/endpoint.ts";
 
 /**
- * What happened. `silent`: its lease ran out, but it is kept. `frozen`: silent instances of a service, or of all, are kept
- * from now on.
+ * `silent`: an instance's lease ran out, but the instance is kept. `frozen` and `thawed`: lease expiry was suspended or
+ * resumed, for one service or for all.
  */
 export type MeshEventKind =
   | RemovalReason
@@ -15,22 +15,22 @@ export type MeshEventKind =
   | "frozen"
   | "thawed";
 
-/** Something that happened to an instance, or to the expiry of many. */
+/** A change to one instance, or to lease expiry for many instances. */
 export interface MeshEvent {
-  /** Counts from 0 since this replica started. */
+  /** A sequence number that starts at 0 when the replica starts. */
   readonly number: number;
   /** Milliseconds since 1970. */
   readonly atMs: number;
   readonly kind: MeshEventKind;
-  /** `""` for all services, which only `frozen` and `thawed` are about. */
+  /** `""` if a `frozen` or `thawed` event applies to all services. */
   readonly namespace: string;
   readonly service: string;
-  /** `""` for a whole service. */
+  /** `""` if the event applies to a whole service. */
   readonly instance: string;
   /** `HOST:PORT` of the instance; `""` for a whole service. */
   readonly address: string;
-  /** Of the instance; 0 for a whole service. */
+  /** The instance's lease duration; 0 if the event applies to a whole service. */
   readonly leaseMs: number;
-  /** Why expiry is frozen; `""` for everything else, whose kind says it all. */
+  /** Why expiry is frozen; `""` for all other kinds of event. */
   readonly reason: string;
 }

@@ -12,13 +12,16 @@ export interface Svid {
   readonly expiresAtMs: number;
 }
 
-/** The identities of one program, kept fresh. Both methods return the same object until it is replaced. */
+/**
+ * A program's identities, which are renewed automatically. `svids` and `trust` return the same object until it is
+ * replaced.
+ */
 export interface MeshIdentity {
-  /** One for each identity that it joined for. It calls others with the first. */
+  /** Returns one SVID for each identity that the program joined for. Outgoing calls use the first. */
   svids(): readonly [Svid, ...Svid[]];
   trust(): Trust;
-  /** Why its peers refuse it, where it can know that. */
+  /** Returns why peers reject this identity, if the reason is known locally. */
   whyUnusable?(): string | undefined;
-  /** Calls `listener` after either was replaced. @returns a function that unsubscribes. */
+  /** Calls `listener` after the SVIDs or the trust bundle are replaced. @returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }

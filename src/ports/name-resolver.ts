@@ -1,4 +1,3 @@
-/** Resolves host names. */
 export interface NameResolver {
   /**
    * All addresses of a host, IPv4 and IPv6, as text without brackets.

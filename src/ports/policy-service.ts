@@ -3,21 +3,21 @@ import type { PolicyRevision, ServicePolicy } from "../core/policies/service-pol
 import type { Principal } from "./authorizer.ts";
 import type { Page, PageRequest } from "./registry-service.ts";
 
-/** How a change is to happen. */
+/** The precondition and options of a policy change. */
 export interface PolicyChangeRequest {
-  /** An etag, `none` for what must not be there, `""` for whatever is there. */
+  /** The expected etag; `none` if the policy must not exist yet; `""` for no precondition. */
   readonly etag: string;
-  /** Answers what would happen, and changes nothing. */
+  /** Requests a dry run, which returns the result without changing anything. */
   readonly isValidateOnly: boolean;
-  /** The same for a repeated attempt; `""` for a new one. */
+  /** An idempotency key that is the same across retries; `""` treats the request as new. */
   readonly requestId: string;
   readonly changedBy: string;
 }
 
-/** What a caller says of a change; its own name is known. */
+/** The fields of a change that the caller supplies. `changedBy` comes from the caller's identity. */
 export type PolicyChangeFields = Omit<PolicyChangeRequest, "changedBy">;
 
-/** Policies, as every protocol reaches them. All methods throw PERMISSION_DENIED when the caller has no right to it. */
+/** The protocol-independent API for policies. All methods throw PERMISSION_DENIED for an unauthorised caller. */
 export interface PolicyService {
   /** @throws MeshError INVALID_ARGUMENT, ETAG_MISMATCH, LIMIT_REACHED, STORAGE_FAILED */
   apply(
@@ -27,19 +27,19 @@ export interface PolicyService {
   ): Promise<PolicyRevision>;
   /** @throws MeshError POLICY_NOT_FOUND */
   get(caller: Principal, key: ServiceKey): PolicyRevision;
-  /** Of one namespace, or of all with `""`. */
+  /** Lists the policies of one namespace, or of all namespaces for `""`. */
   list(caller: Principal, namespace: string, page: PageRequest): Page<PolicyRevision>;
   /** @throws MeshError POLICY_NOT_FOUND, ETAG_MISMATCH, STORAGE_FAILED */
   delete(caller: Principal, key: ServiceKey, change: PolicyChangeFields): Promise<void>;
   /** Newest first. @throws MeshError POLICY_NOT_FOUND, STORAGE_FAILED */
   history(caller: Principal, key: ServiceKey): Promise<readonly PolicyRevision[]>;
-  /** Stores what an earlier revision said as a new one. @throws MeshError as `apply` and `history` */
+  /** Stores an earlier revision's content as a new revision. @throws MeshError as `apply` and `history` */
   rollback(
     caller: Principal,
     key: ServiceKey,
     revision: number,
     change: PolicyChangeFields,
   ): Promise<PolicyRevision>;
-  /** What is wrong where policies are kept; `""` when all is well. */
+  /** The policy store's current problem; `""` if there is none. */
   readonly warning: string;
 }

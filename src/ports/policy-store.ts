@@ -12,12 +12,12 @@ export type PolicyProblemKind =
   | "forbidden"
   | "other";
 
-/** The servers that store a cluster's policies, as of the last check. */
+/** The replication state of a cluster's policy store, as of the last check. */
 export interface PolicyCopies {
   readonly wanted: number;
   /** Copies that are up to date, the leader's included. */
   readonly current: number;
-  /** Known servers: the most copies that are possible. */
+  /** The number of known servers, which is the maximum number of copies. */
   readonly serverCount: number;
 }
 

@@ -3,16 +3,16 @@ import type { AttemptTarget } from "./exchange.ts";
 
 /** The Host or `:authority` of a probe, for servers that check it. */
 interface NamedTarget {
-  /** The same as in requests through the mesh. Defaults to host and port. */
+  /** The same authority as in requests through the mesh. Defaults to host and port. */
   readonly authority?: string;
 }
 
-/** A request for `path`. */
+/** An HTTP health probe that requests `path`. */
 export interface HttpProbeTarget extends NamedTarget {
   readonly kind: "http";
   readonly host: string;
   readonly port: number;
-  /** With its leading slash. */
+  /** Includes the leading slash. */
   readonly path: string;
   /** Default: GET. */
   readonly method?: string;
@@ -20,21 +20,21 @@ export interface HttpProbeTarget extends NamedTarget {
   readonly body?: string;
   /** The healthy statuses. Default: 200 to 399. */
   readonly statuses?: readonly StatusRange[] | undefined;
-  /** Speaks TLS. Default: plaintext. */
+  /** Enables TLS. Default: plaintext. */
   readonly tls?: {
-    /** In the certificate. */
+    /** The name expected in the server's certificate. */
     readonly serverName: string;
-    /** Without a look at its certificate. */
+    /** Whether to skip certificate verification. */
     readonly isTrusted: boolean;
   };
 }
 
-/** An accepted connection is healthy. */
+/** A health probe that passes if the port accepts a TCP connection. */
 export interface TcpProbeTarget {
   readonly kind: "tcp";
   readonly host: string;
   readonly port: number;
-  /** The readiness of the agent's pod decides, once the port has accepted a connection. */
+  /** If set, health follows the readiness of the agent's pod once the port has accepted a connection. */
   readonly followsPod?: true;
 }
 
@@ -47,22 +47,20 @@ export interface GrpcProbeTarget extends NamedTarget {
   readonly service: string;
 }
 
-/** How to probe an instance's health. */
 export type ProbeTarget = HttpProbeTarget | TcpProbeTarget | GrpcProbeTarget;
 
-/** The result of one probe. */
 export interface ProbeResult {
   readonly ok: boolean;
-  /** For people: the response, or why there was none. */
+  /** A human-readable description of the response or the failure. */
   readonly detail: string;
-  /** Of an HTTP response. */
+  /** The status of an HTTP probe's response. */
   readonly status?: number;
   readonly location?: string | undefined;
   /** The connection was refused: unlike a timeout, this proves that no process listens there. */
   readonly isRefused?: true;
-  /** This process could not open a socket, which says nothing of the target. */
+  /** Set if this process could not open a socket, so the target's health is unknown. */
   readonly isUnsent?: true;
-  /** It failed as a process that is still starting does. */
+  /** Set if the failure is typical of a process that is still starting. */
   readonly isStarting?: true;
 }
 
@@ -74,7 +72,7 @@ export interface Prober<Target extends ProbeTarget = ProbeTarget> {
   probe(target: Target, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult>;
 }
 
-/** Opens and closes a TCP connection to an application through the agent beside it. It behaves like `Prober.probe`. */
+/** Probes an application with a TCP connection through its agent. Has the same contract as `Prober.probe`. */
 export type TunnelProber = (
   target: AttemptTarget,
   timeoutMs: number,

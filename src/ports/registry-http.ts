@@ -1,25 +1,24 @@
 import type { Principal } from "./authorizer.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 
-/** A request of a program that was written for another registry. */
+/** An HTTP request from a client written for another registry's API. */
 export interface RegistryRequest {
   readonly method: string;
-  /** Its segments, each without escapes: `/v1/agent/services` has three. */
+  /** The percent-decoded path segments: `/v1/agent/services` has three. */
   readonly path: readonly string[];
-  /** Not to be changed: requests without one share it. */
+  /** Must not be modified, because requests without a query share one object. */
   readonly query: URLSearchParams;
-  /** What the client wants to read; `""` when it does not say. */
+  /** The Accept header; `""` if absent. */
   readonly accept: string;
-  /** Whether it unpacks an answer with `content-encoding: gzip`. */
   readonly acceptsGzip: boolean;
-  /** The header X-Forwarded-For, which proves nothing. */
+  /** The X-Forwarded-For header, which is not verified. */
   readonly forwardedFor?: string;
-  /** `""` without one. */
+  /** `""` if the request has no body. */
   readonly body: string;
   readonly caller: Principal;
-  /** Aborts when the caller waits no longer. */
+  /** Aborts when the caller stops waiting for the response. */
   readonly signal: AbortSignal;
 }
 
-/** Another registry's API. A MeshError becomes its status and text. */
+/** Implements another registry's HTTP API. A thrown MeshError determines the response's status and text. */
 export type RegistryApi = (request: RegistryRequest) => HttpAnswer | Promise<HttpAnswer>;

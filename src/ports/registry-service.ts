@@ -19,7 +19,6 @@ import type { ReplicatedMember } from "./cluster-view.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { PolicyStoreState } from "./policy-store.ts";
 
-/** How a drain ended. */
 export interface DrainResult {
   readonly outcome: "safe" | "deadline";
   readonly pending: readonly PendingAgent[];
@@ -32,31 +31,31 @@ export type NoticeKind = "superseded" | "reattach" | "evicted";
 /** The server's end of an Attach session. */
 export interface AttachSink {
   notice(lease: LeaseKey, kind: NoticeKind, detail: string): void;
-  /** Asks the client to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
+  /** Asks the client to move to another replica. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, moveTo: string): void;
   end(): void;
-  /** Its caller has lost a right that the session uses. Default: `end`. */
+  /** Called when the caller loses a permission that the session needs. Defaults to `end`. */
   revoke?(): void;
-  /** Its client lives in this process, and cannot move to another replica. */
+  /** Whether the client runs in this process, and so cannot move to another replica. */
   readonly isLocal?: boolean;
 }
 
-/** How a registration ended; `not-found` and `superseded` say that it was over already. */
+/** The result of a deregistration. `not-found` and `superseded` mean that the registration had already ended. */
 export type EndResult = "removed" | "not-found" | "superseded";
 
 /**
- * One Attach session of a caller. Each message needs the same rights as the corresponding single call.
- * Every message counts as a sign of life.
+ * One caller's Attach session. Each message needs the same permissions as the corresponding unary call, and counts as a
+ * heartbeat.
  */
 export interface AttachSession {
   readonly id: string;
-  /** Whether the clients of all replicas can learn what it has registered. */
+  /** Whether the session's registrations are visible to the clients of all replicas. */
   readonly isShared: boolean;
   /**
-   * Registers a batch, and tells agents of it.
-   * @param read makes one of it ready; what it throws refuses that one only
-   * @returns what became of each
-   * @throws MeshError INVALID_ARGUMENT when there are too many
+   * Registers a batch and notifies agents.
+   * @param read decodes one item; if it throws, only that item is rejected
+   * @returns the record or the error for each item
+   * @throws MeshError INVALID_ARGUMENT if the batch is too large
    */
   register<Item>(
     batch: readonly Item[],
@@ -68,7 +67,7 @@ export interface AttachSession {
   closed(): void;
 }
 
-/** What a client's own probe found. */
+/** The result of a client's own health check of an instance. */
 export interface HealthReport {
   readonly lease: LeaseKey;
   readonly health: Health;
@@ -82,71 +81,83 @@ export interface Page<T> {
 export interface PageRequest {
   /** 1..1000. */
   readonly size: number;
-  /** From the page before; empty for the first. */
+  /** The previous page's `nextPageToken`; empty for the first page. */
   readonly token: string;
 }
 
-/** A service as agents are told of it. */
+/** The state of a service as it is sent to agents. */
 export interface ServiceState {
   readonly view: ServiceView;
-  /** `view`'s versions compare within one epoch. */
+  /** The versions in `view` are comparable only within one epoch. */
   readonly epoch: number;
-  /** Whether what is not listed does not exist. */
+  /** Whether the replica knows all instances, so that an unlisted instance does not exist. */
   readonly isComplete: boolean;
 }
 
 /** All services of a namespace, for protocols whose clients ask for everything at once. */
 export interface Catalog {
-  /** A change of any service raises it. Versions compare within one epoch. */
+  /** Increases when any service changes. Versions are comparable only within one epoch. */
   readonly version: number;
   readonly epoch: number;
-  /** False after a start until the replica has settled, or has the former instances from its disk or from a settled peer. */
+  /** False after startup until the replica has settled, or has restored its instances from disk or a settled peer. */
   readonly isWhole: boolean;
-  /** What has registered at other replicas since may be missing. */
+  /** Whether this replica is cut off from its peers, so that their recent registrations may be missing. */
   readonly isCutOff: boolean;
-  /** Lists them anew at each call. */
+  /** Builds a new list on each call. */
   services(): ServiceView[];
   find(key: ServiceKey): ServiceView | undefined;
-  /** The services whose endpoints changed after a version, also those that ended; `undefined` when it is too long ago. */
+  /**
+   * Returns the services whose endpoints changed after `version`, including removed services; `undefined` if `version`
+   * is too old.
+   */
   changedSince(version: number): ServiceView[] | undefined;
 }
 
 /**
- * The registry, as every protocol reaches it: each request names its caller, and is refused with PERMISSION_DENIED
- * when the caller has no right to it. All methods throw or reject with a MeshError.
+ * The protocol-independent API of the registry. All methods fail with a MeshError, which is PERMISSION_DENIED for an
+ * unauthorised caller.
  */
 export interface RegistryService {
   readonly replicaId: string;
-  /** Whether a service that is not found does not exist. */
+  /** Whether the replica knows all services, so that an unlisted service does not exist. */
   readonly isComplete: boolean;
-  /** Whether other replicas cannot learn of the changes that are made here. */
+  /** Whether this replica's changes cannot reach the other replicas. */
   readonly isCutOff: boolean;
-  /** It has not had the instances of the other replicas since its start, so every list is likely to be short. */
+  /** Whether the replica has not received its peers' instances since startup, so that lists are probably incomplete. */
   readonly awaitsPeers: boolean;
-  /** Since its start, it has had the instances of a settled peer, or those on its disk if it runs alone. */
+  /** Whether the replica has loaded its instances since startup, from a settled peer or, if standalone, from disk. */
   readonly isRestored: boolean;
-  /** @param read makes the registration ready; what it throws counts as a refusal, too */
+  /** @param read decodes the registration; an error that it throws also counts as a rejected registration */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
   /** Why callers will not reach an instance that `caller` has just registered. */
   warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
-  /** For a protocol that acts on a registration without another of these methods. */
+  /** Checks a permission, for protocols that act on a registration without calling the other methods. */
   checkRight(caller: Principal, verb: Verb, target: ServiceKey | LeaseKey): void;
-  /** Refuses a caller that has no right at all. */
+  /** Rejects a caller that has no permissions at all. */
   checkCaller(caller: Principal): void;
-  /** For a protocol that registers through a local session. @param probed the hosts that its checks connect to */
+  /**
+   * Checks that the caller may register an address, for protocols that use a local session. @param probed the hosts
+   * that the instance's health checks connect to
+   */
   checkAddress(
     caller: Principal,
     service: ServiceKey,
     address: Address,
     probed: readonly string[],
   ): void;
-  /** One instance of a service, or the one with an id, to map a name. Needs no right, so it is not for responses. */
+  /**
+   * Finds any instance of a service, or the instance with `id`, for name mapping. Checks no permission, so the result
+   * must not be sent to clients.
+   */
   holderOf(service: ServiceKey, id?: InstanceId): InstanceRecord | undefined;
-  /** At once when this replica keeps all of them. */
+  /** Renews leases. Returns synchronously if this replica owns all of them. */
   renew(caller: Principal, leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]>;
-  /** Journaled before it resolves. @returns whose registration was removed */
+  /** Resolves after the removal is journaled. @returns the id of the removed registration */
   deregister(caller: Principal, lease: LeaseKey): Promise<string>;
-  /** Deregisters what `find` returns once a replica that is not heard now has sent it, if it registered before this call. */
+  /**
+   * Defers a deregistration until an unreachable replica sends the instance that `find` looks up. Applies only if the
+   * instance registered before this call.
+   */
   deregisterOnArrival(caller: Principal, key: string, find: () => InstanceRecord | undefined): void;
   /** An operator's deregistration, which the client cannot undo. */
   evict(caller: Principal, lease: LeaseKey): Promise<string>;
@@ -163,24 +174,24 @@ export interface RegistryService {
   /** @returns the operator revision */
   undrain(caller: Principal, lease: LeaseKey): Promise<number>;
   attach(caller: Principal, clientId: string, sink: AttachSink): AttachSession;
-  /** Of one namespace, or of all with `""`. */
+  /** Lists the services of one namespace, or of all namespaces for `""`. */
   listServices(caller: Principal, namespace: string, page: PageRequest): Page<RegisteredService>;
-  /** With all of these metadata. */
+  /** Lists the instances that have all the given metadata. */
   listInstances(
     caller: Principal,
     service: ServiceKey,
     metadata: Metadata,
     page: PageRequest,
   ): Page<InstanceRecord>;
-  /** `undefined` for one that this replica does not know. */
+  /** Returns `undefined` if this replica does not know the registration. */
   find(caller: Principal, lease: LeaseKey): InstanceRecord | undefined;
   resolve(caller: Principal, service: ServiceKey): ServiceState;
-  /** With every change that was answered before. */
+  /** Returns a catalog that includes every change acknowledged before this call. */
   catalog(caller: Principal, namespace: string): Catalog;
   /**
-   * The same when its version is another one than the caller knows: at once, when it changes, or when `signal` aborts.
+   * Long-polls the catalog: resolves once its version differs from `version`, or when `signal` aborts.
    * @param namespace `""` for all
-   * @param version of the last answer; -1 for nothing
+   * @param version the version of the last response; -1 for the first request
    */
   catalogSince(
     caller: Principal,
@@ -189,8 +200,8 @@ export interface RegistryService {
     signal: AbortSignal,
   ): Promise<Catalog>;
   /**
-   * The service when it has another version than the caller knows: at once, when it changes, or when `signal` aborts.
-   * @param version `newestVersion` of the last answer; -1 for nothing: then all is in it that was registered before
+   * Long-polls a service: resolves once its version differs from `version`, or when `signal` aborts.
+   * @param version `newestVersion` of the last response; -1 for a response that includes all earlier registrations
    */
   changedSince(
     caller: Principal,
@@ -198,13 +209,13 @@ export interface RegistryService {
     version: number,
     signal: AbortSignal,
   ): Promise<ServiceState>;
-  /** Whether the clients of all replicas can learn of its process. */
+  /** Whether the registration is visible to the clients of all replicas. */
   isAnnounced(record: InstanceRecord): boolean;
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
   leaseRemainingMs(record: InstanceRecord): number;
-  /** The weight that clients get for an endpoint that the caller may see. */
+  /** Returns the weight that clients receive for an endpoint. The caller must already be authorised to see it. */
   weightOf(service: ServiceKey, endpoint: Endpoint): ExplainedWeight;
-  /** How the weights of such a service follow load, for people; `""` when they are not meant to. */
+  /** Describes for operators how the service's weights adapt to load; `""` if automatic weights are off. */
   describeWeights(service: ServiceKey): string;
 }
 
@@ -212,13 +223,13 @@ export type AgentState = Exclude<Agent["state"], "unknown">;
 
 /** An agent as its replica sees it. */
 export interface AgentView extends Agent {
-  /** What it announced; left out for clients that speak xDS. */
+  /** The capabilities that the agent announced; absent for xDS clients. */
   readonly capabilities?: readonly string[];
-  /** Its SPIFFE ID; left out without one. */
+  /** The agent's SPIFFE ID, if it has one. */
   readonly identity?: string;
-  /** Where its metrics can be read from here, `host:port`; left out when they cannot. */
+  /** The `host:port` of the agent's metrics; absent if they are unreachable from this replica. */
   readonly metricsAddress?: string | undefined;
-  /** The same for its port with mutual TLS. */
+  /** Like `metricsAddress`, for the agent's metrics port with mutual TLS. */
   readonly meshMetricsAddress?: string | undefined;
 }
 
@@ -228,7 +239,7 @@ export interface ServerStatus extends Omit<StatusSummary, keyof ServerResources>
   readonly frozen: readonly (StatusSummary["frozen"][number] & FrozenScope)[];
 }
 
-/** What the server runs on, and how much of it is left. */
+/** The server's system resources and their usage. */
 export interface ServerResources
   extends Pick<StatusSummary, "wallMs" | "isDraining" | "usage" | "listeners"> {
   readonly stateDirectory: StateDirectoryState;
@@ -242,15 +253,15 @@ export interface ClusterStatus extends ClusterSummary {
   readonly bus: BusSummary & Pick<BusState, "sinceMs" | "listenerErrorCount">;
 }
 
-/** What operators ask of a replica. Throws PERMISSION_DENIED when the caller has no right to it. */
+/** A replica's API for operators. Methods throw PERMISSION_DENIED for an unauthorised caller. */
 export interface AdminService {
   readonly replicaId: string;
   agents(caller: Principal, page: PageRequest): Page<AgentView>;
   status(caller: Principal): ServerStatus;
-  /** Asks the operating system: for people, not for requests. */
+  /** Queries the operating system, so it is meant for diagnostics and not for the request path. */
   resources(caller: Principal): ServerResources;
-  /** `undefined` when this replica is alone. */
+  /** Returns `undefined` for a standalone replica. */
   cluster(caller: Principal): ClusterStatus | undefined;
-  /** The newest first. */
+  /** Returns the latest events, newest first. */
   events(caller: Principal, count: number): readonly MeshEvent[];
 }

@@ -10,26 +10,32 @@ export interface SnapshotRecord {
   readonly firstRegisteredHlc: number;
   readonly operatorRevision: number;
   readonly isDraining: boolean;
-  /** How often a replica took it over from another; defaults to 0. */
+  /** The number of times a replica took the instance over from another replica; defaults to 0. */
   readonly adoption?: number;
-  /** The run of the replica that wrote this state of it, and its number; by default this run writes a new one. */
+  /** The epoch that wrote this state, and the state's revision. If absent, the current epoch writes a new revision. */
   readonly written?: { readonly epoch: number; readonly revision: number };
-  /** It was taken over, and its client has not reconnected. */
+  /** Set if a replica took the instance over and its client has not reconnected. */
   readonly isUnowned?: true;
-  /** When a client of another registry last registered it: it outranks an earlier end that this replica has not heard of. */
+  /**
+   * When a client of another registry's API last re-registered the instance. Overrides an earlier removal that this
+   * replica has not yet received.
+   */
   readonly repeatedHlc?: number;
 }
 
-/** A process that ended, or whose lease did. Stored as JSON: its names are part of the format. */
+/** The tombstone of a process that ended or whose lease expired. Stored as JSON, so field names must not change. */
 export interface SavedEnd {
   readonly serviceKey: ServiceKey;
   readonly instanceId: InstanceId;
   readonly registrationId: RegistrationId;
-  /** `registration`: it ended for good. `generation`: its attachments up to this generation and adoption did. */
+  /**
+   * `registration`: the process ended permanently. `generation`: only its attachments up to this generation and
+   * adoption ended.
+   */
   readonly kind: "registration" | "generation";
   readonly generation: number;
   readonly adoption?: number;
-  /** When, in hybrid logical time. */
+  /** When the process ended, in hybrid logical time. */
   readonly hlc: number;
   readonly reason: RemovalReason;
   readonly operator?: Decision;
@@ -44,13 +50,13 @@ export interface SnapshotHeader {
   /** Milliseconds since 1970. */
   readonly savedAtWallMs: number;
   readonly tombstones: readonly SavedEnd[];
-  /** The other replicas; left out by one that runs without NATS, or does not know them. */
+  /** The other replicas; absent if the replica runs without NATS or does not know its peers. */
   readonly peers?: readonly { readonly replicaId: string; readonly address: string }[] | undefined;
 }
 
-/** A confirmed decision that a restart must not undo. Idempotent. Stored as JSON: its names are part of the format. */
+/** A confirmed decision that must survive a restart. Idempotent. Stored as JSON, so field names must not change. */
 export type JournalEntry =
-  /** Of a client that registers only once. Release 0.1 skips it, because it names no instance that it knows. */
+  /** Written for clients that register only once. Release 0.1 skips this entry, in which it finds no known instance. */
   | { readonly kind: "register"; readonly record: SnapshotRecord }
   | { readonly kind: "deregister" | "evict" | "supersede"; readonly fence: SavedEnd }
   | {
@@ -81,15 +87,15 @@ export interface SavedPeerCopies {
 }
 
 export interface PeerCopyStore {
-  /** `messages` is read in slices. @throws MeshError STORAGE_FAILED; the former ones are kept then. */
+  /** Reads `messages` incrementally. @throws MeshError STORAGE_FAILED, leaving the previous copies in place. */
   write(messages: Iterable<Uint8Array>, savedAtWallMs: number): Promise<void>;
 }
 
 /** A replica's persistent state. */
 export interface RegistryStore {
-  /** Left out by a store that keeps nothing. */
+  /** Absent if the store persists nothing. */
   readonly peerCopies?: PeerCopyStore;
-  /** Snapshots need not be made for it. */
+  /** Set if the store persists nothing, so that snapshots can be skipped. */
   readonly keepsNothing?: true;
   /** Called once, before the first write. @throws MeshError STORAGE_FAILED when nothing can be read. */
   load(): LoadedState;

@@ -4,7 +4,7 @@ import type { Stray } from "../core/replication/strays.ts";
 /** Encodes and decodes the messages between replicas. */
 export interface ReplicationCodec {
   encode(message: ReplicationMessage): Uint8Array;
-  /** Copies what it keeps of `bytes`. @returns `undefined` for a damaged message, or one of another cluster. */
+  /** Keeps no reference to `bytes`. @returns `undefined` for a corrupt message or a message from another cluster. */
   decode(bytes: Uint8Array): ReplicationMessage | undefined;
   /** The sender, if `bytes` are a heartbeat of this cluster in another version of the protocol. */
   strayOf(bytes: Uint8Array): Stray | undefined;

@@ -1,7 +1,7 @@
-/** Keeps a small document of a program across restarts. */
+/** Persists a small document across restarts. */
 export interface SavedBody {
-  /** @returns nothing when there is none, or it cannot be read @throws LaterFormatError */
+  /** @returns `undefined` if the document is missing or unreadable @throws LaterFormatError */
   load(): Uint8Array | undefined;
-  /** Replaces what was kept. @throws MeshError STORAGE_FAILED */
+  /** Replaces the saved document. @throws MeshError STORAGE_FAILED */
   save(body: Uint8Array): Promise<void>;
 }

@@ -9,7 +9,7 @@ export interface ServerHost {
   process(): ProcessState;
   /** Finished calls on the gRPC port since the start. */
   finishedCalls(): readonly FinishedCallCount[];
-  /** Answers by DNS since the start, by code (`NOERROR`, `NXDOMAIN`...). */
+  /** Counts DNS responses since startup, by response code (`NOERROR`, `NXDOMAIN`...). */
   dnsAnswers(): ReadonlyMap<string, number>;
   /** Expiry of the current certificate, in milliseconds since 1970; `undefined` without TLS. */
   certificateExpiresAtMs(): number | undefined;
@@ -21,7 +21,10 @@ export interface ServerHost {
         readonly sharedHolders: readonly string[];
       }
     | undefined;
-  /** `undefined` unless the cluster runs its own NATS servers. @param aliveIds the replicas that are heard, with this one */
+  /**
+   * `undefined` unless the cluster runs its own NATS servers. @param aliveIds the reachable replicas, including this
+   * one
+   */
   readonly redundancy?: ((aliveIds: readonly string[]) => Redundancy) | undefined;
 }
 

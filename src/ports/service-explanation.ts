@@ -1,21 +1,21 @@
 import type { EndpointState } from "../core/model/endpoint.ts";
 
 /**
- * Where requests to a service go, and why: what an agent's `/explain` page and `weir explain -o json` show. Ages and times are
- * in milliseconds; `null` stands for what is unknown.
+ * Where requests to a service go and why, as shown by an agent's `/explain` page and `weir explain -o json`. Ages and
+ * times are in milliseconds; `null` means unknown.
  */
 export interface ServiceExplanation {
   /** `namespace/service`. */
   readonly service: string;
   readonly policy: string;
-  /** What a hashing policy takes for the client: `ip`, `path`, `header:NAME` or `cookie:NAME`; `null` with any other policy. */
+  /** The key of a hashing policy: `ip`, `path`, `header:NAME` or `cookie:NAME`; `null` for other policies. */
   readonly hashOn: string | null;
-  /** Where clients keep the name of their instance, `cookie:NAME` or `header:NAME`: they stay there. `null` without sessions. */
+  /** Where the session affinity token is carried: `cookie:NAME` or `header:NAME`; `null` without sessions. */
   readonly session: string | null;
   readonly list: ListSource;
-  /** How many picks of the policy the probabilities come from; 1 when a key was given. */
+  /** The number of simulated picks that the probabilities are based on; 1 if a hash key was given. */
   readonly picks: number;
-  /** How weights follow load, or why they do not; `""` without `weights: auto`. Only a control plane says it. */
+  /** How weights adapt to load, or why they do not; `""` without `weights: auto`. Set only by a control plane. */
   readonly weights?: string;
   /** Ordered by id. */
   readonly endpoints: readonly EndpointExplanation[];
@@ -23,13 +23,13 @@ export interface ServiceExplanation {
 
 /** Where the list of endpoints comes from, with their states, weights and priorities. */
 export interface ListSource {
-  /** `disk`: an agent's file, until a control plane answers. */
+  /** `disk`: the agent's saved file, used until the control plane responds. */
   readonly source: "replica" | "disk";
-  /** The replica that sent it; `""` for one on disk. */
+  /** The replica that sent the list; `""` for a list from disk. */
   readonly replicaId: string;
-  /** Since the last change; of a list on disk, since it was saved. */
+  /** The time since the list last changed or, for a list from disk, since it was saved. */
   readonly ageMs: number | null;
-  /** Why it may be out of date; `""` for a live one. */
+  /** Why the list may be stale; `""` if it is live. */
   readonly problem: string;
 }
 
@@ -38,19 +38,19 @@ export interface EndpointExplanation {
   readonly address: string;
   readonly state: EndpointState;
   readonly weight: number;
-  /** What sets its static weight: `registration`, `instance` or `label`. Only a control plane says it. */
+  /** The source of the static weight: `registration`, `instance` or `label`. Set only by a control plane. */
   readonly weightSource?: string;
-  /** What its weight is made of, for people. */
+  /** A human-readable explanation of how the weight is computed. */
   readonly weightWhy?: string;
   readonly priority: number;
-  /** That the next request goes there, 0 to 1. With a policy that takes turns: its share of them. */
+  /** The probability (0 to 1) of receiving the next request. For round-robin policies, the endpoint's share. */
   readonly probability: number;
-  /** What keeps requests away, or would if there were a better endpoint; see `Reason` in core. `null` for an ordinary candidate. */
+  /** Why the endpoint is avoided, or would be if a better endpoint existed; `null` if it is not. See `Reason` in core. */
   readonly reason: { readonly by: string; readonly why: string } | null;
   readonly ejection: {
     readonly why: string;
     readonly forMs: number;
-    /** `null` while connecting to it is tried in the background. */
+    /** `null` while the agent tries to reconnect to the endpoint in the background. */
     readonly endsInMs: number | null;
   } | null;
   /** The agent's own measurements; `null` from a control plane. */
@@ -58,18 +58,21 @@ export interface EndpointExplanation {
     readonly inFlight: number;
     /** An average in which a failure counts as 5 s or more; `null` before the first response. */
     readonly responseMs: number | null;
-    /** Since the last response that counted. */
+    /** The time since the last measured response. */
     readonly responseAgeMs: number | null;
-    /** Of the last 20 requests or so, 0 to 1. */
+    /** The success rate (0 to 1) over roughly the last 20 requests. */
     readonly successRate: number;
   } | null;
-  /** What the endpoint said of itself last. */
+  /** The endpoint's latest load report. */
   readonly report: {
     readonly inFlight: number;
     readonly idleMs: number;
     readonly errorRate: number;
     readonly ageMs: number;
-    /** `adaptive` goes by each report once; the answer to that request brings the next one. */
+    /**
+     * Whether `adaptive` has consumed this report. Each report guides one request, whose response brings the next
+     * report.
+     */
     readonly isUsed: boolean;
   } | null;
 }

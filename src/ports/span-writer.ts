@@ -1,20 +1,19 @@
-/** A part of a trace that has ended. */
 export interface FinishedSpan {
   /** 32 hexadecimal digits. */
   readonly traceId: string;
   /** 16 hexadecimal digits. */
   readonly spanId: string;
-  /** The span that caused it; `""` for the first one of a trace. */
+  /** The parent span's id; `""` for a root span. */
   readonly parentId: string;
-  /** Whether another program wrote that one. */
+  /** Whether another process created the parent span. */
   readonly isParentRemote: boolean;
   /** `client` for a request that is sent, `server` for one that is received. */
   readonly kind: "client" | "server";
   readonly name: string;
-  /** Milliseconds since 1970, with their fractions. */
+  /** Milliseconds since 1970, including fractions. */
   readonly startedAtWallMs: number;
   readonly endedAtWallMs: number;
-  /** By the names of OpenTelemetry's semantic conventions. */
+  /** Keys follow OpenTelemetry's semantic conventions. */
   readonly attributes: Readonly<Record<string, string | number>>;
   readonly isError: boolean;
 }
@@ -25,8 +24,8 @@ export interface SpanWriter {
   newTraceId(): string;
   /** 16 random hexadecimal digits. */
   newSpanId(): string;
-  /** Returns at once. Spans that a collector does not take are lost. */
+  /** Queues the span without blocking. Spans that the collector does not accept are lost. */
   write(span: FinishedSpan): void;
-  /** Sends what is left. Resolves after 2 s at most. */
+  /** Flushes the remaining spans. Resolves within 2 s. */
   stop(): Promise<void>;
 }

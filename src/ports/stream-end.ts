@@ -6,10 +6,9 @@ export interface StreamEnd {
   readonly code: number;
   /** `ErrorInfo.reason`, or `""`. */
   readonly reason: string;
-  /** For people. */
   readonly message: string;
   /** From the server's `RetryInfo`; `undefined` without one. */
   readonly retryAfterMs: number | undefined;
-  /** The same as a command reports it, with the address and a fix. */
+  /** The failure as the CLI reports it, with the address and a fix. */
   readonly error?: MeshError | undefined;
 }

@@ -1,9 +1,9 @@
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 
-/** Encodes and decodes what replicas tell each other of the traffic that their agents saw. */
+/** Encodes and decodes the traffic statistics that replicas exchange. */
 export interface TrafficCodec {
-  /** In as many messages as their size needs. */
+  /** Splits the totals into as many messages as their size requires. */
   encode(sums: readonly ServiceTraffic[]): Iterable<Uint8Array>;
-  /** Copies what it keeps of `bytes`. @returns nothing for a damaged message. */
+  /** Keeps no reference to `bytes`. @returns an empty array for a corrupt message. */
   decode(bytes: Uint8Array): readonly ServiceTraffic[];
 }

@@ -1,16 +1,16 @@
-/** How a method of the client differs from its generated messages. */
+/** Customises one API client method, relative to its generated message types. */
 export interface MethodOptions {
-  /** Makes the request's message. */
+  /** Converts the method's argument to the request message. */
   write?(request: never): object;
-  /** Converts the response's message. */
+  /** Converts the response message to the method's result. */
   read?(response: never): unknown;
-  /** For a method that waits on purpose. */
+  /** Computes the timeout for a method that is expected to block. */
   timeoutMs?(request: never): number;
-  /** For a listing with large items. */
+  /** Overrides the page size, for listings with large items. */
   readonly pageSize?: number;
 }
 
-/** Encoders only read a request's collections. */
+/** A request message without its paging fields. Collections are read-only, because encoders do not modify them. */
 type RequestOf<Message> = {
   readonly [Field in keyof Message as Exclude<
     Field,

@@ -29,50 +29,50 @@ export interface SimpleMode {
   readonly metadata?: Metadata | undefined;
 }
 
-/** The server's end of a Watch stream, as the hub writes to it. */
+/** The server side of a Watch stream, which sends messages to the agent. */
 export interface WatchSink {
   /** True if the stream must not be moved to another replica only to balance the load. */
   readonly isPinned?: boolean;
-  /** Sends one prepared message. @returns false on back-pressure: nothing more until `writable`. */
+  /** Sends one encoded message. @returns false on back-pressure; send nothing more until `writable`. */
   send(frame: Uint8Array): boolean;
   /** Sends a list in simple mode. @returns as `send` */
   sendList?(list: ServiceList, positions: readonly OriginPosition[]): boolean;
   /** @param reportSeconds the interval at which the replica wants traffic reports. Default: 1. */
   heartbeat(reportSeconds?: number): void;
-  /** Asks the agent to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
+  /** Asks the agent to move to another replica. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
   limits?(limits: LimitShares): void;
   tap?(question: TapQuestion): void;
-  /** Tells the agent that it gets nothing about these services. Without this method, a refusal fails the stream. */
+  /** Notifies the agent of rejected subscriptions. Without this method, a rejection fails the stream. */
   refuse?(requests: readonly SubscriptionRequest[], reason: string): void;
-  /** Ends the stream; without an error with status OK. */
+  /** Ends the stream, with status OK unless `error` is given. */
   end(error?: MeshError): void;
 }
 
-/** An agent as it introduced itself. */
+/** The details that an agent sends when it opens a Watch stream. */
 export interface WatchHello {
   readonly agentId: string;
-  /** Different for each run of the agent; left out or empty when it does not say. */
+  /** Unique to each run of the agent; absent or empty if the agent sends none. */
   readonly runId?: string;
-  /** Sends requests to endpoints, so that drains wait for it. */
+  /** Whether the agent sends requests to endpoints, in which case drains wait for it. */
   readonly isDataPlane: boolean;
   readonly locality: Locality;
   readonly softwareVersion: string;
-  /** See `core/model/capabilities`; left out or empty for an agent of 0.1. */
+  /** See `core/model/capabilities`; absent or empty for agents of release 0.1. */
   readonly capabilities?: readonly string[];
-  /** Where its metrics are, `host:port` as bound; left out or empty when it has none. */
+  /** The bound `host:port` of the agent's metrics; absent or empty if it serves none. */
   readonly metricsAddress?: string;
-  /** The same for its port with mutual TLS. */
+  /** Like `metricsAddress`, for the agent's metrics port with mutual TLS. */
   readonly meshMetricsAddress?: string;
   /** For a gateway: its first Route, as `NAMESPACE/NAME`. */
   readonly gatewayRoute?: string;
-  /** The services whose requests it receives for local instances, as `NAMESPACE/SERVICE`. */
+  /** The services for which the agent accepts inbound requests, as `NAMESPACE/SERVICE`. */
   readonly served?: readonly string[];
-  /** Its SPIFFE ID, as the guard knows it. */
+  /** The agent's authenticated SPIFFE ID. */
   readonly identity?: string;
-  /** `host:port` that it connects from. */
+  /** The `host:port` that the agent connects from. */
   readonly peer: string;
-  /** The newest positions that it was told; left out or empty when it was told none. */
+  /** The latest replication positions that the agent has received; absent or empty if it has none. */
   readonly seen?: readonly OriginPosition[];
   readonly simple?: SimpleMode | undefined;
 }
@@ -83,7 +83,7 @@ export interface SubscriptionRequest {
   readonly resume: ResumeToken | undefined;
 }
 
-/** One open stream, as the gRPC handler drives it. */
+/** An open Watch stream. The gRPC handler calls these methods for the agent's messages and for stream events. */
 export interface WatchSession {
   /** @returns the requests that were refused because the stream has too many subscriptions. */
   subscribe(requests: readonly SubscriptionRequest[]): readonly SubscriptionRequest[];
@@ -96,21 +96,21 @@ export interface WatchSession {
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand(demands: readonly LimitDemand[]): void;
   answerTap(answer: TapAnswer): void;
-  /** The stream takes messages again. */
+  /** Called when the stream can accept messages again after back-pressure. */
   writable(): void;
-  /** The stream is gone. `isGoodbye` when the agent ended it deliberately and sends no more requests. */
+  /** Called when the stream has closed. `isGoodbye`: the agent closed it deliberately and sends no more requests. */
   closed(isGoodbye: boolean): void;
 }
 
-/** What the Watch handler needs of the program. */
+/** The control plane's interface for the gRPC Watch handler. */
 export interface WatchService {
   readonly replicaId: string;
   readonly epoch: number;
   readonly heartbeatIntervalMs: number;
-  /** The replicas that clients may go to, this one included; empty when no addresses are configured. */
+  /** The replicas that clients may connect to, including this one; empty if no addresses are configured. */
   readonly peers: () => readonly ReplicaAddress[];
   /**
-   * What the session subscribes to needs the caller's right to watch it.
+   * Opens a session. Each subscription requires the caller's `watch` permission for the service.
    * @throws MeshError INVALID_ARGUMENT, LIMIT_REACHED or DRAINING.
    */
   open(caller: Principal, hello: Omit<WatchHello, "peer">, sink: WatchSink): WatchSession;

@@ -11,21 +11,21 @@ import type { StreamEnd } from "./stream-end.ts";
 export interface AgentHello {
   /** Stable across reconnects and restarts; should be unique among the agents. */
   readonly agentId: string;
-  /** Different for each run. Without it, drains take all agents of one id for one. */
+  /** Unique to each run. Without it, drains treat all agents with the same id as a single agent. */
   readonly runId?: string;
   /** The agent sends requests to endpoints, so drains wait for it. */
   readonly isDataPlane: boolean;
   readonly locality: Locality;
   readonly softwareVersion: string;
-  /** Where its metrics are, `host:port` as bound; left out when it has none. */
+  /** The bound `host:port` of the agent's metrics; absent if it serves none. */
   readonly metricsAddress?: string;
-  /** The same for its port with mutual TLS. */
+  /** Like `metricsAddress`, for the agent's metrics port with mutual TLS. */
   readonly meshMetricsAddress?: string;
   /** For a gateway: its first Route, as `NAMESPACE/NAME`. */
   readonly gatewayRoute?: string;
-  /** Present when it answers taps: the services whose requests it receives for local instances. */
+  /** Present if the agent supports taps. `served` lists the services for which it accepts inbound requests. */
   readonly taps?: { readonly served: readonly string[] } | undefined;
-  /** The newest positions that it received from any replica; absent when it received none. */
+  /** The latest replication positions that the agent received from any replica; absent if it has none. */
   readonly seen?: readonly OriginPosition[];
 }
 
@@ -34,7 +34,7 @@ export interface WatchWelcome {
   /** Versions are comparable only within one epoch. */
   readonly epoch: number;
   readonly heartbeatIntervalMs: number;
-  /** The replicas that this one knows; empty when the server does not list them. */
+  /** The replicas known to the server; empty if the server does not list them. */
   readonly replicas: readonly ReplicaAddress[];
 }
 
@@ -55,9 +55,9 @@ export interface WatchListener {
   heartbeat(reportSeconds?: number): void;
   limits?(limits: LimitShares): void;
   tap?(question: TapQuestion): void;
-  /** The server did not take some subscriptions; the stream continues. */
+  /** Called when the server rejects some subscriptions. The stream stays open. */
   refused?(services: readonly ServiceName[], reason: string): void;
-  /** The server will end the stream soon. @param moveTo the id of the replica to try first, if it names one */
+  /** Called when the server is about to end the stream. @param moveTo the id of the replica to try first, if any */
   drain(
     retryAfterMs: number,
     reason: string,
@@ -86,7 +86,6 @@ export interface WatchStream {
   close(): void;
 }
 
-/** Opens Watch streams. */
 export interface WatchSource {
   open(destination: Destination, hello: AgentHello, listener: WatchListener): WatchStream;
 }

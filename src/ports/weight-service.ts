@@ -5,24 +5,24 @@ import type { Principal } from "./authorizer.ts";
 export interface WeightChange {
   readonly namespace: string;
   readonly service: string;
-  /** `""` with labels. */
+  /** `""` if `labels` selects the instances. */
   readonly instanceId: string;
   readonly labels: Metadata;
-  /** `undefined` removes it. */
+  /** `undefined` removes the operator's weight. */
   readonly weight: number | undefined;
 }
 
 export interface ChangedWeight {
-  /** Of the service's `Weights` resource; 0 when there was nothing to remove. */
+  /** The revision of the service's `Weights` resource; 0 if there was nothing to remove. */
   readonly revision: number;
   readonly changed: boolean;
   /** How many registered instances the change selects. */
   readonly instanceCount: number;
-  /** What limits its effect, for people. */
+  /** Human-readable warnings about anything that limits the change's effect. */
   readonly warnings: readonly string[];
 }
 
 export interface WeightService {
-  /** Stored before it resolves. Rejects with a MeshError. */
+  /** Resolves after the change is stored. Rejects with a MeshError. */
   set(caller: Principal, change: WeightChange): Promise<ChangedWeight>;
 }
