@@ -6,7 +6,7 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { CheckResult } from "./running-check.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
-/** A node as `/v1/catalog/register` names it. */
+/** A node registered through `/v1/catalog/register`. */
 export interface CatalogNode {
   readonly id: string;
   readonly name: string;
@@ -15,22 +15,22 @@ export interface CatalogNode {
   readonly taggedAddresses: Readonly<Record<string, string>>;
 }
 
-/** All that is known of one service of a Consul client. Replicated and saved as JSON: its names are part of the format. */
+/** The full state of one Consul service. Replicated and saved as JSON, so field names are part of the format. */
 export interface Registration {
   readonly definition: ServiceDefinition;
-  /** The name of the caller that registered it. */
+  /** The name of the caller that registered the service. */
   readonly caller: string;
-  /** Its services, if it has joined for several. */
+  /** The services of the caller's identity. Set only if there are several. */
   readonly callerServices?: readonly ServiceKey[] | undefined;
-  /** The address that it was registered from; `""` when release 0.1 took it. */
+  /** The address from which the service was registered; `""` if it was registered by release 0.1. */
   readonly machine: string;
-  /** By the ids of its checks. */
+  /** The latest check results, as pairs of check ID and result. */
   readonly results: readonly (readonly [string, CheckResult])[];
-  /** The reason; set while the service is in maintenance. */
+  /** The maintenance reason. Set while the service is in maintenance. */
   readonly maintenance?: string | undefined;
-  /** The same for its machine. */
+  /** The node maintenance reason. Set while the service's machine is in maintenance. */
   readonly nodeMaintenance?: string | undefined;
-  /** Set when it was written into the catalog: no agent runs its checks. */
+  /** Set for a service registered through the catalog API, whose checks are never run. */
   readonly node?: CatalogNode | undefined;
 }
 
@@ -38,12 +38,12 @@ export function joinedFor({ services = [] }: Principal): Registration["callerSer
   return services.length > 1 ? services : undefined;
 }
 
-/** The caller that registered it, for what this replica does in its name. */
+/** Reconstructs the principal that registered the service, so that this replica can act on its behalf. */
 export function callerOf({ caller, callerServices = [], machine }: Registration): Principal {
   return { name: caller, services: callerServices, peer: joinHostPort(machine, 0) };
 }
 
-/** Of a check's output, when all of them do not fit. */
+/** The length to which check outputs are truncated when a registration exceeds the size limit. */
 const SHORT_OUTPUT = 100;
 
 export function toNative(registration: Registration): string {
@@ -56,7 +56,7 @@ export function toNative(registration: Registration): string {
   return NATIVE_PREFIX + JSON.stringify({ ...registration, results });
 }
 
-/** `undefined` for an instance that registered another way. */
+/** Decodes a Consul registration. Returns `undefined` for an instance registered through another API. */
 export function fromNative(native: string | undefined): Registration | undefined {
   return native?.startsWith(NATIVE_PREFIX)
     ? JSON.parse(native.slice(NATIVE_PREFIX.length))

@@ -21,25 +21,30 @@ export interface CheckOptions {
   readonly changed: () => void;
   /** Called when only the output changes. */
   readonly outputChanged: () => void;
-  /** It was critical for as long as its definition allows. @returns false to be called again after as long */
+  /**
+   * Called when the check has been critical for `deregisterAfterMs`.
+   * @returns false to be called again after the same period
+   */
   readonly givenUp: () => boolean;
-  /** Called when it fails without a word from the program. @returns whether that counts; if not, `judge` decides */
+  /**
+   * Called when a TTL expires or a probe gets no response.
+   * @returns whether this counts as a failure; if not, `resolveDoubt` determines the status
+   */
   readonly silent: () => boolean;
 }
 
-/** What a check found last. */
 export interface CheckResult {
   readonly status: CheckStatus;
   readonly output: string;
 }
 
-/** A health check at work: the server probes, or waits for reports of the program. */
+/** A running health check that either probes the application or waits for its TTL reports. */
 export class RunningCheck {
   readonly definition: CheckDefinition;
   readonly #options: CheckOptions;
   readonly #monitor: HealthMonitor;
   #result: CheckResult;
-  /** Set while silence does not count: the result that it would give, and the one before. */
+  /** Set while a timeout is inconclusive. Holds the pending failure and the previous result. */
   #doubt: { readonly failure: CheckResult; readonly before: CheckResult } | undefined;
   #silentAtMs = 0;
   #wasExtended = false;
@@ -47,7 +52,7 @@ export class RunningCheck {
   #cancelExpiry = () => {};
   #cancelEnd = () => {};
 
-  /** @param last what an earlier run found, which holds until there is a new result */
+  /** @param last the result from an earlier run, used until there is a new result */
   constructor(definition: CheckDefinition, last: CheckResult | undefined, options: CheckOptions) {
     this.definition = definition;
     this.#options = options;
@@ -69,7 +74,7 @@ export class RunningCheck {
     return this.#result;
   }
 
-  /** @param isTakenOver with many others: probes are then spread over their interval, as there are not sockets for all at once */
+  /** @param isTakenOver in a bulk takeover, first probes are spread over the interval so that sockets do not run out */
   start(isTakenOver: boolean): void {
     const { plan } = this.definition;
     const { clock, random } = this.#options;
@@ -83,21 +88,24 @@ export class RunningCheck {
     this.#endLater();
   }
 
-  /** What the program says, which holds for the TTL. */
+  /** Records a result that the application reported, and restarts the TTL. */
   report(result: CheckResult): void {
     this.#wasExtended = false;
     this.expireLater();
     this.#heard(result);
   }
 
-  /** Its program has registered it again, and may be a new process: its TTL and its time in `critical` start anew. */
+  /** Restarts the TTL and the deregistration timer after a re-registration, which may come from a new process. */
   renew(): void {
     this.#doubt = undefined;
     this.expireLater();
     this.#endLater();
   }
 
-  /** Gives reports that went elsewhere time to arrive: once, so that a link that flaps cannot keep a dead program passing. */
+  /**
+   * Restarts the TTL, so that reports sent to other replicas can arrive. Applies only once per report, so that a
+   * flapping link cannot keep a dead application passing.
+   */
   extend(): void {
     if (!this.#wasExtended) this.expireLater();
     this.#wasExtended = true;
@@ -107,20 +115,20 @@ export class RunningCheck {
     return this.#doubt !== undefined;
   }
 
-  /** Whether a probe that began after that time has got no response. */
+  /** Whether a probe that started after `sinceMs` got no response. */
   hasFailedSince(sinceMs: number): boolean {
     const { plan } = this.definition;
     return plan !== undefined && this.#silentAtMs - plan.timeoutMs >= sinceMs;
   }
 
-  /** Decides a silence that does not count by other evidence. It may be decided again. */
+  /** Sets the status after an inconclusive timeout, based on other evidence. May be called repeatedly. */
   judge(isDown: boolean): void {
     if (this.#doubt === undefined) return;
     const { failure, before } = this.#doubt;
     this.#found(isDown ? failure : { status: before.status, output: IN_DOUBT });
   }
 
-  /** Silence counts again, from now. */
+  /** Discards an inconclusive timeout and restarts the TTL. */
   endDoubt(): void {
     if (this.#doubt === undefined) return;
     this.#doubt = undefined;
@@ -157,7 +165,7 @@ export class RunningCheck {
     this.#options.changed();
   }
 
-  /** The TTL starts anew. */
+  /** Restarts the TTL timer. */
   expireLater(): void {
     const { ttlMs } = this.definition;
     if (ttlMs === undefined) return;

@@ -3,12 +3,12 @@ import type { ConsulApiOptions } from "./consul-route.ts";
 import { type InstanceView, SAMPLE, statusOf } from "./consul-views.ts";
 import { parseFilter } from "./filter.ts";
 
-/** The parameters by which a query chooses entries. */
+/** The query parameters that filter entries. */
 const PARAMETERS = ["tag", "passing", "node-meta", "filter"];
 
-/** What a query asks for. */
+/** The filter parameters of a Consul query. */
 export class Selection {
-  /** The same for queries that choose the same entries; `""` for all of them. */
+  /** A cache key that is equal for queries with the same filters; `""` without filters. */
   readonly key: string;
   readonly #query: URLSearchParams;
   readonly #linearRegExp: ConsulApiOptions["linearRegExp"];
@@ -21,8 +21,8 @@ export class Selection {
   }
 
   /**
-   * Makes the entries of an instance that `node-meta` chooses, as far as they pass the filter.
-   * @param isOfService `tag` and `passing` count too
+   * Returns a function that maps an instance to its entries that match `node-meta` and `filter`.
+   * @param isOfService also applies `tag` and `passing`
    * @throws MeshError INVALID_ARGUMENT
    */
   entries<Entry extends object>(
@@ -52,7 +52,10 @@ function lowerCase(text: string): string {
   return text.toLowerCase();
 }
 
-/** Present without a value means yes. @throws MeshError INVALID_ARGUMENT */
+/**
+ * Parses a boolean query parameter. A parameter without a value is true.
+ * @throws MeshError INVALID_ARGUMENT
+ */
 export function isOn(query: URLSearchParams, field: string): boolean {
   const text = query.get(field)?.toLowerCase();
   if (text === undefined || /^(0|f|false)$/.test(text)) return false;

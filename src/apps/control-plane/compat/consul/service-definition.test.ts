@@ -81,11 +81,11 @@ test.each([
     },
     { id: "web", tags: [], meta: {}, checks: [], weight: 300 },
   ],
-])("reads what %s sends", (_, body, expected) => {
+])("readService parses a registration from %s", (_, body, expected) => {
   expect(readService(JSON.stringify(body), HERE)).toMatchObject(expected);
 });
 
-test("a program on another machine means that machine by localhost, and when it names no address", () => {
+test("localhost and an omitted address refer to the remote caller's machine", () => {
   const check = { GRPC: "localhost:80/shop", Interval: 1e9 };
   const service = readService(JSON.stringify({ Name: "web", Port: 80, Check: check }), ELSEWHERE);
   expect(service.address).toEqual({ kind: "ip", value: "10.0.0.7" });
@@ -106,7 +106,7 @@ test.each([
   [{ name: "a", check: { args: ["rm"], interval: "1s" } }, /^check.args: Weir does not run/],
   [{ name: "a", kind: "connect-proxy" }, /^kind: Weir has no proxies/],
   [{ name: "a", connect: { sidecar_service: {} } }, /^connect.sidecarservice: Weir starts no/],
-])("says what is wrong with %j", (body, message) => {
+])("readService rejects %j with a descriptive error", (body, message) => {
   const text = typeof body === "string" ? body : JSON.stringify(body);
   expect(() => readService(text, HERE)).toThrow(message);
 });

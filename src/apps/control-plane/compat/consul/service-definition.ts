@@ -10,7 +10,7 @@ import { object, readJson, text } from "./consul-json.ts";
 const MAX_CONSUL_WEIGHT = 65_535;
 const MAX_META = { pairs: 64, key: 128, value: 512 };
 
-/** A service as a program registers it with Consul's agent. Saved as JSON. */
+/** A service as an application registers it through Consul's agent API. Saved as JSON. */
 export interface ServiceDefinition {
   /** Unique among all services of an agent. */
   readonly id: string;
@@ -18,11 +18,11 @@ export interface ServiceDefinition {
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
   readonly address: Address;
-  /** 0 for a unix socket, and for a service without one. */
+  /** 0 for a unix socket, or for a service without a port. */
   readonly port: number;
-  /** As Weir counts. */
+  /** The weight on Weir's scale. */
   readonly weight: number;
-  /** As the program gave them, if it did. */
+  /** The Consul weights as registered, if any. */
   readonly weights?: { readonly passing: number; readonly warning: number };
   readonly taggedAddresses?: Readonly<
     Record<string, { readonly Address: string; readonly Port: number }>
@@ -41,7 +41,7 @@ const meta = z
   )
   .refine((pairs) => !Object.keys(pairs).some(isReserved), "keys may not begin with consul-");
 
-/** The fields of a service, at an agent or in the catalog, but for its name and checks. */
+/** The service fields shared by the agent and catalog APIs, excluding the name and checks. */
 export const serviceShape = {
   id: text,
   tags: z.array(z.string()).default([]),
@@ -71,8 +71,8 @@ export const serviceShape = {
 type ServiceFields = z.output<z.ZodObject<typeof serviceShape>> & { readonly name: string };
 
 /**
- * Reads the body of `/v1/agent/service/register`.
- * @param from for an address that it leaves out, and for checks of `localhost`
+ * Parses the body of `/v1/agent/service/register`.
+ * @param from supplies the default address, and replaces `localhost` in checks
  * @throws MeshError INVALID_ARGUMENT
  */
 export function readService(body: string, from: ProgramHost): ServiceDefinition {
@@ -91,7 +91,7 @@ export function readService(body: string, from: ProgramHost): ServiceDefinition 
   return definitionOf(given, from.address, first === undefined ? checks : [first, ...checks]);
 }
 
-/** @param host for a service without an address */
+/** @param host the default for a service without an address */
 export function definitionOf(
   given: ServiceFields,
   host: string,
@@ -117,7 +117,7 @@ export function definitionOf(
   };
 }
 
-/** Adds the ids and names that Consul gives. Source: hashicorp/consul, agent.addServiceInternal. */
+/** Fills in Consul's default check IDs and names. Source: hashicorp/consul, agent.addServiceInternal. */
 export function named(
   checks: readonly CheckDefinition[],
   serviceId: string,

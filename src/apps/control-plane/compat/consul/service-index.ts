@@ -2,7 +2,7 @@ import { NATIVE_PREFIX } from "../../../../core/consul/consul-metadata.ts";
 import type { InstanceRecord } from "../../../../core/registry/record.ts";
 import { fromNative, type Registration } from "./registration.ts";
 
-/** A service of a Consul client, at any replica. */
+/** A registry record with its decoded Consul registration. Any replica may own the record. */
 export interface Found {
   readonly record: InstanceRecord;
   readonly registration: Registration;
@@ -10,7 +10,7 @@ export interface Found {
 
 type Key = "id" | "check" | "machine" | "node";
 
-/** Finds the services of Consul's clients in the registry by what their requests name. */
+/** Indexes the registry's Consul services by service ID, check ID, machine and node. */
 export class ServiceIndex {
   /** The native registration that each record is indexed under. */
   readonly #natives = new Map<InstanceRecord, string>();
@@ -20,11 +20,11 @@ export class ServiceIndex {
     return this.#natives.keys();
   }
 
-  /** Follows a new or changed record. */
+  /** Indexes a new or changed record. */
   update(record: InstanceRecord): void {
     const { native } = record.instance;
     const former = this.#natives.get(record);
-    // A replica of release 0.1 that adopts an instance drops the rest of it.
+    // A replica of release 0.1 drops `native` when it adopts an instance, so the old index entry is kept.
     if (native === former || (native === undefined && record.isSuspect)) return;
     this.remove(record);
     if (native?.startsWith(NATIVE_PREFIX) !== true) return;
@@ -56,7 +56,10 @@ export class ServiceIndex {
     return record && registration && { record, registration };
   }
 
-  /** @param by `id` and `check` find those of agents; `machine` also by a service's address; `node` those of the catalog. */
+  /**
+   * @param by `id`, `check` and `machine` (sender or service address) find agent services; `node` finds catalog
+   * services
+   */
   find(by: Key, text: string): Found[] {
     return [...(this.#byKey.get(`${by} ${text}`) ?? [])].flatMap((record) => {
       const registration = this.registrationOf(record);

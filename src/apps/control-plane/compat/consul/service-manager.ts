@@ -25,20 +25,20 @@ import type { CheckResult } from "./running-check.ts";
 import { type Found, ServiceIndex } from "./service-index.ts";
 import { SilentChecks } from "./silent-checks.ts";
 
-/** Two beats may be late. */
+/** The heartbeat interval. A lease survives two late heartbeats. */
 const BEAT_MS = LEASE_MS / 3;
 
-/** Each write reaches every agent, so an output that changes alone waits. Consul waits five minutes. */
+/** Delays a write that only changes a check's output, because each write reaches every agent. Consul waits five minutes. */
 const OUTPUT_DELAY_MS = 60_000;
 
-/** Changes are taken from the registry itself. */
+/** A no-op sink, because the manager observes changes directly in the registry. */
 const SINK: AttachSink = { isLocal: true, notice() {}, drain() {}, end() {} };
 
 export interface ServiceManagerOptions {
   readonly registry: RegistryService;
   readonly records: Pick<JournaledRegistry, "records" | "observe" | "save" | "expire">;
   readonly contact: Contact;
-  /** Where others reach this machine, `host:port`; left out when only its own programs do. */
+  /** This machine's advertised `host:port`. Omitted if only local clients connect. */
   readonly advertise?: string | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -47,18 +47,18 @@ export interface ServiceManagerOptions {
 }
 
 /**
- * Keeps the leases and runs the checks of the Consul services that this replica owns, however it came to own them: by a
- * request, from its disk, or by adoption after another replica died.
+ * Renews the leases and runs the checks of the Consul services that this replica owns, whether they were registered
+ * here, restored from disk, or adopted from a dead replica.
  */
 export class ServiceManager {
   readonly index = new ServiceIndex();
-  /** At which others reach this machine. */
+  /** This machine's advertised host. */
   readonly host: string;
   readonly #options: ServiceManagerOptions;
   readonly #kept = new Map<InstanceRecord, KeptService>();
-  /** One for each caller, with its rights. */
+  /** One Attach session per caller, so that writes use that caller's rights. */
   readonly #sessions = new Map<string, AttachSession>();
-  /** Adopted by a replica that does not keep them, as of the last beat. */
+  /** Records that, at the last heartbeat, were adopted by a replica that does not run their checks. */
   #neglected = new Set<InstanceRecord>();
   readonly #silent: SilentChecks;
   readonly #stopBeats: () => void;
@@ -86,15 +86,15 @@ export class ServiceManager {
     return this.#kept;
   }
 
-  /** With the present results, if this replica runs its checks. */
+  /** Returns `found` with the current check results, if this replica runs its checks. */
   present(found: Found): Found {
     const registration = this.#kept.get(found.record)?.registration;
     return registration === undefined ? found : { record: found.record, registration };
   }
 
   /**
-   * Registers a service here, in place of the one that is there, and starts its checks.
-   * @throws MeshError when it is refused; the former one stays then
+   * Registers a service at this replica, replacing any existing registration, and starts its checks.
+   * @throws MeshError if the registration is rejected, in which case the existing one remains
    */
   keep(
     registration: Registration,
@@ -120,7 +120,7 @@ export class ServiceManager {
     const former = records.records.find({ ...place, registrationId: "" });
     if (former?.isOwn === false) kept.takenAtMs = clock.nowMs();
     const replaced = former && this.#kept.get(former);
-    // Before the write, which must not be taken for another machine's.
+    // Removed before the write, so that the replacement is not mistaken for another machine's registration.
     if (former !== undefined) this.#kept.delete(former);
     try {
       const record = this.#write(kept);
@@ -134,13 +134,16 @@ export class ServiceManager {
     }
   }
 
-  /** Makes this replica the owner of a service, as it is. A refusal is logged. */
+  /** Makes this replica the owner of an unchanged service. Logs a rejection and returns `undefined`. */
   takeOver(registration: Registration, place: Place): InstanceRecord | undefined {
     const caller = callerOf(registration);
     return this.#attempt(registration, () => this.keep(registration, place, caller, true));
   }
 
-  /** What a program says of its TTL check. @returns its service; `undefined` when this replica does not run that check */
+  /**
+   * Records a TTL report.
+   * @returns the service, or `undefined` if this replica does not run the check
+   */
   report(record: InstanceRecord, checkId: string, result: CheckResult): KeptService | undefined {
     const kept = this.#kept.get(record);
     const check = kept?.checks.get(checkId);
@@ -150,14 +153,14 @@ export class ServiceManager {
     return kept;
   }
 
-  /** Its program has registered it again without a change: a sign of life, and newer than a deregistration elsewhere. */
+  /** Handles an identical re-registration: renews the checks and supersedes deregistrations at other replicas. */
   repeat(kept: KeptService): void {
     kept.isProvisional = false;
     this.#write(kept, { ...kept.place, registrationId: "" });
     for (const check of kept.checks.values()) check.renew();
   }
 
-  /** Its services stay registered until their leases run out, or another replica adopts them. */
+  /** Stops all checks. Services stay registered until their leases expire or another replica adopts them. */
   stop(): void {
     this.#isStopped = true;
     this.#stopBeats();
@@ -166,7 +169,10 @@ export class ServiceManager {
     for (const session of this.#sessions.values()) session.closed();
   }
 
-  /** An adopted service is taken at once: without an owner it would expire if its port is closed, where its check should fail. */
+  /**
+   * Takes over an adopted service immediately. Otherwise a closed port would expire the service instead of failing its
+   * check.
+   */
   #upserted(record: InstanceRecord): void {
     this.index.update(record);
     if (!record.isOwn || this.#kept.has(record) || !this.index.has(record)) return;
@@ -187,7 +193,7 @@ export class ServiceManager {
         kept.takenAtMs = undefined;
         for (const check of kept.checks.values()) check.expireLater();
       }
-      // A replica that lacks the last write may take itself for the owner, and receive the reports.
+      // Until the last write is replicated, another replica may still act as the owner and receive the reports.
       if (kept.isProvisional && hearsEveryone && contact.isShared(kept.writtenAtMs))
         this.#setProvisional(kept, false);
       if (kept.hasNewOutput && nowMs - kept.writtenAtMs >= OUTPUT_DELAY_MS) this.#rewrite(kept);
@@ -195,7 +201,10 @@ export class ServiceManager {
     void this.#silent.review();
   }
 
-  /** Silence proves nothing while a replica is out of reach: the program may be speaking to that one. */
+  /**
+   * Whether a timeout counts as a failure. It does not while the application may be reporting to an unreachable
+   * replica.
+   */
   #countsSilence(kept: KeptService): boolean {
     const isSure = !kept.isProvisional && kept.takenAtMs === undefined;
     const isSteady = this.#noteContact();
@@ -204,7 +213,7 @@ export class ServiceManager {
     return false;
   }
 
-  /** @returns whether this replica hears all others, and did when it last looked */
+  /** @returns whether all peers are reachable, both now and at the previous call */
   #noteContact(): boolean {
     const heardAll = this.#heardAll;
     this.#heardAll = this.#options.contact.hearsAll;
@@ -226,7 +235,10 @@ export class ServiceManager {
     this.#attempt(kept.registration, () => this.#write(kept));
   }
 
-  /** An adopter without a Consul port leaves a service suspect; after a beat, any replica with one takes it. */
+  /**
+   * Takes over services whose checks no replica runs. A service stays suspect if its adopter has no Consul port; after
+   * one heartbeat, any replica with that port takes over.
+   */
   #takeUnkept(): void {
     const unkept: InstanceRecord[] = [];
     for (const record of this.index.records) {
@@ -259,7 +271,7 @@ export class ServiceManager {
     return result;
   }
 
-  /** A caller has lost a right: the services that it may no longer register are not renewed or probed. */
+  /** Re-authorizes a caller's services after it lost a right, and stops renewing and probing the denied ones. */
   #judgeAgain(key: string): void {
     this.#sessions.get(key)?.closed();
     this.#sessions.delete(key);
@@ -284,13 +296,13 @@ export class ServiceManager {
     this.index.remove(record);
     if (kept === undefined || reason === "deregistered" || reason === "evicted") return;
     const isReplaced = reason === "superseded" && record.instance.health === "unhealthy";
-    // The registry is in the middle of its change.
+    // Deferred, because the registry is still applying the removal.
     queueMicrotask(() => this.#comeBack(kept, isReplaced));
   }
 
   /**
-   * Its lease ran out while this process stalled, or two machines took one ID at different replicas at once.
-   * @param isReplaced it fails its checks and has had a successor, so a free ID means that its program has left
+   * Re-registers a service whose lease expired during a process stall, or that lost a concurrent ID conflict.
+   * @param isReplaced the service was failing and was superseded, so a free ID means that its application has exited
    */
   #comeBack({ registration, place }: KeptService, isReplaced: boolean): void {
     const holder = this.#options.records.records.find({ ...place, registrationId: "" });
@@ -312,7 +324,11 @@ export class ServiceManager {
     return kept;
   }
 
-  /** A deregistration is final at every replica, so only one that hears them all may decide it. @returns whether it ends */
+  /**
+   * Removes a service that was critical for too long. A deregistration is final, so it requires contact with all peers;
+   * otherwise the lease is only expired.
+   * @returns whether the service was removed
+   */
   #giveUp({ caller, place, isProvisional, registration: { definition } }: KeptService): boolean {
     const { registry, records, contact, log } = this.#options;
     const record = records.records.find(place);
@@ -335,7 +351,7 @@ function sessionKey(caller: Principal): string {
   return `${caller.name} ${joinedFor(caller) ?? ""}`;
 }
 
-/** The instance's id while another machine's service has the plain one. */
+/** Returns a machine-scoped instance id, used when another machine's service holds the unscoped id. */
 export function scopedId({ definition, node, machine }: Registration): Place["instanceId"] {
   const { value } = definition.address;
   const isShared =

@@ -4,52 +4,55 @@ import { pause } from "../../../../timing/pause.ts";
 import { SharedRuns } from "../../reads/pace.ts";
 import { hashIn, hashOfBody, indexOf } from "./consul-index.ts";
 
-/** Making an answer takes at most a sixth of the time while others wait for the next one. */
+/** The pause between rebuilds as a multiple of the build time, so that building uses at most a sixth of the time. */
 const REST_FACTOR = 5;
 
-/** The largest answers need less; one that took longer has met a stalled machine. */
+/** The maximum pause between rebuilds. Only a stalled machine would cause a longer pause. */
 const MAX_REST_MS = 5_000;
 
-/** A change that another replica had this long ago has arrived here, or is lost. */
+/** The time within which a peer's change either arrives at this replica or is lost. */
 const RECENT_MS = 3_000;
 
-/** Far more changes than happen between a response and the next query. */
+/** The number of recent body hashes to keep, far more than the changes between a response and the next query. */
 const MAX_HASHES = 32;
 
 const EMPTY = /^(\[\]|\{\}|null|\{"consul":\[\]\})$/;
 
-/** Without a reason, each end would cost an error with its stack. */
+/** A constant abort reason, because `abort()` without a reason allocates an error with a stack trace. */
 const UNWANTED = "no query waits any more";
 
-/** What an answer is made of. */
+/** A version of the data from which a response is built. */
 export interface AnswerState {
-  /** Writes its JSON. */
+  /** Builds the JSON body. */
   make(): Promise<Buffer>;
   readonly version: number;
-  /** Whether what is not listed does not exist. */
+  /** Whether the data is authoritative: an instance that is not listed does not exist. */
   readonly isComplete: boolean;
 }
 
-/** The services that an answer is about. */
+/** The source of the data behind a query's response. */
 export interface AnswerSource {
   /**
-   * At once when `version` is not the present one, else at the next change, or when `signal` aborts.
-   * @throws MeshError when the caller may not see them
+   * Resolves immediately if `version` is outdated, and otherwise at the next change or when `signal` aborts.
+   * @throws MeshError if the caller may not read the services
    */
   since(caller: Principal, version: number, signal: AbortSignal): Promise<AnswerState>;
-  /** It is about what this agent keeps: always complete, and made anew for each query, as checks report more than a state. */
+  /**
+   * Set for agent-local data. Such a response is always complete, and is rebuilt for each query, because check output
+   * can change without a new version.
+   */
   readonly isOwn?: boolean;
 }
 
-/** An answer to blocking queries: made once for all that wait for it, and news only when its text is another one. */
+/** A response shared by identical blocking queries. It is built once per change, and waiters wake when the body differs. */
 export class SharedAnswer {
   readonly #clock: Clock;
   readonly #source: AnswerSource;
-  /** Hashes of its latest bodies, the present one last. */
+  /** The hashes of the most recent bodies, oldest first. */
   #hashes: number[] = [];
   readonly #updates = new SharedRuns((state: AnswerState) => this.#update(state));
   readonly #waits = new Set<() => void>();
-  /** Ends the wait for the next change when no query needs it any more. */
+  /** Aborted when no query waits for the next change. */
   #stop = AbortSignal.abort();
   #giveUp = (): void => {};
   #version = -1;
@@ -68,36 +71,36 @@ export class SharedAnswer {
     return this.#waits.size > 0;
   }
 
-  /** `[]`, `{}`, `null`, or only the name of the servers. */
+  /** Whether the body is `[]`, `{}`, `null`, or lists only the `consul` service. */
   get isEmpty(): boolean {
     return this.body.length < 16 && EMPTY.test(this.body.toString());
   }
 
-  /** Whether a client with this index has the present body, from whichever replica. */
+  /** Whether a client with this index, from any replica, already has the current body. */
   isAt(index: number): boolean {
     return index > 0 && this.#index > 0 && hashIn(index) === hashIn(this.#index);
   }
 
-  /** Whether such a client has a body that this replica has had too, or none. */
+  /** Whether `index` is 0 or belongs to a body that this replica built recently. */
   hasHad(index: number): boolean {
     return index === 0 || this.#hashes.includes(hashIn(index));
   }
 
-  /** Whether its body may be newer than this replica's. */
+  /** Whether a client with this index may have a newer body than this replica. */
   mayBeBehind(index: number): boolean {
     return !this.hasHad(index) && index >= indexOf(0, this.#clock.wallMs() - RECENT_MS, 0);
   }
 
-  /** The index for a client that has `known`. */
+  /** Returns the response index for a client that sent the index `known`. */
   indexAfter(known: number): number {
     if (this.isAt(known)) return known;
     return this.#index > known ? this.#index : indexOf(hashIn(this.#index), 0, known);
   }
 
   /**
-   * Looks at the present services.
-   * @param known the index that the caller has; if it is the present one, `change` tells of the next one
-   * @throws MeshError when the caller may not see them
+   * Rebuilds the body if it is outdated.
+   * @param known the caller's index; if it is current, the rebuild is left to `waitForChange`
+   * @throws MeshError if the caller may not read the services
    */
   async refresh(caller: Principal, known: number, signal: AbortSignal): Promise<void> {
     const state = await this.#source.since(caller, -1, signal);
@@ -105,7 +108,7 @@ export class SharedAnswer {
     else await this.#updates.run(state);
   }
 
-  /** Resolves when the body or `isComplete` may be another one, or `late` aborts. */
+  /** Resolves when the body or `isComplete` may have changed, or when `late` aborts. */
   change(caller: Principal, late: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       this.#waits.add(resolve);
@@ -119,7 +122,10 @@ export class SharedAnswer {
     });
   }
 
-  /** Looks at each change until one concerns the answer. Any may while it is incomplete: the replica may have caught up. */
+  /**
+   * Rebuilds at each change until the body differs. While the response is incomplete, any change wakes the waiters,
+   * because the replica may have caught up.
+   */
   async #follow(caller: Principal): Promise<void> {
     const stop = new AbortController();
     this.#stop = stop.signal;
@@ -134,7 +140,7 @@ export class SharedAnswer {
         await this.#updates.run(state);
       } while (this.#index === index && isComplete && this.isComplete);
     } catch {
-      // This caller may not see them any more; each of the others finds out for itself.
+      // This caller may have lost access. Each woken query repeats its own access check.
     }
     stop.abort(UNWANTED);
     for (const resolve of this.#waits) resolve();

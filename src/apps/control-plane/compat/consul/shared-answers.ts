@@ -12,15 +12,15 @@ import { answerQuery } from "./blocking-query.ts";
 import { json } from "./lists.ts";
 import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
 
-/** Each holds the text of a list. More than this many are asked for only when names are made up. */
+/** The maximum number of cached responses. Only queries for made-up names exceed it. */
 const MAX_ANSWERS = 2_000;
 
-/** Half of the connections of the port. */
+/** The maximum number of concurrent blocking queries: half of the port's connection limit. */
 const MAX_WAITING = 4_096;
 
 type Since = AnswerSource["since"];
 
-/** The answers that clients ask for, or wait for. */
+/** An LRU cache of responses, shared by identical Consul queries. */
 export class SharedAnswers {
   readonly #registry: RegistryService;
   readonly #clock: Clock;
@@ -34,7 +34,10 @@ export class SharedAnswers {
     this.#clock = clock;
   }
 
-  /** Answers a query, which may wait. @param variant with the path, the same for the same answer */
+  /**
+   * Answers a query, blocking if requested.
+   * @param variant forms the cache key together with the path
+   */
   answer(request: RegistryRequest, variant: string, source: AnswerSource): Promise<HttpAnswer> {
     const answer = this.#of(`${request.path.join("/")} ${variant}`, source);
     return answerQuery(answer, request, {
@@ -52,7 +55,7 @@ export class SharedAnswers {
   #of(name: string, source: AnswerSource): SharedAnswer {
     const known = this.#answers.get(name);
     if (known !== undefined) {
-      // The oldest is the one that was not asked for the longest.
+      // Reinserts the entry to mark it as most recently used.
       this.#answers.delete(name);
       this.#answers.set(name, known);
       return known;
@@ -63,7 +66,7 @@ export class SharedAnswers {
     return answer;
   }
 
-  /** For answers about all services. */
+  /** Creates the data source for a response that covers all services. */
   ofAll(list: (catalog: Catalog) => Promise<Buffer>): Since {
     return async (caller, known, signal) => {
       const catalog = await this.#registry.catalogSince(caller, DEFAULT_NAMESPACE, known, signal);
@@ -72,7 +75,7 @@ export class SharedAnswers {
     };
   }
 
-  /** For answers about one name, whose services need not exist. */
+  /** Creates the data source for a response about one Consul name. The service need not exist. */
   ofService(name: string, list: (views: readonly ServiceView[]) => Promise<Buffer>): Since {
     const candidates = serviceKeysOf(name);
     return async (caller, known, signal) => {
@@ -96,7 +99,7 @@ export class SharedAnswers {
   }
 }
 
-/** For answers that never change. */
+/** Creates the data source for a constant response. */
 const ofNothing =
   (body: Buffer): Since =>
   async (_caller, version, signal) => {

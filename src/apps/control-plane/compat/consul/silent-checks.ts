@@ -10,7 +10,7 @@ import type { Contact } from "../../contact.ts";
 import type { KeptService } from "./kept-service.ts";
 import type { RunningCheck } from "./running-check.ts";
 
-/** Each probe holds a socket for up to two seconds. */
+/** The maximum number of concurrent probes. Each holds a socket for up to two seconds. */
 const MAX_PROBES = 32;
 const PROBE_TIMEOUT_MS = 2_000;
 
@@ -19,7 +19,7 @@ export interface SilentChecksOptions {
   readonly prober: Prober;
   readonly contact: Pick<Contact, "isOffline">;
   readonly kept: ReadonlyMap<InstanceRecord, KeptService>;
-  /** Where others reach this machine: a loopback address that was registered from there can be probed. */
+  /** This machine's advertised host. Loopback addresses registered from this host can be probed. */
   readonly host: string;
 }
 
@@ -30,16 +30,16 @@ interface Doubted {
 }
 
 /**
- * Judges checks that heard nothing while a replica is out of reach. The program may be reporting to that one, or this one's
- * network may be at fault, so the port decides, as it does for other instances without an owner.
+ * Resolves checks that timed out while a replica is unreachable. The application may be reporting to that replica, or
+ * the local network may be at fault, so a TCP probe decides, as for other unowned instances.
  */
 export class SilentChecks {
   readonly #options: SilentChecksOptions;
   readonly #guard = new SelfPreservation();
   readonly #abort = new AbortController();
-  /** Since when the port of a check has neither accepted nor refused. */
+  /** For each check, since when connections to its port have been neither accepted nor refused. */
   #unreachableSinceMs = new Map<RunningCheck, number>();
-  /** Since when it has accepted. */
+  /** For each check, since when its port has accepted connections. */
   #reachableSinceMs = new Map<RunningCheck, number>();
   #isAtWork = false;
 
@@ -47,7 +47,7 @@ export class SilentChecks {
     this.#options = options;
   }
 
-  /** Probes all of them once, unless that is under way. Never rejects. */
+  /** Probes the port of each inconclusive check once, unless a review is already running. Never rejects. */
   async review(): Promise<void> {
     if (this.#isAtWork) return;
     this.#isAtWork = true;
@@ -112,7 +112,7 @@ export class SilentChecks {
     if (!ok && !isRefused) return false;
     const sinceMs = reachableSinceMs ?? this.#options.clock.nowMs();
     if (ok) this.#reachableSinceMs.set(check, sinceMs);
-    // A probe that fails at a port within reach has failed by the program's fault; an earlier one may have met a partition.
+    // A failed probe counts only if it started while the port was reachable; earlier ones may be due to a partition.
     const isDown = !ok || check.hasFailedSince(sinceMs);
     if (this.#isKept(doubted) && (isDown || check.definition.plan === undefined))
       check.judge(isDown);
@@ -142,7 +142,7 @@ export class SilentChecks {
   }
 }
 
-/** The instances of its service that get requests, itself included. */
+/** Counts the instances of the record's service that receive requests, including the record itself. */
 function usableBeside({ service: { states } }: InstanceRecord): number {
   return states.healthy + states.suspect;
 }

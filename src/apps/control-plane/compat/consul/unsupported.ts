@@ -3,7 +3,7 @@ import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 const NO_CONNECT =
   "Weir has no Connect: programs reach services through `weir agent` or gRPC's xds:/// names";
 
-/** Parts of Consul's API that Weir does not have, by what follows `/v1/`, and what to use instead. */
+/** The suggested alternative for each unsupported Consul API, keyed by the path after `/v1/`. */
 const INSTEAD = new Map(
   Object.entries({
     kv: "Weir keeps no keys: use files, or a key-value bucket of NATS JetStream",
@@ -26,7 +26,7 @@ const INSTEAD = new Map(
   }),
 );
 
-/** Says what to use instead, with a status that no client takes for "there is no such key". */
+/** Responds to an unsupported path. Known Consul APIs get 501, because clients read 404 as a missing key. */
 export function unsupported([, ...path]: readonly string[]): HttpAnswer {
   const instead = INSTEAD.get(path.slice(0, 2).join("/")) ?? INSTEAD.get(path[0] ?? "");
   if (instead !== undefined) return { status: 501, body: `${instead}\n` };

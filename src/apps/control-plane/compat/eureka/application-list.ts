@@ -10,10 +10,10 @@ import type { Format } from "./formats.ts";
 
 const zip = promisify(gzip);
 
-/** The highest one that takes no longer than 1. Entries are so alike that it leaves less than a twentieth of them. */
+/** The highest gzip level that is as fast as level 1. It compresses the repetitive list to less than 5 %. */
 const ZIP_LEVEL = 3;
 
-/** A service's part of the list. */
+/** One service's encoded part of the application list. */
 interface Part {
   readonly version: number;
   readonly applications: readonly Application[];
@@ -22,19 +22,18 @@ interface Part {
 interface Encoded {
   readonly version: number;
   readonly body: Buffer;
-  /** Made when a client first asks for it. */
+  /** The gzipped response, created on first request. */
   zipped?: HttpAnswer | Promise<HttpAnswer>;
 }
 
 /**
- * All applications in one format. Every client asks for them twice a minute, so they are encoded once per change, and then
- * only the services that changed.
+ * The encoded list of all applications in one format. Every client fetches it twice a minute, so it is cached, and only
+ * changed services are encoded again.
  *
- * The answer to `apps/delta` is the same list: clients take each instance in it as added or changed, and compare the
- * hash with what they then have. It differs when they know an instance that is gone, and they ask for the full list. So no
- * client keeps an old one, however long it was away, and without a change it asks once. Eureka's own deltas hold the changes of
- * some minutes: a client that was away for longer may keep an instance that another one has replaced, because the hash
- * only counts statuses.
+ * `apps/delta` returns the same list. Clients apply each instance as added or changed, and then compare hashes. A
+ * client that still has a removed instance sees a mismatch and fetches the full list, however long it was offline.
+ * Without changes, one request suffices. Eureka's own deltas cover only a few minutes, so a client that was offline for
+ * longer can keep a replaced instance, because the hash only counts statuses.
  */
 export class ApplicationList {
   readonly #format: Format;

@@ -6,19 +6,19 @@ import { entryOf } from "./entry.ts";
 import type { Status } from "./fields.ts";
 import type { Format, Frame } from "./formats.ts";
 
-/** Instances with one name, as Eureka's clients see them. */
+/** A Eureka application: the encoded instances that share a name. */
 export interface Application {
   readonly name: string;
   readonly instances: LongText;
   readonly counts: Map<Status, number>;
 }
 
-/** Eureka's clients connect by TCP. */
+/** Excludes unix sockets, because Eureka clients connect over TCP. */
 export function isForEureka({ endpoint }: Listed): boolean {
   return endpoint.address.kind !== "unix";
 }
 
-/** Mostly one for a service; `ORDER_SERVICE` and `ORDER-SERVICE` are one service here, and two applications there. */
+/** Groups instances into applications. One service can yield several, such as `ORDER_SERVICE` and `ORDER-SERVICE`. */
 export async function applicationsOf(
   listed: Iterable<Listed>,
   format: Format,
@@ -67,7 +67,7 @@ async function written(
 ): Promise<Buffer> {
   const text = new LongText();
   text.add(open);
-  // Several services can have instances of one application, and clients keep one entry for a name.
+  // Merges applications with the same name from several services, because clients keep one entry per name.
   const byName = Map.groupBy(applications, ({ name }) => name);
   let separator = "";
   await pace.each(byName, ([name, parts]) => {
@@ -84,7 +84,7 @@ async function written(
   return text.bytes(pace);
 }
 
-/** What clients compare with their own list. */
+/** Builds the version and hash fields that clients compare with their cached list. */
 function headerOf(
   { epoch, version }: Catalog,
   applications: readonly Application[],
@@ -95,7 +95,8 @@ function headerOf(
   }
   const hash = [...sums].sort().map(([status, count]) => `${status}_${count}_`);
   return {
-    // Python's client ignores an answer whose number and hash it knows, perhaps from another replica.
+    // Includes the epoch, because Python's client ignores a version and hash that it saw before, even at another
+    // replica.
     versions__delta: String(BigInt(epoch) + BigInt(version)),
     apps__hashcode: hash.join(""),
   };

@@ -13,19 +13,20 @@ import { registrationOf } from "./registration.ts";
 
 const DONE: HttpAnswer = { status: 200, body: "" };
 
-/** eureka-js-client takes any other status as a failure. */
+/** eureka-js-client treats any status other than 204 as a failure. */
 const REGISTERED: HttpAnswer = { status: 204, body: "" };
 
-/** Clients register when they read this. */
+/** A 404 response makes Eureka clients register again. */
 const REGISTER_AGAIN: HttpAnswer = {
   status: 404,
   body: "this instance is not registered, or with another status: register it\n",
 };
 
 /**
- * Registers, renews and removes instances.
- * @param names the path after the prefix: `apps`, the application, the instance, and `status` for an operator's decision
- * @returns `undefined` for a call that Eureka does not have
+ * Handles the Eureka requests that register, renew, update and remove instances.
+ * @param names the path after the prefix: `apps`, the application, the instance, and `status` for an operator's
+ * override
+ * @returns `undefined` for a request that is not part of Eureka's API
  */
 export function changeOf(
   registry: RegistryService,
@@ -61,7 +62,7 @@ export const CALLS: Readonly<Record<string, Call>> = {
     await registry.deregister(caller, lease);
     return DONE;
   },
-  /** An operator takes an instance out of service, or back. Whether agents have let go of it, `weir drain` tells. */
+  /** Drains or undrains an instance for an operator. Unlike `weir drain`, it does not wait for the agents. */
   async "PUT status"(registry, { caller, query, signal }, lease) {
     const status = STATUSES.find((known) => known === query.get("value")?.toUpperCase());
     if (status === undefined) {
@@ -76,7 +77,7 @@ export const CALLS: Readonly<Record<string, Call>> = {
     const record = registry.find(caller, lease);
     if (record === undefined || !renewsAnywhere(record.instance)) return REGISTER_AGAIN;
     const entry = entryOf(record.service.name, record.endpoint);
-    // Its own, not an operator's.
+    // Keeps the status that the instance reported, ignoring an operator's override.
     const status =
       splitMetadata(record.endpoint).kept.status ??
       (record.instance.health === "healthy" ? "UP" : "DOWN");
@@ -96,8 +97,8 @@ export const CALLS: Readonly<Record<string, Call>> = {
 };
 
 /**
- * Renews the lease. A client whose last registration was lost, for example by a crash of this program, tells another status
- * or a later change than is known here, and has to register again.
+ * Renews the lease. Asks the client to register again if it reports a different status or a newer change than the
+ * registry has, for example because a server crash lost its last registration.
  */
 function heartbeat(
   registry: RegistryService,

@@ -4,14 +4,14 @@ import type { Fields, Status } from "./fields.ts";
 import { splitMetadata } from "./kept-fields.ts";
 import { applicationOf } from "./names.ts";
 
-/** The name of the port that takes TLS; the first other one is for plain requests. */
+/** The name of an instance's TLS port. The first port with another name is the plaintext port. */
 export const SECURE_PORT = "https";
 
-/** The ports that clients read when neither is set. */
+/** The port numbers reported for a disabled plaintext or TLS port. */
 const USUAL_PORT = 80;
 const USUAL_SECURE_PORT = 443;
 
-/** An instance as Eureka's clients read it. */
+/** An instance in Eureka's response format. */
 export type Entry = ReturnType<typeof entryOf>;
 
 export function entryOf(service: string, endpoint: Endpoint) {
@@ -24,24 +24,24 @@ export function entryOf(service: string, endpoint: Endpoint) {
     status: statusOf(endpoint),
     overriddenstatus: endpoint.state === "draining" ? "OUT_OF_SERVICE" : "UNKNOWN",
     dataCenterInfo: { "@class": CLASSES[dataCenterInfo.name], ...dataCenterInfo },
-    // Spring's clients prefer instances with their own zone here.
+    // Spring clients use the `zone` metadata to prefer instances in their own zone.
     metadata: zone === "" ? pairs : { zone, ...pairs },
     isCoordinatingDiscoveryServer: "false",
     lastUpdatedTimestamp: sinceMs,
     lastDirtyTimestamp: dirtyMs > 0 ? String(dirtyMs) : sinceMs,
-    // The list is the answer to `apps/delta` as well: see `application-list.ts`.
+    // Needed because `apps/delta` returns the same list; see `application-list.ts`.
     actionType: "ADDED",
   };
 }
 
-/** Java's classes of data centers. */
+/** The Java class name for each data center type. */
 const CLASSES = {
   MyOwn: "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo",
   Netflix: "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo",
   Amazon: "com.netflix.appinfo.AmazonInfo",
 } as const;
 
-/** What an instance's own fields say in Eureka's terms; a client's other values are kept in its metadata. */
+/** Derives the default Eureka fields from an instance. Values that a client set differently are stored in the metadata. */
 export function ownFields(
   service: string,
   { id, address, ports }: Pick<Endpoint, "id" | "address" | "ports">,
@@ -73,7 +73,7 @@ const STATUS: Readonly<Record<EndpointState, Status>> = {
 export function statusOf(endpoint: Endpoint): Status {
   const { state, weight } = endpoint;
   if (weight === 0) return "OUT_OF_SERVICE";
-  // What the instance itself said is more exact.
+  // The status that the instance reported, such as `STARTING`, is more specific than `DOWN`.
   const said = state === "unhealthy" ? splitMetadata(endpoint).kept.status : undefined;
   return said ?? STATUS[state];
 }

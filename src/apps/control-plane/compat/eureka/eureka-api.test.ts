@@ -19,7 +19,7 @@ beforeEach(() => {
   api = eurekaApi(plane.access.registry);
 });
 
-/** @param call `GET /eureka/apps` */
+/** @param call the method and path, such as `GET /eureka/apps` */
 async function ask(call: string, more: Partial<RegistryRequest> = {}): Promise<HttpAnswer> {
   const [method = "", target = ""] = call.split(" ");
   const { pathname, searchParams: query } = new URL(target, "http://localhost");
@@ -30,7 +30,7 @@ async function ask(call: string, more: Partial<RegistryRequest> = {}): Promise<H
   return api({ ...about, caller, signal, ...more });
 }
 
-/** As eureka-client for Java sends it. */
+/** Returns a registration body as the Java eureka-client sends it. */
 function anInstance(of: object = {}): string {
   const instance = {
     instanceId: "pc-7:orders:5000",
@@ -66,7 +66,7 @@ async function applications() {
   return JSON.parse(String(body)).applications;
 }
 
-/** `ID STATUS` of each instance. */
+/** Returns `ID STATUS` for each instance. */
 async function listed(): Promise<string[]> {
   const { application } = await applications();
   return application.flatMap(({ instance }: { instance: Record<string, string>[] }) =>
@@ -80,8 +80,8 @@ function recordOf(service: string, id: string) {
   return all?.get(id as never);
 }
 
-describe("an instance of a Eureka client", () => {
-  test("is one of Weir's, with the address that other clients connect to", async () => {
+describe("Eureka registration", () => {
+  test("a Eureka registration creates a Weir instance at the address that clients connect to", async () => {
     await register();
     expect(recordOf("orders", "pc-7:orders:5000")?.instance).toMatchObject({
       address: { kind: "hostname", value: "pc-7.lan" },
@@ -102,7 +102,7 @@ describe("an instance of a Eureka client", () => {
     ["an id of any text", { instanceId: "host/orders (2)" }],
     ["its group", { appGroupName: "SHOP", asgName: "shop-1" }],
     ["its lease", { leaseInfo: { renewalIntervalInSecs: 5, durationInSecs: 15 } }],
-  ])("is read back with %s", async (_, of) => {
+  ])("a Eureka instance is returned as registered, with %s", async (_, of) => {
     await register(of);
     const { application } = await applications();
     const { instance: sent } = JSON.parse(anInstance(of));
@@ -119,7 +119,7 @@ describe("an instance of a Eureka client", () => {
     ["DOWN", "unhealthy"],
     ["STARTING", "unhealthy"],
     ["OUT_OF_SERVICE", "unhealthy"],
-  ])("that says %s is %s", async (status, health) => {
+  ])("a Eureka instance with the status %s is %s", async (status, health) => {
     await register({ status });
     expect(recordOf("orders", "pc-7:orders:5000")?.endpoint.state).toBe(health);
     expect(await listed()).toEqual([`pc-7:orders:5000 ${status}`]);
@@ -130,7 +130,7 @@ describe("an instance of a Eureka client", () => {
     ["ORDERS", "orders"],
     ["order_service", "order-service"],
     ["com.example.Orders", "com-example-orders"],
-  ])("of %s belongs to %s, and is found by its own name", async (application, service) => {
+  ])("the Eureka application %s maps to the service %s, and is found by its original name", async (application, service) => {
     await register({ app: application }, application);
     expect(recordOf(service, "pc-7:orders:5000")).toBeDefined();
     const [found] = (await applications()).application;
@@ -145,7 +145,7 @@ describe("an instance of a Eureka client", () => {
     ["no port", anInstance({ port: null }), /instance\.ports: 0 ports/],
     ["a port beyond 65535", anInstance({ port: 70_000 }), /instance\.ports\[0\]\.port/],
     ["too much metadata", anInstance({ metadata: { a: "x".repeat(140_000) } }), /128 KiB/],
-  ])("is refused with %s, and the field is named", async (_, body, reason) => {
+  ])("a Eureka registration with %s is rejected, and the error names the field", async (_, body, reason) => {
     const answer = ask("POST /eureka/apps/ORDERS", { body });
     await expect(answer).rejects.toThrow(reason);
   });
@@ -157,10 +157,10 @@ function manyPairs(count: number): [string, string][] {
   return Array.from({ length: count }, (_, i) => [`key-${i}`, `value ${i}`]);
 }
 
-describe("a heartbeat", () => {
+describe("Eureka heartbeats", () => {
   const BEAT = "PUT /eureka/apps/ORDERS/pc-7:orders:5000";
 
-  test("keeps an instance beyond its lease, and silence ends it", async () => {
+  test("heartbeats renew an instance's lease, and an instance without heartbeats expires", async () => {
     await register();
     await register({ instanceId: "silent" });
     for (let beat = 0; beat < 5; beat++) {
@@ -170,11 +170,11 @@ describe("a heartbeat", () => {
     expect(await listed()).toEqual(["pc-7:orders:5000 UP"]);
   });
 
-  test("of an unknown instance makes its client register", async () => {
+  test("a heartbeat for an unknown instance returns 404, so that the client registers", async () => {
     expect((await ask(BEAT)).status).toBe(404);
   });
 
-  test("with another status than was registered makes its client register again", async () => {
+  test("a heartbeat with a changed status returns 404, so that the client registers again", async () => {
     await register({ status: "STARTING" });
     expect((await ask(`${BEAT}?status=STARTING`)).status).toBe(200);
     expect((await ask(`${BEAT}?status=UP`)).status).toBe(404);
@@ -183,7 +183,7 @@ describe("a heartbeat", () => {
   });
 });
 
-test("a process that starts again takes its id at once, on any port", async () => {
+test("a restarted process can reuse its instance id immediately, on any port", async () => {
   for (const port of [5000, 5001, 5000]) {
     await register({ port: { $: port, "@enabled": "true" } });
     const [{ instance }] = (await applications()).application;
@@ -196,7 +196,7 @@ test("a process that starts again takes its id at once, on any port", async () =
   expect(await listed()).toEqual(["pc-7:orders:5000 UP"]);
 });
 
-test("an instance may send its heartbeats to any replica, and all list it", async () => {
+test("an instance can send its heartbeats to any replica, and all replicas list the instance", async () => {
   const pair = new ReplicaPair();
   plane = pair.start("a");
   const apis = [plane, pair.start("b")].map(({ access }) => eurekaApi(access.registry));
@@ -221,7 +221,7 @@ test("an instance may send its heartbeats to any replica, and all list it", asyn
   for (const { body } of lists) expect(String(body)).toContain('"apps__hashcode":"UP_2_"');
 });
 
-test("an operator takes an instance out of service, and back", async () => {
+test("an operator can take a Eureka instance out of service and put it back", async () => {
   const status = "/eureka/apps/ORDERS/pc-7:orders:5000/status";
   await register();
   expect((await ask(`PUT ${status}?value=OUT_OF_SERVICE`)).status).toBe(200);
@@ -231,7 +231,7 @@ test("an operator takes an instance out of service, and back", async () => {
     await expect(ask(`PUT ${status}${typo}`)).rejects.toThrow(/value: must be one of UP, /);
   }
   expect((await ask("PUT /eureka/apps/ORDERS/a/metadata?b=c")).status).toBe(404);
-  // Its client goes on, and knows nothing of that.
+  // The client's heartbeats and re-registration do not clear the override.
   expect((await ask("PUT /eureka/apps/ORDERS/pc-7:orders:5000?status=UP")).status).toBe(200);
   await register();
   expect(await listed()).toEqual(["pc-7:orders:5000 OUT_OF_SERVICE"]);
@@ -239,8 +239,8 @@ test("an operator takes an instance out of service, and back", async () => {
   expect(await listed()).toEqual(["pc-7:orders:5000 UP"]);
 });
 
-describe("the list", () => {
-  test("has the instances of Weir's other clients, complete", async () => {
+describe("the Eureka application list", () => {
+  test("the Eureka list includes instances registered through other APIs, with their ports and metadata", async () => {
     const ports = [
       { name: "grpc", port: 9090, protocol: "grpc" as const },
       { name: "https", port: 8443, protocol: "tcp" as const },
@@ -259,7 +259,7 @@ describe("the list", () => {
     ]);
   });
 
-  test("is an error while instances may be missing: clients then keep what they have", async () => {
+  test("the Eureka list returns 503 while instances may be missing, so that clients keep their cache", async () => {
     plane = aControlPlane(clock, { settleAfterMs: 30_000 });
     api = eurekaApi(plane.access.registry);
     await register();

@@ -14,7 +14,6 @@ interface Given {
   readonly tags?: string;
 }
 
-/** An endpoint at an IP address, a socket path or a host name. */
 function endpoint({ at = "10.0.0.1", port = 80, state = "healthy", tags, ...given }: Given) {
   const name = at.startsWith("/") ? "unix" : "hostname";
   const kind = isIP(at) === 0 ? name : "ip";
@@ -32,7 +31,7 @@ function ask(type: string, given: readonly Given[], name = "orders.weir", isComp
   return answerTo(name, type, { list, isComplete, isIp: (text) => isIP(text) !== 0, random });
 }
 
-/** `A 10.0.0.1`, `SRV priority weight port target`. */
+/** Formats a record as `A 10.0.0.1` or `SRV priority weight port target`. */
 function text(record: DnsRecord): string {
   if (record.type === "SRV") {
     return `SRV ${record.priority} ${record.weight} ${record.port} ${record.target}`;
@@ -43,7 +42,7 @@ function text(record: DnsRecord): string {
 
 const [one, two, six] = ["10.0.0.1", "10.0.0.2", "fd00::6"];
 
-describe("an answer lists", () => {
+describe("DNS record selection", () => {
   test.each<[string, string, readonly Given[], readonly string[]]>([
     [
       "healthy and suspect instances",
@@ -99,11 +98,11 @@ describe("an answer lists", () => {
       ],
       [`SRV 0 65535 80 ${one}.80.addr.weir`, `SRV 0 6 80 ${two}.80.addr.weir`],
     ],
-  ])("%s", (_what, type, given, records) => {
+  ])("a DNS answer lists %s", (_what, type, given, records) => {
     expect(ask(type, given).records.map(text).sort()).toEqual([...records].sort());
   });
 
-  test("instances with a tag, in any case", () => {
+  test("a DNS query with a tag matches instances case-insensitively", () => {
     const given = [{ at: one, tags: "v1, Canary" }, { at: two, tags: "v1" }, { at: six }];
     const of = (name: string) => ask("A", given, name).records.map(text);
     expect(of("canary.orders.service.consul")).toEqual([`A ${one}`]);
@@ -118,11 +117,11 @@ test.each([
   ["a.b.c.weir", false, "NXDOMAIN"],
   ["weir", false, "NOERROR"],
   ["example.com", true, "REFUSED"],
-])("without instances, %s in a list that is complete: %s gets %s", (name, isComplete, code) => {
+])("a query for %s without instances and with isComplete %s returns %s", (name, isComplete, code) => {
   expect(ask("A", [], name, isComplete).code).toBe(code);
 });
 
-test("a service exists for clients that ask for an address of the other family", () => {
+test("an AAAA query for an IPv4-only service returns NOERROR without records", () => {
   expect(ask("AAAA", [{ at: one }], "orders.weir", false)).toMatchObject({
     code: "NOERROR",
     records: [],
@@ -135,7 +134,7 @@ test("backups come last, whatever their weight", () => {
   expect(priorities).toEqual(["0", "0", "1"]);
 });
 
-test("an instance comes first as often as its weight says", () => {
+test("an instance is listed first in proportion to its weight", () => {
   const random = seededRandom(7);
   const list = () =>
     dnsEndpoints([endpoint({ at: one, weight: 300 }), endpoint({ at: two, weight: 100 })]);
@@ -148,7 +147,7 @@ test("an instance comes first as often as its weight says", () => {
   expect(first / 4_000).toBeCloseTo(0.75, 1);
 });
 
-test("of a very large service, each answer lists a thousand masters, and in time all of them", () => {
+test("a very large service returns 1,000 primary instances per answer, and all of them over time", () => {
   const given = Array.from({ length: 2_000 }, (_, i) => ({ at: `10.0.${i >> 8}.${i & 255}` }));
   const endpoints = dnsEndpoints([{ at: one, priority: 1, port: 1 }, ...given].map(endpoint));
   const source = {

@@ -3,10 +3,10 @@ import type { Random } from "../../../../../core/model/random.ts";
 import { chosenEndpoints, type DnsEndpoint } from "./dns-endpoint.ts";
 import { instanceName, readDnsName } from "./dns-name.ts";
 
-/** How a question is answered. Source: RFC 1035, 4.1.1. */
+/** A DNS response code. Source: RFC 1035, 4.1.1. */
 export type DnsCode = "NOERROR" | "FORMERR" | "SERVFAIL" | "NXDOMAIN" | "NOTIMP" | "REFUSED";
 
-/** A record of the name that was asked for. */
+/** A resource record for the queried name. */
 export type DnsRecord =
   | { readonly type: "A" | "AAAA"; readonly ip: string }
   | { readonly type: "CNAME"; readonly target: string }
@@ -16,43 +16,40 @@ export type DnsRecord =
 export interface SrvRecord {
   readonly type: "SRV";
   readonly priority: number;
-  /** 1..65535: clients send nothing to one with 0. */
+  /** 1..65535. Never 0, because clients send no requests to a target with weight 0. */
   readonly weight: number;
   readonly port: number;
   readonly target: string;
-  /** The address of `target`; `undefined` for a host name, which others resolve. */
+  /** The address of `target`; `undefined` if `target` is an external host name. */
   readonly ip: string | undefined;
 }
 
 export interface DnsAnswer {
   readonly code: DnsCode;
-  /** Ours that holds the name; `undefined` for others'. */
+  /** The Weir zone that contains the name; `undefined` if the name is outside Weir's zones. */
   readonly zone: string | undefined;
   /** In the order in which clients should try them, without duplicates. */
   readonly records: readonly DnsRecord[];
 }
 
-/** What answers are made of. */
+/** The data and helpers from which DNS answers are built. */
 export interface DnsSource {
-  /** Empty for an unknown service. */
+  /** Returns the service's endpoints, or an empty list for an unknown service. */
   list(service: ServiceKey): readonly DnsEndpoint[];
-  /** Whether what is not listed does not exist. */
+  /** Whether the data is authoritative: a service that is not listed does not exist. */
   readonly isComplete: boolean;
   isIp(text: string): boolean;
   readonly random: Random;
 }
 
-/**
- * HAProxy divides weights by 256 and rounds up: so instances keep the proportions of their registered weights there. Seen
- * with version 2.6.
- */
+/** Scales SRV weights, because HAProxy divides them by 256 and rounds up (seen with version 2.6). */
 const WEIGHT_UNIT = 256;
 const MAX_WEIGHT = 65_535;
 
 /**
- * Answers a question about a service, an instance or a zone.
- * @param text the name in any case, without a trailing dot
- * @param type `A`, `SRV`...
+ * Answers a DNS question about a service, an instance or a zone.
+ * @param text the queried name, case-insensitive and without a trailing dot
+ * @param type the record type, such as `A` or `SRV`
  */
 export function answerTo(text: string, type: string, source: DnsSource): DnsAnswer {
   const name = readDnsName(text, source.isIp);
@@ -72,7 +69,7 @@ export function answerTo(text: string, type: string, source: DnsSource): DnsAnsw
         name.tag,
         source.random,
       );
-      // Clients give up a name that does not exist, and its instances may still be coming back.
+      // Clients treat NXDOMAIN as final, so SERVFAIL is returned while instances may still re-register.
       const nothing = source.isComplete ? "NXDOMAIN" : "SERVFAIL";
       const records = type === "SRV" ? srvRecords(chosen, zone) : addresses(chosen, type);
       return { code: chosen.length === 0 ? nothing : "NOERROR", zone, records };
@@ -80,12 +77,12 @@ export function answerTo(text: string, type: string, source: DnsSource): DnsAnsw
   }
 }
 
-/** Of those that serve first only: an address cannot say that it is a backup's. */
+/** Returns address records for the first priority level only, because these records cannot mark a backup. */
 function addresses(chosen: readonly DnsEndpoint[], type: string): DnsRecord[] {
   const first = chosen.filter(({ priority }) => priority === chosen[0]?.priority);
   const ips = first.filter(({ isIp }) => isIp).map(({ host }) => host);
   const [named] = first;
-  // Next to a CNAME there may be nothing else. Source: RFC 1034, 3.6.2.
+  // A CNAME cannot coexist with other records. Source: RFC 1034, 3.6.2.
   if (ips.length > 0 || named === undefined) return ofType(type, ips);
   return type === "A" || type === "AAAA" ? [{ type: "CNAME", target: named.host }] : [];
 }

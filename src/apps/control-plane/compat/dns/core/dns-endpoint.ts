@@ -4,7 +4,7 @@ import type { Endpoint } from "../../../../../core/model/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../../core/model/instance.ts";
 import type { Random } from "../../../../../core/model/random.ts";
 
-/** What DNS tells of an endpoint. Made once for many answers, because a service may have ten thousand. */
+/** The endpoint fields that DNS answers need. Computed once and reused, because a service may have 10,000 endpoints. */
 export interface DnsEndpoint {
   /** An IP address or a host name. */
   readonly host: string;
@@ -16,15 +16,12 @@ export interface DnsEndpoint {
   readonly tags: readonly string[];
 }
 
-/**
- * An answer by TCP has room for as many SRV records with their addresses. Of a larger service, each answer tells of
- * others.
- */
+/** The number of SRV records, with addresses, that fit into a TCP response. Larger services get a random subset. */
 const MAX_CHOSEN = 1_000;
 
 /**
- * Those that agents would choose, the lowest priority first. None that drains, not even the last one: clients of DNS cannot
- * be waited for.
+ * Returns the endpoints that agents would use, sorted by ascending priority. Draining endpoints are always excluded,
+ * because a drain cannot wait for DNS clients.
  */
 export function dnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
   return endpoints
@@ -41,11 +38,10 @@ export function dnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
 }
 
 /**
- * Those with a tag, in the order for one answer: by priority, and else by lot. Most clients take the first one, so one with
- * twice the weight comes first twice as often.
+ * Filters endpoints by tag, and orders them by priority and then by weighted random draw. Most clients use the first
+ * record, so an endpoint with twice the weight comes first twice as often.
  * Source: Efraimidis and Spirakis, "Weighted random sampling with a reservoir", 2006.
- *
- * @param tag `""` for all
+ * @param tag `""` for all endpoints
  */
 export function chosenEndpoints(
   endpoints: readonly DnsEndpoint[],
@@ -54,7 +50,7 @@ export function chosenEndpoints(
 ): DnsEndpoint[] {
   const tagged = tag === "" ? endpoints : endpoints.filter(({ tags }) => tags.includes(tag));
   const weighted = tagged.filter(({ weight }) => weight > 0);
-  // As for agents, one with weight 0 serves when no other one can.
+  // As in agents, endpoints with weight 0 are used only if there are no others.
   return some(weighted.length > 0 ? weighted : tagged, random)
     .map((endpoint) => ({ endpoint, turn: -Math.log(1 - random()) / Math.max(1, endpoint.weight) }))
     .sort((a, b) => a.endpoint.priority - b.endpoint.priority || a.turn - b.turn)

@@ -36,7 +36,7 @@ test.each([
   "orders.service.dc1.x.consul",
   "orders.node.consul",
   "x.8080.addr.weir",
-])("%s names nothing", (text) => {
+])("%s is parsed as an unknown name", (text) => {
   expect(read(text)).toMatchObject({ kind: "unknown" });
 });
 
@@ -45,20 +45,20 @@ test.each(["weir", "consul"])("%s is a zone", (zone) => {
 });
 
 test.each([".", "", "example.com", "weir.example.com", "1.0.0.127.in-addr.arpa"])(
-  "'%s' belongs to others",
+  "'%s' is outside Weir's DNS zones",
   (text) => {
     expect(read(text)).toBeUndefined();
   },
 );
 
-describe("the name of an instance", () => {
+describe("instance DNS names", () => {
   test.each([
     ["10.0.0.7", "10.0.0.7.8080.addr.weir", "10.0.0.7"],
     ["fe80::1", "fe80--1.8080.addr.weir", "fe80::1"],
     ["::1", "0--1.8080.addr.weir", "0::1"],
     ["2001:db8::", "2001-db8--0.8080.addr.weir", "2001:db8::0"],
     ["::ffff:10.0.0.7", "0--ffff-10.0.0.7.8080.addr.weir", "0::ffff:10.0.0.7"],
-  ])("with the address %s is %s, and says where it is", (ip, name, read_) => {
+  ])("the instance name for the address %s is %s, and parses back to the address", (ip, name, read_) => {
     expect(instanceName(ip, 8080, "weir")).toBe(name);
     expect(read(name)).toEqual({ kind: "address", zone: "weir", ip: read_ });
   });

@@ -7,7 +7,7 @@ import {
 } from "../../../../../core/model/names.ts";
 import { MESH_DOMAIN } from "../../../../../core/routing/match.ts";
 
-/** What a name of one of our zones stands for. */
+/** A parsed name in one of Weir's DNS zones. */
 export type DnsName =
   | { readonly kind: "zone"; readonly zone: string }
   /** `tag` is `""` for all instances. */
@@ -15,17 +15,17 @@ export type DnsName =
       readonly kind: "service";
       readonly zone: string;
       readonly service: ServiceKey;
-      /** Where the name is if it collided with another one; it counts first. */
+      /** The key used if the Consul name collided with another name. It is looked up before `service`. */
       readonly hashed?: ServiceKey | undefined;
       readonly tag: string;
     }
   | { readonly kind: "address"; readonly zone: string; readonly ip: string }
   | { readonly kind: "unknown"; readonly zone: string };
 
-/** For programs that were written for Consul. */
+/** The zone for applications that were written for Consul. */
 const CONSUL_DOMAIN = "consul";
 
-/** Stands before the zone in names of instances. */
+/** The label that precedes the zone in instance names. */
 const ADDRESS_LABEL = "addr";
 
 interface Wanted {
@@ -35,11 +35,10 @@ interface Wanted {
 }
 
 /**
- * Reads `SERVICE[.NAMESPACE].weir`, `[TAG.]SERVICE.service[.DATACENTER].consul`, both also as `_SERVICE._tcp`, and the
- * names that `instanceName` makes.
- *
- * @param text in any case, without a trailing dot
- * @returns `undefined` for a name of another zone
+ * Parses `SERVICE[.NAMESPACE].weir`, `[TAG.]SERVICE.service[.DATACENTER].consul`, their `_SERVICE._tcp` forms, and the
+ * names that `instanceName` builds.
+ * @param text case-insensitive, without a trailing dot
+ * @returns `undefined` for a name in another zone
  */
 export function readDnsName(text: string, isIp: (text: string) => boolean): DnsName | undefined {
   const labels = text.toLowerCase().split(".");
@@ -60,8 +59,8 @@ export function readDnsName(text: string, isIp: (text: string) => boolean): DnsN
 }
 
 /**
- * A name for one instance, `10.0.0.7.8080.addr.weir`. Unique, because HAProxy takes several ports of one name for one
- * server; and readable without a lookup, because clients ask for it later.
+ * Builds an instance's DNS name, such as `10.0.0.7.8080.addr.weir`. It includes the port, because HAProxy treats one
+ * name as one server, and the address, so that later queries need no registry lookup.
  */
 export function instanceName(ip: string, port: number, zone: string): string {
   // Host names must not begin or end with a hyphen.
@@ -70,7 +69,7 @@ export function instanceName(ip: string, port: number, zone: string): string {
 }
 
 function addressIn(labels: readonly string[]): string | undefined {
-  // Consul's form, in hexadecimal, which clients may still hold from its SRV records.
+  // Consul's hexadecimal address form, which clients may have cached from Consul's SRV records.
   const [hex = "", marker] = labels;
   if (marker === ADDRESS_LABEL && /^[\da-f]{8}$/.test(hex))
     return hex
@@ -91,13 +90,13 @@ function meshService(labels: readonly string[]): Wanted | undefined {
 function consulService(labels: readonly string[]): Wanted | undefined {
   const marker = labels.lastIndexOf("service");
   const [, suffix = "dc", ...rest] = labels.slice(marker + 1);
-  // Weir has no datacenters: whichever a program was configured with is this one.
+  // Weir has no datacenters, so any datacenter name is accepted.
   if (marker < 1 || suffix !== "dc" || rest.length > 0) return undefined;
   const named = labels.slice(0, marker);
   return srvForm(named) ?? { service: named.pop() ?? "", tag: named.join(".") };
 }
 
-/** `_orders._tcp`. Source: RFC 2782. In place of the protocol, Consul takes a tag. */
+/** Parses the form `_orders._tcp` (RFC 2782). Consul allows a tag in place of the protocol. */
 function srvForm(labels: readonly string[]): Wanted | undefined {
   const [service = "", tag = ""] = labels;
   if (labels.length !== 2 || !service.startsWith("_") || !tag.startsWith("_")) return undefined;

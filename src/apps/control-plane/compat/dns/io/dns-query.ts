@@ -1,30 +1,29 @@
 import { type DecodedPacket, decode, RECURSION_DESIRED } from "dns-packet";
 import type { DnsCode } from "../core/dns-answer.ts";
 
-/** What a client asked. */
 export interface DnsQuery {
   readonly id: number;
   readonly wantsRecursion: boolean;
-  /** Why it is not answered; `undefined` for a question that can be. */
+  /** The error code for a query that cannot be answered; `undefined` for a valid query. */
   readonly refusal: DnsCode | undefined;
   readonly name: string;
-  /** `A`, `SRV`...; `UNKNOWN_65` for one that the codec does not know. */
+  /** The record type, such as `A` or `SRV`. A type that the codec does not know looks like `UNKNOWN_65`. */
   readonly type: string;
-  /** As it came: clients compare every byte, and some vary upper and lower case to recognize answers. */
+  /** The raw question section, echoed unchanged because some clients randomize its case to match responses. */
   readonly question: Buffer;
-  /** Bytes of UDP that the client takes, as it says by EDNS; `undefined` when it says nothing. */
+  /** The client's maximum UDP payload size from EDNS; `undefined` without EDNS. */
   readonly udpBytes: number | undefined;
 }
 
 export const HEADER_BYTES = 12;
 
-/** Longer ones are pointers. Source: RFC 1035, 4.1.4. */
+/** The maximum label length. A larger length byte marks a compression pointer. Source: RFC 1035, 4.1.4. */
 const MAX_LABEL = 63;
 
-/** An OPT record and a signature: no client sends more besides its question. */
+/** A query's additional section holds at most an OPT record and a signature. */
 const MAX_ADDITIONALS = 2;
 
-/** @returns `undefined` for what is no query: answering an answer would never end. */
+/** @returns `undefined` if the message is not a query, because replying to a response could cause a loop */
 export function readQuery(message: Buffer): DnsQuery | undefined {
   if (message.length < HEADER_BYTES) return undefined;
   const flags = message.readUInt16BE(2);
@@ -50,9 +49,9 @@ export function readQuery(message: Buffer): DnsQuery | undefined {
   return { ...refused, refusal, name, type, question, udpBytes: opt?.udpPayloadSize };
 }
 
-/** @returns `undefined` when it cannot be read, or holds more than a query does */
+/** @returns `undefined` if the message is malformed or has more records than a query may have */
 function packetOf(message: Buffer): DecodedPacket | undefined {
-  // Checked before the codec makes room for as many records as the header says.
+  // The record counts are checked first, because the codec allocates memory based on them.
   const counts = [4, 6, 8, 10].map((offset) => message.readUInt16BE(offset));
   const [questions, answers, authorities, additionals = 0] = counts;
   if (questions !== 1 || answers !== 0 || authorities !== 0 || additionals > MAX_ADDITIONALS) {
@@ -65,13 +64,13 @@ function packetOf(message: Buffer): DecodedPacket | undefined {
   }
 }
 
-/** @returns `undefined` for a name with a pointer: there is no name before it */
+/** @returns `undefined` if the name contains a compression pointer, which is invalid in the first name */
 function endOfQuestion(message: Buffer): number | undefined {
   let offset = HEADER_BYTES;
   for (let length = message[offset] ?? 0; length > 0; length = message[offset] ?? 0) {
     if (length > MAX_LABEL) return undefined;
     offset += 1 + length;
   }
-  // The root's length, type and class.
+  // Adds the root label (1 byte), the type (2) and the class (2).
   return offset + 5;
 }

@@ -16,27 +16,28 @@ import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
 import { type DnsQuery, readQuery } from "./dns-query.ts";
 import { type ResponseRoom, writeResponse } from "./dns-response.ts";
 
-/** What a client without EDNS takes by UDP. Source: RFC 1035, 4.2.1. */
+/** The maximum UDP message size for a client without EDNS. Source: RFC 1035, 4.2.1. */
 const PLAIN_UDP_BYTES = 512;
 
-/** HAProxy's manual advises against more, and larger answers would serve attacks on others. */
+/** HAProxy's manual advises against larger responses, which would also aid amplification attacks. */
 const MAX_UDP_BYTES = 8_192;
 
-/** The length of a message by TCP has 16 bits. */
+/** DNS over TCP has a 16-bit length prefix. */
 const TCP_ROOM: ResponseRoom = { maxBytes: 65_535, asksAgain: false };
 
 /**
- * HAProxy does not ask again by TCP. It uses a truncated SRV response, but takes one with addresses for a failure (seen with 2.6).
- * These sizes are from its manual, the default first; resolvers ask for others. Not 4,096: Prometheus asks with that.
+ * The EDNS sizes that identify HAProxy, from its manual (default first). 4,096 is omitted because Prometheus uses it.
+ * HAProxy never retries over TCP: it uses a truncated SRV response, but treats a truncated address response as a
+ * failure (seen with 2.6).
  */
 const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
-/** What DNS needs of the registry. */
+/** The part of the registry that the DNS server uses. */
 export type ListedServices = Pick<RegistryService, "resolve" | "isComplete" | "awaitsPeers">;
 
 export type Replicas = () => readonly ReplicaAddress[];
 
-/** Consul lists its own servers under this name; here they are the replicas. */
+/** Consul's service name for its own servers. Weir lists its replicas under this name. */
 const SERVERS = "default/consul";
 
 interface Listed {
@@ -44,15 +45,15 @@ interface Listed {
   readonly endpoints: readonly DnsEndpoint[];
 }
 
-/** Answers messages of clients from the registry, whichever way they come. */
+/** Answers DNS queries from the registry, independently of the transport. */
 export class DnsResponder {
   readonly #registry: ListedServices;
   readonly #answers: Tally<DnsCode>;
   readonly #replicas: Replicas;
-  /** Of services that were asked for, at the version that was answered last. */
+  /** Caches each queried service's endpoints, with the version from which they were computed. */
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
-  /** @param answers counts them by code */
+  /** @param answers counts the responses by code */
   constructor(registry: ListedServices, answers: Tally<DnsCode>, replicas: Replicas = () => []) {
     this.#replicas = replicas;
     this.#registry = registry;
@@ -60,8 +61,8 @@ export class DnsResponder {
   }
 
   /**
-   * @param peer `host:port`
-   * @returns `undefined` for what is not a query
+   * @param peer the client's `host:port`
+   * @returns `undefined` if the message is not a query
    */
   respond(message: Buffer, peer: string, transport: "udp" | "tcp"): Buffer | undefined {
     const query = readQuery(message);
@@ -79,7 +80,7 @@ export class DnsResponder {
     }
   }
 
-  /** For a client that the port has no room for: it asks another server at once. */
+  /** Builds a REFUSED response for a client over the connection limit, so that it tries another server immediately. */
   refuse(message: Buffer): Buffer | undefined {
     const query = readQuery(message);
     return query && this.#write(query, failure("REFUSED"), TCP_ROOM);
@@ -104,7 +105,7 @@ export class DnsResponder {
   #endpointsOf(service: ServiceKey, peer: string): readonly DnsEndpoint[] {
     try {
       const { view } = this.#registry.resolve({ name: "dns", peer, port: "dns" }, service);
-      // A resolver would keep a short list, whereas after SERVFAIL it asks another server.
+      // A resolver would use an incomplete list, but an empty one causes SERVFAIL and a retry at another server.
       if (this.#registry.awaitsPeers) return [];
       const known = this.#listed.get(view);
       const version = Math.max(view.version, view.serviceVersion);

@@ -20,26 +20,26 @@ const CODES: Readonly<Record<DnsCode, number>> = {
   REFUSED: 5,
 };
 
-/** Instances come and go within milliseconds, and what does not exist may exist a moment later. */
+/** Disables caching, because instances and services can appear or disappear within milliseconds. */
 const TTL_S = 0;
 
-/** For queries, which are short. Source: RFC 9715, 3.1. */
+/** The UDP payload size that this server advertises, which is enough for queries. Source: RFC 9715, 3.1. */
 const OWN_UDP_BYTES = 1_232;
 
-/** Pointers have 14 bits, and these two before them. Source: RFC 1035, 4.1.4. */
+/** The two high bits that mark a compression pointer; the other 14 are the offset. Source: RFC 1035, 4.1.4. */
 const POINTER = 0xc000;
 const MAX_POINTER = 0x3fff;
 
-/** From the start of an SRV record that begins with a pointer to its target. Source: RFC 2782. */
+/** The offset of the target field in an SRV record whose name is a compression pointer. Source: RFC 2782. */
 const TARGET_OFFSET = 18;
 
-/** How long an answer may be, and whether its client asks again by TCP when it hears that there is more. */
+/** A response's maximum size, and whether the client retries over TCP when the response is marked truncated. */
 export interface ResponseRoom {
   readonly maxBytes: number;
   readonly asksAgain: boolean;
 }
 
-/** Writes the answer of a query. */
+/** Encodes the response to a query. */
 export function writeResponse(
   query: DnsQuery,
   { code, zone = "", records }: DnsAnswer,
@@ -72,9 +72,9 @@ export function writeResponse(
 }
 
 /**
- * As many whole records as fit: the answers first, then the addresses of their targets. The codec writes every name in
- * full; with pointers to names that stand in the message already, twice as many fit.
- * @param room where the answers begin in the message, and where it has to end
+ * Encodes as many whole records as fit: the answers first, then their targets' addresses. Uses compression pointers,
+ * which the codec lacks, so that twice as many records fit.
+ * @param room the offset at which the answers start, and the offset at which the message must end
  */
 function fitting(
   records: readonly DnsRecord[],
@@ -97,7 +97,7 @@ function fitting(
   }
   for (const { ip, at } of targets) {
     const bytes = pointingTo(at, addressOf(ip));
-    // Clients look up the rest by name.
+    // Clients resolve the remaining targets with separate queries.
     if (offset + bytes.length > end || at > MAX_POINTER) break;
     additionals.push(bytes);
     offset += bytes.length;
@@ -131,12 +131,12 @@ function contentOf(record: DnsRecord, zone: string): Content {
 
 function addressOf(ip: string): Content {
   if (!ip.includes(":")) return { type: "A", ttl: TTL_S, data: ip };
-  // The codec loses a group of an address in which `::` stands for a single one: a URL writes that one as 0.
+  // The codec drops a group if `::` stands for a single group. URL normalization writes that group as 0.
   const data = new URL(`http://[${ip}]`).hostname.slice(1, -1);
   return { type: "AAAA", ttl: TTL_S, data };
 }
 
-/** Only `minimum` matters, the time for which clients remember that a name does not exist: the rest is for copies of a zone. */
+/** Builds the SOA record. Only `minimum` (the negative caching TTL) matters; the other fields are for zone transfers. */
 function soa(zone: string) {
   const times = { serial: 1, refresh: 3_600, retry: 600, expire: 86_400, minimum: TTL_S };
   const data: SoaData = { mname: zone, rname: `hostmaster.${zone}`, ...times };
@@ -148,11 +148,11 @@ function optRecord(): Buffer {
   return bytesOf({ type: "OPT", name: ".", udpPayloadSize: OWN_UDP_BYTES, ...none });
 }
 
-/** A record whose name stands at `offset` of the message. */
+/** Encodes a record whose name is a compression pointer to `offset`. */
 function pointingTo(offset: number, content: Content): Buffer {
   const pointer = Buffer.alloc(2);
   pointer.writeUInt16BE(POINTER | (offset & MAX_POINTER));
-  // The root's name is one byte.
+  // Encodes the record with the one-byte root name, and replaces that byte with the pointer.
   return Buffer.concat([pointer, bytesOf({ name: ".", ...content } as Answer).subarray(1)]);
 }
 

@@ -13,7 +13,7 @@ import { Tally } from "../../../../../core/model/tally.ts";
 import type { DnsCode } from "../core/dns-answer.ts";
 import { startDns } from "./dns-server.ts";
 
-/** More than fit into any datagram. */
+/** More instances than fit into any UDP response. */
 const INSTANCES = 600;
 
 const FIRST_ID = 7;
@@ -32,7 +32,7 @@ beforeEach(async () => {
   plane.replica.register(anInput({ service: "small" }));
   const six = { kind: "ip", value: "::2:3:4:5:6:7:8" } as const;
   plane.replica.register(anInput({ service: "six", address: six }));
-  // Changes that come together are told together.
+  // Lets the batched changes be published.
   clock.advance(100);
   answers = new Tally<DnsCode>([]);
   const server = await startDns("127.0.0.1:0", plane.access.registry, answers);
@@ -40,7 +40,7 @@ beforeEach(async () => {
   port = Number(server.address.split(":").at(-1));
 });
 
-/** @param udpPayloadSize by EDNS; left out without it */
+/** @param udpPayloadSize the EDNS payload size; omit it for a query without EDNS */
 function query(name: string, type: RecordType = "A", udpPayloadSize?: number): Buffer {
   const none = { extendedRcode: 0, ednsVersion: 0, flags: 0, flag_do: false, options: [] };
   const opt = { type: "OPT" as const, name: ".", ...none };
@@ -48,7 +48,10 @@ function query(name: string, type: RecordType = "A", udpPayloadSize?: number): B
   return encode({ id: FIRST_ID, questions: [{ name, type }], additionals });
 }
 
-/** Sends datagrams. @returns the answer to the last one */
+/**
+ * Sends datagrams.
+ * @returns the response to the last datagram
+ */
 async function askUdp(...messages: Buffer[]): Promise<Buffer> {
   const socket = createSocket("udp4");
   try {
@@ -67,11 +70,11 @@ async function askUdp(...messages: Buffer[]): Promise<Buffer> {
   }
 }
 
-/** @returns all that comes until the server hangs up, or until `count` answers are there */
+/** @returns the responses received until there are `count` or the server closes the connection */
 async function askTcp(bytes: Buffer, count: number): Promise<DecodedPacket[]> {
   const socket = connect(port, "127.0.0.1");
   onTestFinished(() => void socket.destroy());
-  // In two pieces, of which the first one ends within a length.
+  // Splits the write in the middle of the length prefix.
   socket.write(bytes.subarray(0, 1));
   socket.end(bytes.subarray(1));
   const found: DecodedPacket[] = [];
@@ -92,7 +95,7 @@ function framed(message: Buffer): Buffer {
   return Buffer.concat([Buffer.from([message.length >> 8, message.length & 255]), message]);
 }
 
-describe("of an answer that is too long, a client gets", () => {
+describe("oversized DNS responses", () => {
   test.each([
     ["512 bytes without EDNS, and hears of more", undefined, 512, true],
     ["what it takes, and hears of more", 1_232, 1_232, true],
@@ -100,7 +103,7 @@ describe("of an answer that is too long, a client gets", () => {
     ["at most 8 kB", 65_000, 8_192, true],
     ["what HAProxy takes by default, which ignores addresses that tell of more", 512, 512, false],
     ["what HAProxy takes at most", 65_535, 8_192, false],
-  ])("%s", async (_what, udpBytes, maxBytes, isCut) => {
+  ])("an oversized UDP response is limited to the client's size: %s", async (_what, udpBytes, maxBytes, isCut) => {
     for (const type of ["A", "SRV"] as const) {
       const answer = await askUdp(query("orders.weir", type, udpBytes));
       expect(answer.length).toBeLessThanOrEqual(maxBytes);
@@ -110,7 +113,7 @@ describe("of an answer that is too long, a client gets", () => {
   });
 });
 
-test("by TCP a client gets all records, and several answers on one connection", async () => {
+test("a TCP client receives all records, and can send several queries on one connection", async () => {
   const messages = [query("orders.weir"), query("orders.weir", "SRV"), query("none.weir")];
   const [addresses, services, none] = await askTcp(Buffer.concat(messages.map(framed)), 3);
   expect(new Set(addresses?.answers?.map((record) => "data" in record && record.data)).size).toBe(
@@ -121,7 +124,7 @@ test("by TCP a client gets all records, and several answers on one connection", 
   expect(none).toMatchObject({ rcode: "NXDOMAIN", authorities: [{ type: "SOA", name: "weir" }] });
 });
 
-test("clients that reset their connection while they are answered harm no other one", async () => {
+test("clients that reset their connection during a response do not affect other clients", async () => {
   const question = framed(query("orders.weir", "SRV"));
   for (let i = 0; i < 20; i++) {
     const socket = connect(port, "127.0.0.1");
@@ -132,7 +135,7 @@ test("clients that reset their connection while they are answered harm no other 
   expect(await askTcp(question, 1)).toHaveLength(1);
 });
 
-test("a question comes back byte by byte", async () => {
+test("a DNS response echoes the question byte for byte", async () => {
   const asked = query("sMaLl.SeRvIcE.cOnSuL", "SRV");
   const answer = await askUdp(asked);
   expect(answer.subarray(12, asked.length)).toEqual(asked.subarray(12));
@@ -144,12 +147,12 @@ test("a question comes back byte by byte", async () => {
   });
 });
 
-describe("bytes that are no query", () => {
+describe("malformed DNS messages", () => {
   const valid = query("small.weir", "SRV", 1_232);
   const random = seededRandom(3);
   const byte = () => Math.floor(random() * 256);
 
-  /** Cut at every length, with random bytes in it, and nothing but random bytes. */
+  /** Returns truncated, corrupted and entirely random messages. */
   function broken(): Buffer[] {
     const cut = Array.from(valid, (_, length) => valid.subarray(0, length));
     const changed = Array.from({ length: 1_000 }, () => {
@@ -163,13 +166,13 @@ describe("bytes that are no query", () => {
     return [...cut, ...changed, ...noise];
   }
 
-  test("do not keep the next client from its answer by UDP", async () => {
+  test("malformed UDP messages do not prevent the next query from being answered", async () => {
     const last = Buffer.from(valid);
     last.writeUInt16BE(60_000, 0);
     const messages = broken().filter(
       (bytes) => bytes.length < 2 || bytes.readUInt16BE(0) !== 60_000,
     );
-    // Few at a time: the system drops what a socket has no room for.
+    // Sends small batches, because the kernel drops datagrams when the socket buffer is full.
     for (let i = 0; i < messages.length; i += 50) {
       const answer = await askUdp(...messages.slice(i, i + 50), last);
       expect(decode(answer).answers).toHaveLength(1);
@@ -177,7 +180,7 @@ describe("bytes that are no query", () => {
     expect(answers.counts.get("FORMERR")).toBeGreaterThan(0);
   });
 
-  test("end their connection by TCP, and no other one", async () => {
+  test("a malformed TCP message closes only its own connection", async () => {
     for (const bytes of broken().filter((_, i) => i % 50 === 0)) {
       const socket = connect(port, "127.0.0.1");
       socket.on("error", () => undefined).resume();
@@ -188,7 +191,7 @@ describe("bytes that are no query", () => {
     expect(await askTcp(framed(valid), 1)).toMatchObject([{ rcode: "NOERROR" }]);
   });
 
-  test("are not answered when they are an answer", async () => {
+  test("the DNS server does not reply to a DNS response", async () => {
     const reply = encode({
       type: "response",
       id: 1,
@@ -199,12 +202,12 @@ describe("bytes that are no query", () => {
   });
 });
 
-test("an IPv6 address is complete, however it was written", async () => {
+test("an IPv6 address in which :: stands for a single group is encoded correctly", async () => {
   const { answers } = decode(await askUdp(query("six.weir", "AAAA")));
   expect(answers).toMatchObject([{ data: "0:2:3:4:5:6:7:8" }]);
 });
 
-test("a replica that awaits its peers gives SERVFAIL, not a list that may be short", async () => {
+test("a replica that awaits its peers returns SERVFAIL instead of a possibly incomplete list", async () => {
   Object.assign(plane.discovery, { awaitsPeers: true, isSettled: false });
   expect(decode(await askUdp(query("small.weir")))).toMatchObject({
     rcode: "SERVFAIL",

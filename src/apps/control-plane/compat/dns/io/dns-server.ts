@@ -11,11 +11,11 @@ import type { DnsCode } from "../core/dns-answer.ts";
 import { HEADER_BYTES } from "./dns-query.ts";
 import { DnsResponder, type ListedServices, type Replicas } from "./dns-responder.ts";
 
-/** Clients ask by TCP for what does not fit into a datagram, and then hang up. */
+/** Few TCP connections are needed, because clients use TCP only briefly, for oversized responses. */
 const PORT = { name: "DNS", flag: "--dns", maxConnections: 256 };
 const IDLE_MS = 10_000;
 
-/** A name has at most 255 bytes, and options are few. */
+/** Ample for a query, which has a name of at most 255 bytes and few options. */
 const MAX_QUERY_BYTES = 4_096;
 
 export interface RunningDns {
@@ -25,9 +25,9 @@ export interface RunningDns {
 }
 
 /**
- * Answers DNS by UDP and TCP on one port. It knows its callers by their addresses only.
- * @param answers counts them by code
- * @throws MeshError LISTEN_FAILED that says what to do.
+ * Starts a DNS server for UDP and TCP on one port. Callers are identified only by their addresses.
+ * @param answers counts the responses by code
+ * @throws MeshError LISTEN_FAILED with advice on how to fix the problem
  */
 export async function startDns(
   address: string,
@@ -61,13 +61,13 @@ async function openUdp({ host, port }: HostPort, responder: DnsResponder): Promi
   udp.on("error", (error) => process.emitWarning(`DNS by UDP: ${error.message}`));
   udp.on("message", (message, peer) => {
     const response = responder.respond(message, `${peer.address}:${peer.port}`, "udp");
-    // A client that cannot be reached asks again.
+    // Send errors are ignored, because the client retries.
     if (response !== undefined) udp.send(response, peer.port, peer.address, () => undefined);
   });
   return udp;
 }
 
-/** Answers one query after the other, the next one when the client has taken the last answer. */
+/** Answers the queries on a TCP connection sequentially, with backpressure. */
 async function converse(socket: Socket, responder: DnsResponder, isFull: boolean): Promise<void> {
   socket.setTimeout(IDLE_MS, () => socket.destroy());
   const peer = peerOf(socket).address;
@@ -79,14 +79,14 @@ async function converse(socket: Socket, responder: DnsResponder, isFull: boolean
       length.writeUInt16BE(response.length);
       yield Buffer.concat([length, response]);
       if (isFull) return;
-      // Others get their turn, however many questions this client has sent at once.
+      // Yields to the event loop, so that a client that pipelines queries cannot starve other clients.
       await setImmediate();
     }
   };
   await pipeline(socket, answers, socket).catch(() => undefined);
 }
 
-/** Each begins with its length. Of one that is too long only the header is passed on, which gets FORMERR. */
+/** Splits a stream into length-prefixed messages. An oversized message is cut to its header, which causes FORMERR. */
 async function* messagesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let rest = Buffer.alloc(0);
   for await (const chunk of chunks) {
