@@ -7,7 +7,7 @@ export function clusterOf(api: ControlPlaneApi): Promise<ClusterSummary | undefi
   return unlessTooOld(api.admin.listMembers({}));
 }
 
-/** @returns `undefined` when the server does not know the call. */
+/** @returns `undefined` when the server does not implement the RPC. */
 export async function unlessTooOld<T>(response: Promise<T>): Promise<T | undefined> {
   try {
     return await response;

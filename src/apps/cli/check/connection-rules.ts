@@ -264,14 +264,14 @@ function isExplained(target: TargetFacts, wallMs: number): boolean {
   const byCode = EXPLAINED_CODES.includes(failure.code);
   const byPort = port !== undefined && !["tls", "http2"].includes(port.kind);
   const isTlsMismatch = target.usesTls ? portIs(target, "http2") : portIs(target, "tls");
-  // The certificate rules report it.
+  // The certificate rules report an untrusted certificate.
   const byCertificate =
     target.certificate !== undefined && isDistrusted(target.certificate, wallMs);
   const isKnown = byCode || byPort || isTlsMismatch || byCertificate;
   return isKnown || failure.isClientRejected === true || failure.code === "TIMEOUT";
 }
 
-/** Whether the certificate rules report this failure. */
+/** Whether the certificate is outside its validity period, for another host, or from an unknown CA. */
 function isDistrusted(
   { hostProblem, trustProblem, ...of }: CertificateFacts,
   wallMs: number,

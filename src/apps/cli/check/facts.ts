@@ -6,27 +6,27 @@ import type { KubernetesRight } from "../../kubernetes/core/needed-rights.ts";
 
 export type CheckRule = Rule<CheckFacts>;
 
-/** The mesh as the API reports it, and what only the command's machine can see. */
+/** The input of the check rules: the mesh state from the API, and the results of local probes. */
 export interface CheckFacts extends MeshFacts {
   readonly target: TargetFacts;
   readonly clock: ClockFacts | undefined;
   readonly adminPort: AdminPortFacts | undefined;
   readonly agent: LocalAgentFacts | undefined;
-  /** The admin ports of the other agents on this machine, which are not examined; none with `--agent`. */
+  /** The admin addresses of other agents on this machine, which are not checked. Empty with `--agent`. */
   readonly otherAgents?: readonly string[];
-  /** Default ports on this machine that another program uses; checked where Weir does not answer. */
+  /** Default ports on this machine that another program uses. Only ports where Weir does not respond are probed. */
   readonly takenPorts: readonly TakenPort[] | undefined;
-  /** Only with `--kubernetes`. */
+  /** Present only with `--kubernetes`. */
   readonly kubernetes?: KubernetesFacts | undefined;
 }
 
 export interface KubernetesFacts {
   /** The URL of the API server. */
   readonly server: string;
-  /** Why one of the following is unknown. */
+  /** The first Kubernetes API error, which left `accounts` or `podsWithoutAgent` undefined. */
   readonly failure: string | undefined;
   readonly accounts: readonly KubernetesAccountFacts[] | undefined;
-  /** `key` is `NAMESPACE/NAME`. A pod without the label has the annotation of a service. */
+  /** `key` is `NAMESPACE/NAME`. Pods without the agent label are listed because they have a service annotation. */
   readonly podsWithoutAgent:
     | readonly { readonly key: string; readonly isLabelled: boolean }[]
     | undefined;
@@ -36,16 +36,16 @@ export interface KubernetesFacts {
 export interface KubernetesAccountFacts {
   readonly namespace: string;
   readonly name: string;
-  /** `kubernetes` or `server`. */
+  /** The `weir` subcommand that the pod runs: `kubernetes` or `server`. */
   readonly command: string;
   readonly missing: readonly KubernetesRight[];
 }
 
-/** The control plane that was asked, and the outcome. */
+/** The control plane being checked, and the result of connecting to it. */
 export interface TargetFacts extends Target {
   readonly usesTls: boolean;
   readonly hasToken: boolean;
-  /** The command's own identity could not be loaded, which is then the failure. */
+  /** Whether the command failed to load its own identity; `failure` then holds that error. */
   readonly isIdentityUnusable?: boolean;
   readonly failure:
     | {
@@ -55,7 +55,7 @@ export interface TargetFacts extends Target {
         readonly isClientRejected?: boolean;
       }
     | undefined;
-  /** What answers on the port; checked only after a failure. */
+  /** The result of probing the port; set only after a failure. */
   readonly port: PortAnswer | undefined;
   /** The body of `/version` at this address when it is an HTTP port, else empty. */
   readonly httpVersionPage: string;
@@ -63,7 +63,7 @@ export interface TargetFacts extends Target {
 }
 
 export interface ClockFacts {
-  /** The server's wall clock minus ours. */
+  /** The server's wall time minus the local wall time. */
   readonly offsetMs: number;
   /** Half the round trip, which limits the precision of the offset. */
   readonly uncertaintyMs: number;
@@ -77,9 +77,9 @@ export interface AdminPortFacts {
 
 export interface TakenPort {
   readonly port: number;
-  /** What Weir uses it for, for example `the agent's admin port`. */
+  /** The port's purpose in Weir, for example `the agent's admin port`. */
   readonly use: string;
-  /** The flag that changes it, for example `weir agent --admin`. */
+  /** The flag that changes the port, for example `weir agent --admin`. */
   readonly flag: string;
   readonly detail: string;
 }
@@ -87,12 +87,12 @@ export interface TakenPort {
 /** An agent, seen through its admin port. */
 export interface LocalAgentFacts {
   readonly address: string;
-  /** Whether the user named it: only then is a missing agent an error. */
+  /** Whether the user named this agent. Only then is a missing agent an error. */
   readonly isAsked: boolean;
   readonly port: PortAnswer;
-  /** `undefined` when no agent answers there. */
+  /** The data from the agent's admin pages; `undefined` if no agent responds. */
   readonly pages: AgentPages | undefined;
-  /** Its admin port answered 401, so nothing more is known. */
+  /** Whether the admin port responded with 401, so that no pages could be read. */
   readonly asksForToken: boolean;
 }
 
@@ -100,7 +100,7 @@ export interface AgentPages {
   readonly id: string;
   readonly version: string;
   readonly isReady: boolean;
-  /** What it waits for, separated by semicolons. */
+  /** The reasons why the agent is not ready, separated by semicolons. */
   readonly whyNotReady: string;
   readonly controlPlane: {
     readonly isConnected: boolean;
@@ -120,12 +120,12 @@ export interface AgentPages {
     readonly health: string;
     readonly detail: string;
   }[];
-  /** The port for requests of applications, and what answers there; `undefined` when the port is not known. */
+  /** The agent's request port and the result of probing it; `undefined` if the port is unknown. */
   readonly listener: { readonly address: string; readonly port: PortAnswer } | undefined;
-  /** Of its ports. */
+  /** The certificate files of the agent's ports. */
   readonly certificates: readonly { readonly file: string; readonly expiresAtMs: number }[];
   readonly isOverloaded: boolean;
-  /** Both are 0 when unknown. */
+  /** The current and maximum number of open files; both are 0 when unknown. */
   readonly openFiles: { readonly count: number; readonly limit: number };
   readonly retries: readonly {
     readonly service: string;

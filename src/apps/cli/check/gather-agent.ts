@@ -4,7 +4,7 @@ import { isLoopback } from "../../../core/model/loopback.ts";
 import type { CheckProbe } from "../../../ports/check-probe.ts";
 import type { AgentPages, LocalAgentFacts } from "./facts.ts";
 
-/** The admin pages of an agent of any version: fields that it does not send get neutral values. */
+/** Schemas for the admin pages of any agent version. Missing fields get neutral defaults. */
 const PROGRAMS = z.object({ programs: z.array(z.object({ admin: z.string().optional() })) });
 
 const VERSION = z.object({ name: z.literal("weir agent"), id: z.string(), version: z.string() });
@@ -55,7 +55,7 @@ export async function gatherAgent(
   return { ...none, ...(await firstProgram(probe, address)) };
 }
 
-/** The agent of a machine has an admin port for each program, which only that machine can reach. */
+/** Reads the admin pages of a machine agent's first program. These ports are reachable only on that machine. */
 async function firstProgram(probe: CheckProbe, machine: string) {
   const listed = isLoopback(machine)
     ? await read(probe, machine, "/programs", PROGRAMS)
@@ -95,7 +95,7 @@ async function gatherPages(
   };
 }
 
-/** With port 0 the system chose the port, and the settings do not show which one. */
+/** Probes the agent's request port. Skips port 0, because the settings do not show which port the OS chose. */
 async function listenerOf(
   probe: CheckProbe,
   adminAddress: string,
@@ -103,7 +103,7 @@ async function listenerOf(
 ): Promise<AgentPages["listener"]> {
   if (typeof listen !== "string" || listen.endsWith(":0")) return undefined;
   const host = withoutPort(adminAddress);
-  // An agent that listens on all addresses also listens on that of its admin port.
+  // A wildcard listen address is probed at the admin port's host.
   const address = listen.replace(/^(0\.0\.0\.0|\[::\]):/, `${host}:`);
   return { address, port: await probe.port(address) };
 }

@@ -11,7 +11,7 @@ const REVIEW = {
   plural: "subjectaccessreviews",
 };
 
-/** The chart's pods have this label. */
+/** The label selector for the pods of Weir's Helm chart. */
 const OWN_PODS = "app.kubernetes.io/name=weir";
 
 interface PodObject extends KubernetesObject {
@@ -24,8 +24,8 @@ interface PodObject extends KubernetesObject {
 }
 
 /**
- * Asks a cluster about the rights of Weir's service accounts, and about pods that want an agent.
- * @param namespace of those pods; empty for all
+ * Queries a cluster for the permissions of Weir's service accounts, and for pods that lack their agent.
+ * @param namespace limits the pods to check; empty for all namespaces
  */
 export async function gatherKubernetes(
   api: KubernetesApi,

@@ -9,9 +9,9 @@ import type { CheckProbe } from "../../../ports/check-probe.ts";
 const MONITORING_PORT = 8222;
 
 /**
- * Reads what only NATS' monitoring pages show.
+ * Reads the NATS servers' monitoring pages.
  * @param asked `host:port` of the pages; when empty, port 8222 of the NATS server that the control plane uses.
- * @returns `undefined` when no page answered.
+ * @returns `undefined` when no server responded.
  */
 export async function gatherNats(
   probe: CheckProbe,
@@ -25,7 +25,7 @@ export async function gatherNats(
   return known.length === 0 ? undefined : known;
 }
 
-/** A loopback address is useless when the control plane runs on another machine. A replica's own server has no such pages. */
+/** Returns the default NATS monitoring address, unless NATS is embedded or on another machine's loopback. */
 function besideTheBus(cluster: ClusterSummary | undefined, controlPlane: string): string[] {
   const host = URL.parse(cluster?.bus?.server ?? "")?.hostname ?? "";
   const isElsewhere = isThisMachine(host) && !isThisMachine(withoutPort(controlPlane));
@@ -47,7 +47,7 @@ async function askServer(probe: CheckProbe, address: string): Promise<NatsServer
     version: String(varz["version"] ?? ""),
     hasJetStream: config !== undefined,
     syncsAlways: config?.["sync_always"] === true,
-    // Nanoseconds, as Go prints durations.
+    // NATS reports the interval in nanoseconds.
     syncIntervalMs: typeof interval === "number" ? interval / 1e6 : undefined,
     storageShare:
       Number(fields(jetStream?.["stats"])?.["storage"]) / Number(config?.["max_storage"]) || 0,

@@ -26,10 +26,10 @@ import type {
 import { gatherAgent } from "./gather-agent.ts";
 import { gatherNats } from "./gather-nats.ts";
 
-/** How many services have their instances listed, the most suspicious first: this takes about a second. */
+/** The maximum number of services whose instances are listed, least healthy first. This many take about a second. */
 const MAX_LISTED_SERVICES = 200;
 
-/** Concurrent calls: few enough not to burden the control plane. */
+/** The number of concurrent list calls, kept low to limit the load on the control plane. */
 const LISTS_AT_ONCE = 8;
 
 /** The default ports of the programs, except for the control plane's API. */
@@ -49,9 +49,9 @@ export interface CheckQuestion {
   };
   /** Connects with the credentials of the command. */
   readonly connect: () => Promise<ControlPlaneApi>;
-  /** Checks the services of this namespace only, or of all when empty. */
+  /** The namespace whose services are checked; empty for all namespaces. */
   readonly namespace: string;
-  /** The control plane's admin port; when `undefined`, the one that the control plane reports. */
+  /** The control plane's admin address; `undefined` to use the address that the control plane reports. */
   readonly adminAddress: string | undefined;
   readonly agent: { readonly address: string; readonly isAsked: boolean };
   /** `host:port` of the monitoring pages of NATS servers, as the user named them. */
@@ -148,7 +148,7 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
   return facts;
 }
 
-/** A replica without a CA refuses the call. */
+/** Fetches the cloned replicas and shared holders. Errors are ignored, because a replica without a CA rejects the call. */
 async function gatherClones(api: ControlPlaneApi) {
   const authority = await api.identity.getAuthority({}).catch((error: unknown) => {
     if (error instanceof MeshError) return undefined;
@@ -157,7 +157,7 @@ async function gatherClones(api: ControlPlaneApi) {
   return { clonedReplicaIds: authority?.clonedReplicaIds, sharedHolders: authority?.sharedHolders };
 }
 
-/** @param namespace alarms of services in other ones are left out; empty for all */
+/** @param namespace omits the service alarms of other namespaces; empty to keep all */
 async function gatherAlarms(
   api: ControlPlaneApi,
   namespace: string,
@@ -185,7 +185,7 @@ async function gatherClock(
 async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<ServiceFacts[]> {
   const listing = api.registry.listServices({ namespace });
   const { services: summaries } = await listing.catch((error: unknown) => {
-    // The cluster's rules name the cause.
+    // The cluster rules report why the replica is not in sync.
     if (error instanceof MeshError && error.code === "NOT_SYNCED") return { services: [] };
     throw error;
   });
@@ -198,7 +198,7 @@ async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<
     }
   };
   await Promise.all(Array.from({ length: LISTS_AT_ONCE }, worker));
-  // A policy store that cannot be read has its own rules, and must not hide the services.
+  // Other rules report an unreadable policy store, so its error must not abort the service checks.
   const decided = await operatorPolicies(api, namespace).catch((error: unknown) => {
     if (error instanceof MeshError) return undefined;
     throw error;
@@ -210,7 +210,7 @@ async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<
   }));
 }
 
-/** A service may have been forgotten since it was listed. */
+/** Lists a service's instances; `undefined` if the service was removed after it was listed. */
 async function instancesOf(
   api: ControlPlaneApi,
   { namespace, name }: ServiceSummary,
@@ -243,7 +243,7 @@ async function gatherTarget(
   const { address, usesTls } = known;
   const port = failure === undefined ? undefined : await probe.port(address);
   const page = port?.kind === "http1" ? await probe.page(address, "/version") : undefined;
-  // The ports of an initialised cluster answer in plaintext too.
+  // An initialised cluster's ports accept both TLS and plaintext, so a plaintext response does not rule out TLS.
   const mayBeTls = port === undefined || port.kind === "tls" || port.kind === "http2";
   const isTls = usesTls ? mayBeTls : port?.kind === "tls";
   const shown = isTls ? await probe.certificate(address, trust) : undefined;
@@ -256,7 +256,7 @@ async function gatherTarget(
     },
     port: port && shown ? { ...port, kind: "tls" } : port,
     httpVersionPage: page?.status === 200 ? page.body : "",
-    // Without TLS flags no CA was named either, so an unknown CA is no finding.
+    // Without TLS flags the user named no CA, so an unknown CA is not reported.
     certificate: shown && (usesTls ? shown : { ...shown, trustProblem: "" }),
   };
 }
@@ -275,7 +275,7 @@ async function gatherAdminPort(
   return { address, port, isWeir };
 }
 
-/** `undefined` for a loopback address of another machine. */
+/** Returns the server's admin address as reachable from here; `undefined` if it is another machine's loopback. */
 function reachableAdmin(target: string, server: ServerState | undefined): string | undefined {
   const listener = server?.listeners.find(({ name }) => name === "admin");
   if (listener === undefined) return undefined;
@@ -285,7 +285,7 @@ function reachableAdmin(target: string, server: ServerState | undefined): string
   return isEverywhere ? `${withoutPort(target)}:${portOf(listener.address)}` : listener.address;
 }
 
-/** Ports that another program occupies; looked at only where Weir itself does not answer. */
+/** Finds default ports that another program occupies. Only ports where Weir does not respond are probed. */
 async function gatherTakenPorts(
   probe: CheckProbe,
   { target }: CheckQuestion,
@@ -310,7 +310,7 @@ async function gatherTakenPorts(
   return found.flat();
 }
 
-/** Admin pages report a version; the agent's proxy names Weir in its refusals. */
+/** Whether Weir serves the address: admin pages report a version, and proxy errors mention Weir. */
 async function isOfWeir(probe: CheckProbe, address: string): Promise<boolean> {
   const page = await probe.page(address, "/version");
   return page !== undefined && /"version":|\bweir\b|--token-file/i.test(page.body);

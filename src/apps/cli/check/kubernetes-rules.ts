@@ -2,7 +2,7 @@ import { counted } from "../../../core/model/counted.ts";
 import { type Found, onlyIf, sentence, someOf } from "../../../diagnosis/rule.ts";
 import type { CheckRule, KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
 
-/** Applied only with `--kubernetes`. */
+/** The rules that apply only with `--kubernetes`. */
 export const KUBERNETES_RULES: readonly CheckRule[] = [
   {
     id: "kubernetes-unusable",
@@ -49,7 +49,7 @@ function missingRights({ namespace, name, command, missing }: KubernetesAccountF
   };
 }
 
-/** One finding for each namespace and cause, since a Deployment has many such pods. */
+/** Reports pods without an agent, grouped by namespace and cause because a Deployment has many such pods. */
 function agentless(pods: NonNullable<KubernetesFacts["podsWithoutAgent"]>): Found[] {
   const groups = new Map<string, { namespace: string; isLabelled: boolean; names: string[] }>();
   for (const { key, isLabelled } of pods) {

@@ -7,14 +7,13 @@ import type { CheckFacts } from "./facts.ts";
 
 const COLOURS = { error: "red", warning: "yellow", info: "green" } as const;
 
-/** How many findings there are of each severity. */
 export function countBySeverity(findings: readonly Finding[]): Record<Severity, number> {
   const counts = { error: 0, warning: 0, info: 0 };
   for (const { severity } of findings) counts[severity] += 1;
   return counts;
 }
 
-/** For people: what was checked, each finding in three lines, and the counts. */
+/** Formats the human-readable report: what was checked, three lines per finding, and the counts. */
 export function reportText(facts: CheckFacts, verdicts: Verdicts, hasColours: boolean): string {
   const { findings, checked, notChecked } = verdicts;
   const counts = countBySeverity(findings);
@@ -30,10 +29,10 @@ export function reportText(facts: CheckFacts, verdicts: Verdicts, hasColours: bo
   ].join("\n");
 }
 
-/** More would not fit into a line. */
+/** The maximum number of skipped rule ids to print, so that they fit on one line. */
 const MAX_NAMED = 8;
 
-/** Kinds that could not be checked: without TLS, for example, there is no certificate. */
+/** Describes the rules that were skipped for lack of data, such as certificate rules without TLS. */
 function skipped(ids: readonly string[]): string {
   if (ids.length === 0) return "";
   const which = ids.length > MAX_NAMED ? "-o json lists them" : ids.join(", ");
@@ -53,7 +52,7 @@ function inWords(
   ];
 }
 
-/** What was reached and what was not, so that an empty report is not mistaken for success. */
+/** Lists the components that were and were not reached, so that an empty report is not mistaken for success. */
 function lookedAt(facts: CheckFacts): string[] {
   const { target, server, cluster, agents, services, agent, clock } = facts;
   const plane =
@@ -107,7 +106,7 @@ function agentLine({ address, port, pages }: NonNullable<CheckFacts["agent"]>): 
     : `none at ${address}: ${port.detail}`;
 }
 
-/** For programs: new fields may be added; within an API version, none is changed or removed. */
+/** Builds the JSON report. Within an API version, fields may be added but never changed or removed. */
 export function reportFields(
   facts: CheckFacts,
   { findings, checked, notChecked }: Verdicts,

@@ -22,7 +22,7 @@ import type { Finding } from "../../../ports/finding.ts";
 import type { CheckFacts } from "./facts.ts";
 import { ALL_RULES } from "./rules.ts";
 
-/** At least one record of facts for every rule, and one for every severity of it. */
+/** Fault fixtures: at least one for every rule and for each of its severities. */
 const FAULTS = [
   ...CONNECTION_FAULTS,
   ...SERVER_FAULTS,
@@ -45,7 +45,7 @@ test("nothing is found in a healthy mesh, and every rule was applied", () => {
   expect(notChecked).toEqual([]);
 });
 
-test.each(FAULTS)("$id is found: $says", ({ id, change, says, mends, severity }) => {
+test.each(FAULTS)("the rule $id reports its fault: $says", ({ id, change, says, mends, severity }) => {
   const rule = ALL_RULES.find((one) => one.id === id);
   const found = findings(change).filter((finding) => finding.id === id);
   expect(found).toHaveLength(1);
@@ -54,23 +54,23 @@ test.each(FAULTS)("$id is found: $says", ({ id, change, says, mends, severity })
   expect(found[0]?.fix).toMatch(mends);
 });
 
-test("every rule has a fault that it finds", () => {
+test("every check rule has a fault fixture", () => {
   const tested = new Set(FAULTS.map(({ id }) => id));
   expect(ALL_RULES.map(({ id }) => id).filter((id) => !tested.has(id))).toEqual([]);
 });
 
 describe("a fault triggers no other rule", () => {
-  /** Faults that are more than one thing. */
+  /** The additional rules that a fault is expected to trigger, by rule id. */
   const SEVERAL: Readonly<Record<string, readonly string[]>> = {
     "nats-sync-interval": ["nats-version"],
     "xds-no-session-filter": ["xds-policy-unsupported"],
     "expiry-frozen": ["lease-overdue"],
-    // The agent on another machine cannot reach the instances either.
+    // A remote agent cannot reach the instances' loopback addresses either.
     "advertise-loopback": ["loopback-address"],
-    // It is the last one because another one is unhealthy.
+    // The draining endpoint is the last usable endpoint because the other is unhealthy.
     "last-endpoint-draining": ["instance-unhealthy"],
   };
-  test.each(FAULTS)("$id: $says", ({ id, change }) => {
+  test.each(FAULTS)("the fault for $id triggers no unrelated rule: $says", ({ id, change }) => {
     const others = findings(change)
       .map((finding) => finding.id)
       .filter((other) => other !== id && !SEVERAL[id]?.includes(other));
@@ -98,7 +98,7 @@ test("without facts, a rule counts as not checked", () => {
   );
 });
 
-test("a person who reads slowly is no stale agent", () => {
+test("a slow observer is not reported as a stale agent", () => {
   expect(
     findings(agents({}, { id: "watch-1", isDataPlane: false, state: "stale", lagMs: 9_000 })),
   ).toEqual([]);
@@ -116,7 +116,7 @@ test.each([
   { isFiring: false, isPresent: true, count: 0 },
   { isFiring: true, isPresent: false, count: 0 },
 ])(
-  "an alarm of another replica (firing $isFiring, present $isPresent) is $count finding",
+  "another replica's alarm (firing $isFiring, present $isPresent) yields $count findings",
   ({ count, ...state }) => {
     const alarm = anAlarm({ rule: "server-degraded", subject: "server two", ...state });
     const found = findings(alarms({ alarms: [alarm] })).map(
@@ -126,7 +126,7 @@ test.each([
   },
 );
 
-test("an alarm that a rule has found is listed once", () => {
+test("a problem reported by both an alarm and a rule is listed once", () => {
   const dead = aMember({ id: "x", address: "x:1", state: "dead" });
   const fired = alarms({
     alarms: [anAlarm({ rule: "member-dead", subject: "server x", isFiring: true })],
@@ -137,7 +137,7 @@ test("an alarm that a rule has found is listed once", () => {
   expect(found.filter(({ id }) => id === "member-dead")).toMatchObject([{ severity: "error" }]);
 });
 
-test("a finding stands for the more general alarm that it raises", () => {
+test("a specific finding replaces the more general alarm that it raises", () => {
   const fired = alarms({
     alarms: [anAlarm({ rule: "nats-unreachable", subject: "server one", isFiring: true })],
   });
@@ -145,7 +145,7 @@ test("a finding stands for the more general alarm that it raises", () => {
   expect(findings((well) => fired(refused(well))).map(({ id }) => id)).toEqual(["nats-auth"]);
 });
 
-test("a rule raises only an alarm that exists, and has none of its own", () => {
+test("a rule's raises field names an existing alarm, and such a rule defines no alarm itself", () => {
   const alarmIds = ALL_RULES.filter(({ alarm }) => alarm !== undefined).map(({ id }) => id);
   const wrong = ALL_RULES.filter(
     ({ raises, alarm }) =>
@@ -154,12 +154,12 @@ test("a rule raises only an alarm that exists, and has none of its own", () => {
   expect(wrong).toEqual([]);
 });
 
-test("errors come first", () => {
+test("findings are sorted with errors first", () => {
   const found = findings((well) => agents({ state: "nacked" })(server({ isSettled: false })(well)));
   expect(found.map(({ severity }) => severity)).toEqual(["error", "warning"]);
 });
 
-test("commands name the control plane when it is not the default one", () => {
+test("suggested fix commands include --server for a non-default control plane", () => {
   const found = findings((well) =>
     orders({ id: "a" })({
       ...well,

@@ -5,7 +5,7 @@ import { CONNECTION_RULES } from "./connection-rules.ts";
 import type { CheckRule } from "./facts.ts";
 import { KUBERNETES_RULES } from "./kubernetes-rules.ts";
 
-/** Without `--kubernetes` its rules do not count as skipped, since most meshes have no use for them. */
+/** The rules used without `--kubernetes`. Omitting the Kubernetes rules keeps them from being reported as skipped. */
 export const RULES_WITHOUT_KUBERNETES: readonly CheckRule[] = [
   ...CONNECTION_RULES,
   ...FINDING_RULES,
@@ -13,5 +13,5 @@ export const RULES_WITHOUT_KUBERNETES: readonly CheckRule[] = [
   ...AGENT_RULES,
 ];
 
-/** Every kind of fault that `weir check` finds; docs/reference/checks.md lists the same ones. */
+/** All rules of `weir check`; docs/reference/checks.md lists the same rules. */
 export const ALL_RULES: readonly CheckRule[] = [...RULES_WITHOUT_KUBERNETES, ...KUBERNETES_RULES];

@@ -5,16 +5,15 @@ import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { type ConnectionOptions, connectAny, namespaceOf, serviceOf } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
-/** The longest wait after a press of Tab; enough for an answer from another continent. */
+/** The timeout for a Tab completion; long enough for a response from another continent. */
 const ANSWER_WITHIN_MS = 1_000;
 
-/** Loading gRPC can block a slow machine for the whole wait. With several timers in a row, a blocked period uses up only one. */
+/** The timeout is split into this many timers, so that blocking while gRPC loads uses up only one part. */
 const WAIT_PARTS = 20;
 
-/** More would not help at a terminal. */
 const MAX_CANDIDATES = 1_000;
 
-/** The typed line, parsed for its verb. */
+/** A partially typed command line, parsed into its subcommand, operands and options. */
 interface Typed {
   readonly command: Command;
   readonly operands: readonly string[];
@@ -22,11 +21,9 @@ interface Typed {
 }
 
 /**
- * The names that may come next on a command line: services or instance ids from the control plane.
- * Empty when it does not answer within a second. Never rejects, because an error would appear in the
- * user's command line.
- *
- * @param words the words after `weir`, without the one that is being completed.
+ * Fetches the service names or instance ids that can complete a command line. Returns an empty list if the control
+ * plane does not respond within a second. Never rejects, because an error would appear in the user's command line.
+ * @param words the words after `weir`, excluding the word that is being completed.
  */
 export async function candidates(
   program: Command,

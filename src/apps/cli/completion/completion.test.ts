@@ -16,7 +16,7 @@ beforeEach(() => {
   cli.api.instances = [aListing({ id: "o-1" }), aListing({ id: "127.0.0.1:8081" })];
 });
 
-describe("names that the control plane knows", () => {
+describe("completion of names from the control plane", () => {
   test.each([
     { line: "drain", names: ["orders", "shop/cart"] },
     { line: "watch --all", names: ["orders", "shop/cart"] },
@@ -27,27 +27,27 @@ describe("names that the control plane knows", () => {
     { line: "agents", names: [] },
     { line: "nonsense", names: [] },
     { line: "", names: [] },
-  ])("$line is followed by $names", async ({ line, names }) => {
+  ])("completion after \"$line\" offers $names", async ({ line, names }) => {
     const words = line === "" ? "" : ` ${line}`;
     expect(await cli.run(`__complete --${words}`)).toBe(0);
     expect(cli.out.split("\n").filter((name) => name !== "")).toEqual(names);
     expect(cli.said).toBe("");
   });
 
-  test("come from the control plane that the command line names", async () => {
+  test("completion queries the control plane that the command line names", async () => {
     await cli.run("__complete -- drain --server cp:7400 --token-file t orders");
     expect(cli.connected).toEqual(["cp:7400"]);
     expect(cli.access.tokenFile).toBe("t");
     expect(cli.api.isClosed).toBe(true);
   });
 
-  test("are empty, without an error, when it refuses", async () => {
+  test("completion prints nothing, not even an error, if the control plane rejects the call", async () => {
     cli.api.failure = new MeshError("UNAUTHENTICATED", "no");
     expect(await cli.run("__complete -- drain")).toBe(0);
     expect([cli.out, cli.said]).toEqual(["", ""]);
   });
 
-  test("are empty when it does not answer within a second", async () => {
+  test("completion prints nothing if the control plane does not respond within a second", async () => {
     cli.api.registry.listServices = () => new Promise(() => undefined);
     const done = cli.run("__complete -- drain");
     await new Promise((resolve) => setImmediate(resolve));
@@ -63,7 +63,7 @@ describe("names that the control plane knows", () => {
     expect([cli.out, cli.said, cli.api.isClosed]).toEqual(["", "", true]);
   });
 
-  test("that a shell would execute or split are left out", async () => {
+  test("completion omits names that a shell would execute or split", async () => {
     cli.api.instances = [aListing({ id: "$(reboot)" }), aListing({ id: "good" })];
     await cli.run("__complete -- drain orders");
     expect(cli.out).toBe("good\n");
@@ -80,7 +80,7 @@ describe.each(["bash", "zsh", "fish"])("the script for %s", (shell) => {
     script = cli.out;
   });
 
-  test("knows verbs, options, choices and the command that lists names", () => {
+  test("the completion script contains the subcommands, options, choices and the __complete call", () => {
     for (const verb of VERBS) expect(script).toMatch(new RegExp(`\\b${verb}\\b`));
     expect(script).toContain("deadline");
     expect(script).toContain("table json");
@@ -89,12 +89,12 @@ describe.each(["bash", "zsh", "fish"])("the script for %s", (shell) => {
     expect(script).toContain("weir __complete -- ");
   });
 
-  test("does not offer hidden verbs", () => {
+  test("the completion script does not offer hidden subcommands", () => {
     const offers = script.replaceAll("weir __complete -- ", "");
     expect(offers).not.toContain("__complete");
   });
 
-  test("opens as many quotes as it closes", () => {
+  test("the completion script has balanced quotes", () => {
     const bare = script
       .split("\n")
       .filter((line) => !line.trimStart().startsWith("#"))
@@ -106,7 +106,7 @@ describe.each(["bash", "zsh", "fish"])("the script for %s", (shell) => {
   });
 });
 
-test("fish offers the verbs of config only after config", async () => {
+test("fish completion distinguishes weir server from weir config server", async () => {
   await cli.run("completion fish");
   const lines = cli.out.split("\n");
   const ofServer = lines.filter((line) => / server.* -l replica-id/.test(line));

@@ -15,7 +15,7 @@ type Shell = keyof typeof SHELLS;
 /** Names with other characters could be split or executed by the shell, so they are not offered. */
 const ONE_WORD = /^[A-Za-z0-9._:@/-]+$/;
 
-/** `weir completion bash|zsh|fish`: prints a completion script, generated from the definitions of the verbs. */
+/** `weir completion bash|zsh|fish`: prints a completion script, generated from the command definitions. */
 export function defineCompletion(command: Command, { terminal }: CliContext): void {
   command
     .addArgument(
@@ -29,7 +29,7 @@ export function defineCompletion(command: Command, { terminal }: CliContext): vo
     });
 }
 
-/** The hidden verb that completion scripts call for names. */
+/** Defines the hidden subcommand that completion scripts call to list service and instance names. */
 export function defineCandidates(command: Command, context: CliContext): void {
   command.argument("[words...]").action(async (words: readonly string[]) => {
     const names = await candidates(programOf(command), context, words);

@@ -1,6 +1,6 @@
 import { asksServer, type OptionModel, type VerbModel } from "./model.ts";
 
-/** Completion for fish 3. */
+/** Generates the completion script for fish 3. */
 export function fishCompletion(verbs: readonly VerbModel[]): string {
   return `# Completion of weir for fish. Load it with: weir completion fish | source
 function __weir_ask
@@ -23,7 +23,7 @@ function linesOf(verb: VerbModel, verbs: readonly VerbModel[]): string[] {
   return [...subcommands, ...options, ...choices, ...asked];
 }
 
-/** A condition that holds directly after the words of the verb. */
+/** Returns the fish condition that is true when the command line has selected this subcommand. */
 function conditionOf({ path, subcommands }: VerbModel, verbs: readonly VerbModel[]): string {
   const seen = (words: string): string => `__fish_seen_subcommand_from ${words}`;
   if (path === "") return "__fish_use_subcommand";
@@ -34,7 +34,7 @@ function conditionOf({ path, subcommands }: VerbModel, verbs: readonly VerbModel
   return [...and, ...(isNot.length === 0 ? [] : [`not ${seen(isNot.join(" "))}`])].join("; and ");
 }
 
-/** Verbs with a subcommand of that name: `config server` is not `server`. */
+/** Returns the commands that have a subcommand called `name`, to distinguish `config server` from `server`. */
 function parentsOf(name: string, verbs: readonly VerbModel[]): string[] {
   return verbs
     .filter(({ path, subcommands }) => path !== "" && subcommands.some((sub) => sub.name === name))

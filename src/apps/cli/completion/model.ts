@@ -4,22 +4,22 @@ import type { Argument, Command, Option } from "commander";
 export type ValueKind = "none" | "choices" | "file" | "folder" | "other";
 
 export interface OptionModel {
-  /** `--output`, `-o`. */
+  /** The long and short flag, such as `--output` and `-o`. */
   readonly names: readonly string[];
   readonly description: string;
   readonly value: ValueKind;
   readonly choices: readonly string[];
 }
 
-/** One verb, or the program itself. */
+/** The completion data of one subcommand, or of the root command. */
 export interface VerbModel {
-  /** The words of the verb: `""`, `drain`, `config agent`. */
+  /** The subcommand's words, such as `drain` or `config agent`; `""` for the root command. */
   readonly path: string;
   readonly subcommands: readonly { readonly name: string; readonly description: string }[];
   readonly options: readonly OptionModel[];
-  /** Its arguments in order; only services and instances can be completed. */
+  /** The kind of each positional argument; only services and instances can be completed. */
   readonly operands: readonly ("service" | "instance" | "other")[];
-  /** The allowed values of its first argument; empty when any value is allowed. */
+  /** The allowed values of the first argument; empty when any value is allowed. */
   readonly choices: readonly string[];
 }
 
@@ -62,7 +62,7 @@ function operandOf(argument: Argument): VerbModel["operands"][number] {
   return name === "service" || name === "instance" ? name : "other";
 }
 
-/** The options of all verbs, each once. */
+/** Returns the options of all subcommands, without duplicates. */
 export function allOptions(verbs: readonly VerbModel[]): OptionModel[] {
   const byName = new Map<string, OptionModel>();
   for (const { options } of verbs) {
@@ -79,7 +79,7 @@ export function namesOf(options: readonly OptionModel[]): string[] {
   return options.flatMap(({ names }) => [...names]);
 }
 
-/** Whether one of its arguments is completed with names from the control plane. */
+/** Whether any of the subcommand's arguments is completed with names from the control plane. */
 export function asksServer({ operands }: VerbModel): boolean {
   return operands.some((operand) => operand !== "other");
 }

@@ -1,6 +1,6 @@
 import { allOptions, asksServer, namesOf, takesValue, type VerbModel } from "./model.ts";
 
-/** Completion for zsh 5, with the descriptions of verbs and options. */
+/** Generates the completion script for zsh 5, with descriptions of subcommands and options. */
 export function zshCompletion(verbs: readonly VerbModel[]): string {
   const options = allOptions(verbs);
   const ofKind = (kind: string): string =>
@@ -60,7 +60,7 @@ function wordsOf(verb: VerbModel): string[] {
   return [`    "${path}") ${ask} ;;`];
 }
 
-/** `name:description`, quoted; colons in the name are escaped, because a colon ends it. */
+/** Formats a quoted zsh `name:description` entry, escaping colons in the name. */
 function item(name: string, description: string): string {
   return `'${name.replaceAll(":", "\\:")}:${description.replaceAll("'", "'\\''")}'`;
 }
