@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { EXIT } from "../../../src/apps/cli/exit-code.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 
-/** Of 100: services of a distribution that are called hardened have 20 and more. */
+/** The limit for the `systemd-analyze security` score, out of 100. Distributions' hardened services score 20 or more. */
 const MAX_EXPOSURE = 15;
 
 function systemdAnalyze(...args: string[]) {
@@ -14,7 +14,7 @@ function systemdAnalyze(...args: string[]) {
   return { status, said: `${stdout}${stderr}` };
 }
 
-test("a program that the agent started is not ended by systemd before its drain is over", () => {
+test("the agent's unit sets KillMode=mixed, so systemd does not kill the agent's program during its drain", () => {
   const path = fileURLToPath(
     new URL("../../../packaging/systemd/weir-agent.service", import.meta.url),
   );
@@ -23,14 +23,14 @@ test("a program that the agent started is not ended by systemd before its drain 
 
 test.each([
   { unit: "weir-server", starts: /^ExecStart=\/usr\/bin\/env weir server$/m },
-  // It may bind the ports 80 and 443.
+  // The gateway has a higher limit, because it may bind ports 80 and 443.
   {
     unit: "weir-gateway",
     starts: /^ExecStart=\/usr\/bin\/env weir gateway --config \S+$/m,
     more: 3,
   },
   { unit: "weir-agent", starts: /^ExecStart=\/usr\/bin\/env weir agent --config \S+$/m },
-])("$unit is a unit that systemd accepts, without rights [full]", ({ unit, starts, more = 0 }) => {
+])("$unit is a valid, unprivileged systemd unit [full]", ({ unit, starts, more = 0 }) => {
   const path = fileURLToPath(
     new URL(`../../../packaging/systemd/${unit}.service`, import.meta.url),
   );

@@ -22,7 +22,7 @@ const settings = (more: object) => JSON.stringify({ timeouts: { connect: "20s" }
 const page = async ({ adminAddress }: { adminAddress: string }, path: string) =>
   (await fetch(`http://${adminAddress}${path}`)).text();
 
-test("an upstream reaches the port with its number or its name, behind inbound ports too", async () => {
+test("an upstream selects a service port by number or name, even behind an inbound port", async () => {
   const mesh = await aJoinedMesh();
   const site = async (name: string) => ({
     name,
@@ -50,7 +50,7 @@ test("an upstream reaches the port with its number or its name, behind inbound p
   expect((await ask({ port: wrong })).body).toContain('has no port "none", only: api, admin, data');
 });
 
-test("an upstream for one instance reaches only that one, and refuses connections without it", async () => {
+test("an upstream pinned to one instance reaches only that instance, and refuses connections once it leaves", async () => {
   const mesh = await aJoinedMesh();
   const [first, second, local] = [
     await greeter("first"),
@@ -113,7 +113,7 @@ test("an agent is not ready while another program holds a port that it must reop
 test.runIf(IS_LINUX).each([
   ["", "127.0.0.1", "loopback"],
   [", sourceAddress: 127.0.0.2", "127.0.0.2", "127.0.0.2"],
-])("with %j, a database sees its callers at %s", async (more, seen, label) => {
+])("with the extra settings %j, a database sees the source address %s", async (more, seen, label) => {
   const [mesh, port] = [await aJoinedMesh(), await freePort()];
   const database = await tcpService((socket) => socket.end(String(socket.remoteAddress)));
   await mesh.beside(orders, database.port, AS_TCP + more);
@@ -166,7 +166,7 @@ test("concurrent transfers that end with a full TLS record arrive complete befor
   expect(await Promise.all(echoed)).toEqual([true, true, true, true]);
 });
 
-test("a failback spares the connections that select the standby, and counts no failure [full]", async () => {
+test("a failback keeps connections that are pinned to the standby, and counts no failure [full]", async () => {
   const mesh = await aJoinedMesh();
   const [primary, standby] = [await tcpService(echo), await tcpService(echo)];
   const [any, only] = [await freePort(), await freePort()];
@@ -224,7 +224,7 @@ test.runIf(IS_LINUX)("the port of a closed upstream stays bound [full]", async (
   const [mesh, port] = [await aJoinedMesh(), await freePort()];
   await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
   await waitUntil("the port is closed", async () => (await heard(port)) === "ECONNREFUSED");
-  // Node sets SO_REUSEADDR on its sockets, and the kernel's choice of a port does not.
+  // Bind with Perl: Node always sets SO_REUSEADDR, whereas the kernel's automatic port selection does not.
   const script = `use Socket; socket(S, PF_INET, SOCK_STREAM, 0); print bind(S, sockaddr_in(${port}, INADDR_LOOPBACK)) ? "free" : "bound"`;
   expect((await promisify(execFile)("perl", ["-e", script])).stdout).toBe("bound");
 });

@@ -17,7 +17,7 @@ const tried = ownHosts(new Map([["127.200.0.1", ["weir-test"]]]));
 const hasOwnHosts = typeof tried === "object";
 if (hasOwnHosts) tried.remove();
 
-/** Two instances of `orders`, which respond with their names. */
+/** Starts a mesh with two instances of `orders`, which respond with their names. @returns the control plane address */
 async function meshWithOrders(): Promise<string> {
   const { address } = await aControlPlaneServer();
   for (const id of ["one", "two"]) {
@@ -40,7 +40,7 @@ function ask(host: string, port: number, agent?: HttpAgent, headers = {}): Promi
   });
 }
 
-/** Runs a script of Node's as the agent's command, to its end. */
+/** Runs a Node script as the agent's command, and waits for the agent to exit. */
 async function run(controlPlane: string, flags: string[], script: string, env = {}) {
   const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--server", controlPlane];
   const command = [process.execPath, "--no-warnings", "--input-type=module", "-e", script];
@@ -52,7 +52,7 @@ async function run(controlPlane: string, flags: string[], script: string, env = 
   return { code, output: agent.stdout + agent.stderr };
 }
 
-/** As a client that knows no proxy: prints what comes, or the error's code. */
+/** Script source for a TCP client without proxy support. It resolves with the received data or the error code. */
 const RAW = `import { connect } from "node:net";
 const raw = (host, port, text = "") => new Promise((resolve) => {
   let heard = "";
@@ -60,7 +60,7 @@ const raw = (host, port, text = "") => new Promise((resolve) => {
   socket.on("data", (part) => (heard += part)).on("end", () => resolve(heard)).on("error", ({ code }) => resolve(code));
 });`;
 
-test("a local port balances the requests of one connection, and refuses a web page's name", async () => {
+test("a local upstream port balances the requests of one connection, and rejects a foreign Host header", async () => {
   const port = await freePort();
   await anAgent(await meshWithOrders(), `upstream: [orders=127.0.0.1:${port}]`);
   const agent = new HttpAgent({ keepAlive: true, maxSockets: 1 });
@@ -72,7 +72,7 @@ test("a local port balances the requests of one connection, and refuses a web pa
   );
 });
 
-test("a client that waits for a greeting gets it, also from a service that starts later", async () => {
+test("a client that waits for a server greeting receives it, even if the service starts later", async () => {
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   await anAgent(address, `upstream: [db=127.0.0.1:${port}]`);
@@ -92,7 +92,7 @@ test("a client that waits for a greeting is refused while its service has no ins
 test.each([
   "upstream: [orders=127.0.0.1:PORT]",
   "tcp: [{ listen: 127.0.0.1:PORT, service: orders }]",
-])("an instance at the agent's own port makes no loop: %s [full]", async (settings) => {
+])("an instance registered at the agent's own port causes no request loop: %s [full]", async (settings) => {
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   await registered(address, "wrong", port);
@@ -122,7 +122,7 @@ test.runIf(IS_LINUX)(
 );
 
 test.skipIf(!hasOwnHosts)(
-  "a command calls its old addresses with any client, and keeps its variables [full]",
+  "a command reaches upstreams at their original addresses with any client, and keeps its environment [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     await greeter(controlPlane);
@@ -137,7 +137,7 @@ test.skipIf(!hasOwnHosts)(
 );
 
 test.skipIf(!hasOwnHosts)(
-  "on the program's own port, a call goes by the proxy or fails, and never to the program [full]",
+  "a call to an upstream on the program's own port uses the proxy or fails, and never reaches the program [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     const script = `${RAW}
@@ -158,7 +158,7 @@ test.skipIf(!hasOwnHosts)(
 );
 
 test.runIf(IS_LINUX)(
-  "where the program cannot get a hosts file, the agent prints the lines for it [full]",
+  "if the agent cannot give its program a hosts file, it prints the entries to add [full]",
   async () => {
     const flags = ["--upstream", `orders:${await freePort()}`];
     const { output } = await run(await meshWithOrders(), flags, "console.log('ran')", {
@@ -170,7 +170,7 @@ test.runIf(IS_LINUX)(
 );
 
 test.runIf(IS_LINUX)(
-  "an agent says when another one's upstream holds the port of its program [full]",
+  "an agent reports that another agent's upstream is using its program's port [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     await anAgent(controlPlane, "", { upstream: [`orders:${port}`] });
@@ -181,7 +181,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-/** A network of its own, and a user other than root who keeps the capability for its low ports. */
+/** `unshare` flags for a new network namespace and a non-root user who keeps the capability to bind low ports. */
 const AS_USER = ["--map-user=1000", "--map-group=1000", "--keep-caps", "--net"];
 const canBeUser = spawnSync("unshare", [...AS_USER, "ip", "link", "set", "lo", "up"]).status === 0;
 
@@ -229,7 +229,7 @@ test.skipIf(!hasNftables)(
   },
 );
 
-test.skipIf(!hasNftables)("capture outlasts a reload of the firewall [full]", () => {
+test.skipIf(!hasNftables)("capture rules are restored after a firewall reload [full]", () => {
   const program = "nft flush ruleset; until nft list tables | grep weir_; do sleep 0.2; done";
   const script = `ip link set lo up; ${process.execPath} ${MAIN} agent --capture -- sh -c '${program}'`;
   const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
@@ -256,7 +256,7 @@ test.skipIf(!hasNftables)(
   },
 );
 
-test.skipIf(!hasNftables)("agents have a table each, and name one that is left over [full]", () => {
+test.skipIf(!hasNftables)("each agent has its own nftables table, and an agent reports a leftover table [full]", () => {
   const weir = `${process.execPath} ${MAIN}`;
   const script = `ip link set lo up
     ${weir} server --settle-after 0s >/dev/null 2>&1 &
@@ -269,7 +269,7 @@ test.skipIf(!hasNftables)("agents have a table each, and name one that is left o
   expect(stdout).toMatch(/^2$.*a firewall rule blocks.*nft delete table inet weir_/ms);
 });
 
-test("outside Linux, the advice for an upstream without a listener is a local port [full]", async () => {
+test("outside Linux, the agent suggests a local port for an upstream that has no listener [full]", async () => {
   const port = await freePort();
   const darwin = "Object.defineProperty(process,'platform',{value:'darwin'})";
   const env = { PATH: "/none", NODE_OPTIONS: `--import=data:text/javascript,${darwin}` };

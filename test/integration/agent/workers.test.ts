@@ -16,7 +16,7 @@ const test = anyTest.runIf(IS_LINUX);
 
 const PATIENCE_MS = 60_000;
 
-/** The kernel gives each connection to one of two processes: with this many, both get some. */
+/** Enough connections that the kernel gives some to each of the two processes. */
 const MANY = 40;
 
 async function twoWorkers(controlPlane: string, more: string[] = []) {
@@ -44,7 +44,7 @@ async function twoWorkers(controlPlane: string, more: string[] = []) {
   return { agent, config, listen, page, metric, worker, answers };
 }
 
-test("metrics, traffic, tap and a reload cover both processes, which are one agent", async () => {
+test("metrics, traffic, tap and a reload cover both worker processes, which appear as one agent", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const { agent, config, page, metric, answers } = await twoWorkers(mesh.address);
@@ -55,7 +55,7 @@ test("metrics, traffic, tap and a reload cover both processes, which are one age
 
   const tap = async () => JSON.parse(await page("/tap?service=default/orders&after=0")).sequence;
   await tap();
-  // Its answer shows that the worker has heard of the tap.
+  // Once this request returns, the worker has been notified of the tap.
   await metric("weir_agent_workers");
   await answers();
   await waitUntil("all requests are tapped", async () => (await tap()) === MANY);
@@ -69,7 +69,7 @@ test("metrics, traffic, tap and a reload cover both processes, which are one age
   expect(await agent.end()).toBe(0);
 }, 180_000);
 
-test("a tap through the control plane covers both processes [full]", async () => {
+test("a tap through the control plane covers both worker processes [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const { metric, answers } = await twoWorkers(mesh.address);
@@ -77,7 +77,7 @@ test("a tap through the control plane covers both processes [full]", async () =>
   const query = { tapId: "t", namespace: "", service: "orders", agentId: "", onlyFailed: false };
   const look = () => mesh.api.taps.tap({ ...query, counts: false });
   await look();
-  // Its answer shows that the worker has heard of the tap.
+  // Once this request returns, the worker has been notified of the tap.
   await metric("weir_agent_workers");
   const sent = answers();
   let count = 0;
@@ -92,7 +92,7 @@ test("a tap through the control plane covers both processes [full]", async () =>
   ]);
 }, 180_000);
 
-test("a drain is SAFE only when the worker has it too, and has completed its requests [full]", async () => {
+test("a drain is SAFE only after the worker has also acknowledged it and completed its requests [full]", async () => {
   const mesh = await aRoutedMesh();
   const held: ServerResponse[] = [];
   const { port } = await aServer((_, response) => held.push(response));
@@ -117,7 +117,7 @@ test("a drain is SAFE only when the worker has it too, and has completed its req
   expect((await mesh.api.registry.drain({ lease, deadlineMs: PATIENCE_MS })).outcome).toBe("safe");
 }, 180_000);
 
-test("a dead worker is replaced, also without a control plane, and no counter falls [full]", async () => {
+test("a dead worker is replaced even without a control plane, and no counter decreases [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const { agent, metric, worker, answers } = await twoWorkers(mesh.address);

@@ -14,7 +14,7 @@ interface Alert {
   readonly labels: { readonly alertname: string; readonly subject: string };
 }
 
-/** A webhook, and the file that sends all alarms there: after two looks instead of minutes. */
+/** Starts a webhook, and writes an alarms file that sends all alarms to it after two checks instead of minutes. */
 async function aWebhook() {
   const messages: string[] = [];
   const { port } = await aServer(async (request, response) => {
@@ -38,7 +38,7 @@ async function aWebhook() {
   return { alarms: path, messages, told };
 }
 
-test("an instance that dies is one alarm, which its return resolves", async () => {
+test("a dead instance raises one alarm, which resolves when the instance recovers", async () => {
   const { alarms, messages, told } = await aWebhook();
   const { address, adminAddress } = await aControlPlaneServer({ alarms });
   const { server, port } = await aServer((_request, response) => response.end());
@@ -60,8 +60,8 @@ test("an instance that dies is one alarm, which its return resolves", async () =
   ]);
 }, 180_000);
 
-describe.skipIf(findNatsServer() === undefined)("in a cluster", () => {
-  test("one replica tells people, and the next leader goes on [full]", async () => {
+describe.skipIf(findNatsServer() === undefined)("alarms in a cluster", () => {
+  test("only the leader sends alarm notifications, and the next leader takes over [full]", async () => {
     const { alarms, messages, told } = await aWebhook();
     const { port } = await natsServer({ hasJetStream: true });
     const nats = `nats://127.0.0.1:${port}`;

@@ -12,7 +12,7 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import { writeTokens } from "../../support/security/secure-server.ts";
 
-/** `weir explain` and `weir top` as people run them, against a real control plane and agent. */
+/** Tests `weir explain` and `weir top` as processes, against a real control plane and agent. */
 
 let controlPlane: { address: string; stop(): Promise<void> };
 
@@ -44,7 +44,7 @@ async function explained(...args: readonly string[]): Promise<ServiceExplanation
   return JSON.parse(out);
 }
 
-test("an agent explains with live figures, and a control plane what a new agent would do", async () => {
+test("weir explain shows live statistics from an agent, and a new agent's choices from a control plane", async () => {
   await anInstance("good");
   await registered(controlPlane.address, "dead", await freePort());
   const agent = await anAgent(controlPlane.address, "subscribe: [orders]");
@@ -85,7 +85,7 @@ test("an agent explains with live figures, and a control plane what a new agent 
   expect(said).toMatch(/from replica \S+, changed .* ago/);
 });
 
-test("a client's key gets the endpoint that its requests get [full]", async () => {
+test("weir explain --client shows the endpoint that requests with that key reach [full]", async () => {
   for (const id of ["a", "b", "c", "d"]) await anInstance(id);
   const settings = "subscribe: [orders]\npolicy: source_hash\nhashOn: header:x-user\n";
   const agent = await anAgent(controlPlane.address, settings);
@@ -98,7 +98,7 @@ test("a client's key gets the endpoint that its requests get [full]", async () =
   }
 });
 
-test("an endpoint without the port that the settings name is picked, and says why that fails [full]", async () => {
+test("weir explain shows that an endpoint without the configured port is picked, and why its requests fail [full]", async () => {
   await anInstance("a");
   const agent = await anAgent(
     controlPlane.address,
@@ -109,7 +109,7 @@ test("an endpoint without the port that the settings name is picked, and says wh
   expect(endpoints).toMatchObject([{ probability: 1, reason: { by: "port" } }]);
 });
 
-test("without a control plane, an agent says how old its saved list is [full]", async () => {
+test("without a control plane, weir explain shows the age of the agent's saved endpoint list [full]", async () => {
   await anInstance("a");
   const stateDir = scratchFolder();
   const first = await anAgent(controlPlane.address, "subscribe: [orders]", { stateDir });
@@ -123,7 +123,7 @@ test("without a control plane, an agent says how old its saved list is [full]", 
   expect(list.ageMs).toBeGreaterThan(0);
 });
 
-test("top shows what an agent sends to each endpoint [full]", async () => {
+test("weir top shows the traffic that an agent sends to each endpoint [full]", async () => {
   await anInstance("a");
   await anInstance("b");
   const agent = await anAgent(controlPlane.address, "subscribe: [orders]");
@@ -147,7 +147,7 @@ test("top shows what an agent sends to each endpoint [full]", async () => {
   expect(asTable.out).toMatch(/^SERVICE +REQ\/S .*\ndefault\/orders +[\d.]+ +100 % .*\n {2}[ab] /);
 });
 
-test("an agent with TLS and tokens answers those that show one [full]", async () => {
+test("weir explain needs a token and the CA for an agent that uses TLS and tokens [full]", async () => {
   await anInstance("a");
   const folder = scratchFolder();
   const ca = new TestCa(folder);
@@ -169,7 +169,7 @@ test("an agent with TLS and tokens answers those that show one [full]", async ()
   expect(out).toContain("100 %");
 });
 
-test("what cannot be explained ends with what to do [full]", async () => {
+test("weir explain and weir top fail with an actionable message and a specific exit code [full]", async () => {
   await anInstance("a");
   const { adminAddress } = await anAgent(controlPlane.address, "subscribe: [orders]");
   const closed = `127.0.0.1:${await freePort()}`;

@@ -69,11 +69,11 @@ describe.each<[string, (fails: boolean) => Promise<number>, (port: number) => Pr
   ["an agent, from HTTP/1.1 to HTTP/2", http2BehindAgent, byHttp1],
   ["an agent, from HTTP/2 to HTTP/1.1", http1BehindAgent, byHttp2],
   ["an agent, for gRPC", async (fails) => inboundTo(await grpcServer(fails), "grpc"), byGrpc],
-])("the first report of %s", (_, start, ask) => {
+])("the first load report of %s", (_, start, ask) => {
   test.each([
     { what: "success", fails: false },
     { what: "failure", fails: true },
-  ])("counts the $what that carries it", async ({ fails }) => {
+  ])("the first load report counts the $what of its own request", async ({ fails }) => {
     const { rpsFractional, eps } = await ask(await start(fails));
     expect(rpsFractional).toBeGreaterThan(0);
     expect(eps).toBe(fails ? rpsFractional : 0);

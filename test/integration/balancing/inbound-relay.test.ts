@@ -16,7 +16,10 @@ import {
 import { always, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
-/** What passes through two agents, that of the client and that of the service. */
+/**
+ * Starts a client-side proxy. With inbound ports as `ports`, requests pass through both the client's and the service's
+ * agent.
+ */
 
 async function proxyTo(ports: readonly number[], options?: TestProxyOptions) {
   const endpoints = ports.map((port, i) => endpointAt(`orders-${i}`, port));
@@ -38,7 +41,7 @@ test("interim responses, chunks and trailers arrive as they were sent", async ()
   expect(got).toBe(answer.replace("chunked\r\n", "chunked\r\nconnection: close\r\n"));
 });
 
-test("a body is sent when the program itself asks for it", async () => {
+test("with Expect: 100-continue, the body is sent only after the program asks for it", async () => {
   const { port } = await aServer((request, response) => request.pipe(response));
   const proxy = await proxyTo([await inboundTo(port)]);
   const steps: string[] = [];
@@ -72,7 +75,7 @@ test("a WebSocket carries messages both ways", async () => {
   expect(heard).toBe("hello");
 });
 
-test("a client that leaves ends its request at the program", async () => {
+test("a client disconnect closes the request at the program", async () => {
   let end = (_: string) => {};
   const ended = new Promise<string>((resolve) => {
     end = resolve;
@@ -87,7 +90,7 @@ test("a client that leaves ends its request at the program", async () => {
   expect(await ended).toBe("closed");
 });
 
-test("a request that the program breaks off is repeated where that is safe", async () => {
+test("a request that the program aborts is retried only if it is idempotent", async () => {
   const breaking = await rawEndpoint((socket) => socket.resetAndDestroy());
   const { port } = await aServer((_, response) => response.end("answered"));
   const ports = [await inboundTo(breaking.port), await inboundTo(port)];
@@ -102,7 +105,7 @@ test("a request that the program breaks off is repeated where that is safe", asy
   expect([await statusOf("GET"), await statusOf("POST")]).toEqual(["200", "502"]);
 });
 
-test("a client that asks gets one report, whatever the program says of itself", async () => {
+test("a client that requests a load report gets only the agent's report, even if the program sends its own", async () => {
   const { port } = await aServer((_, response) => {
     response.setHeader("endpoint-load-metrics", "TEXT cpu_utilization:0.5").end();
   });
@@ -111,13 +114,13 @@ test("a client that asks gets one report, whatever the program says of itself", 
   expect(headers["endpoint-load-metrics"]).toMatch(/^TEXT application_utilization:[^ ]+$/);
 });
 
-test("a port for requests is no proxy", async () => {
+test("an inbound HTTP port rejects CONNECT requests", async () => {
   const { port } = await aServer((_, response) => response.end());
   const tunnel = "CONNECT orders.weir:80 HTTP/1.1\r\nhost: orders.weir\r\n\r\n";
   expect(await sendRaw(await inboundTo(port), tunnel)).toContain("HTTP/1.1 405 ");
 });
 
-test("a gRPC call goes elsewhere when its program is down", async () => {
+test("a gRPC call goes to another instance when the program behind an inbound port is down", async () => {
   const server = await textServer({ unary: ({ request }, reply) => reply(null, request) });
   const ports = [await closedPort(), server.port];
   const inbound = await Promise.all(ports.map((port) => inboundTo(port, "grpc")));

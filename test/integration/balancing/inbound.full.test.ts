@@ -20,7 +20,7 @@ function portOf(address: string): number {
   return Number(address.slice(address.lastIndexOf(":") + 1));
 }
 
-/** @param instances of `orders`, as in an agent's settings */
+/** @param instances entries for the service `orders`, in the syntax of the agent's settings file */
 async function anAgent(controlPlane: string, instances: readonly string[] = []) {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
   const flags = {
@@ -39,7 +39,7 @@ async function anAgent(controlPlane: string, instances: readonly string[] = []) 
   return {
     stop: () => agent.stop(),
     ask: (asked: Asked = {}) => ask(proxy, asked),
-    /** The ports of the instances, by id, once there are `count`. */
+    /** Waits for `count` instances, and returns their ports by instance id. */
     async ports(count: number): Promise<Record<string, number>> {
       let ports: [string, number][] = [];
       await waitUntil(`${count} instances`, async () => {
@@ -58,13 +58,13 @@ async function anAgent(controlPlane: string, instances: readonly string[] = []) 
   };
 }
 
-/** A program that knows nothing of the mesh, behind the port of an agent. */
+/** Starts a program without mesh support, and returns the settings entry that puts it behind an inbound port. */
 async function behind(id: string, listener: RequestListener, more = "probe: { none: true }") {
   const { server, port } = await aServer(listener);
   return { server, port, entry: `id: ${id}, port: ${port}, inbound: "127.0.0.1:0", ${more}` };
 }
 
-test.skipIf(!hasPython)("a Python program reports its load without knowing of it", async () => {
+test.skipIf(!hasPython)("the agent reports load on behalf of an unmodified Python program", async () => {
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   const program = `
@@ -96,7 +96,7 @@ ThreadingHTTPServer(("127.0.0.1", ${port}), Handler).serve_forever()`;
   expect(direct.body).not.toContain(OPTIONS);
 });
 
-test("requests go to the program that other clients leave alone", async () => {
+test("requests avoid the program that other clients keep busy", async () => {
   const { address } = await aControlPlaneServer();
   const waiting: (() => void)[] = [];
   const counts: Record<string, number> = { "o-1": 0, "o-2": 0, "o-3": 0 };
@@ -124,7 +124,7 @@ test("requests go to the program that other clients leave alone", async () => {
   await Promise.all(other.map(async (answer) => (await answer).body.dump()));
 });
 
-test("when a program is down, every request goes to another one", async () => {
+test("when a program is down, every request goes to another instance", async () => {
   const { address } = await aControlPlaneServer();
   const [down, up] = await Promise.all([
     behind("o-1", (_, response) => response.end("one")),
@@ -138,7 +138,7 @@ test("when a program is down, every request goes to another one", async () => {
   const fetched = async () =>
     (await mesh.fetch("http://orders.weir/", { method: "POST", body: "x" })).text();
   const seen = new Set<string>();
-  // Opens connections to both agents' ports, which stay open.
+  // Opens persistent connections to both inbound ports.
   while (seen.size < 4) {
     seen.add((await post()).body);
     seen.add(`mesh ${await fetched()}`);
@@ -150,7 +150,7 @@ test("when a program is down, every request goes to another one", async () => {
   }
 });
 
-test("the only instance gets its requests again as soon as its program is back", async () => {
+test("a service's only instance receives requests again as soon as its program recovers", async () => {
   const { address } = await aControlPlaneServer();
   const program = await behind("o-1", (_, response) => response.end("one"));
   const agent = await anAgent(address, [program.entry]);
@@ -165,7 +165,7 @@ test("the only instance gets its requests again as soon as its program is back",
   expect((await agent.ask()).body).toBe("one");
 });
 
-test("an agent that stops completes the requests of others", async () => {
+test("a stopping agent completes its inbound requests in flight", async () => {
   const { address } = await aControlPlaneServer();
   const { promise: asked, resolve: ask } = Promise.withResolvers<() => void>();
   const program = await behind("o-1", (_, response) => ask(() => response.end("done")));

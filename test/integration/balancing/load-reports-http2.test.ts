@@ -28,7 +28,7 @@ async function anAgent(port: number, protocol: Protocol) {
 test.each([
   { what: "text", report: "TEXT cpu_utilization:0.5" },
   { what: "JSON", report: 'JSON {"cpu_utilization":0.5}' },
-])("an agent asks HTTP/2 instances, and reads $what", async ({ report }) => {
+])("an agent requests load reports from HTTP/2 instances, and parses the $what format", async ({ report }) => {
   const seen: (string | string[] | undefined)[] = [];
   const { port } = await startHttp2Server(({ headers }, response) => {
     seen.push(headers[OPTIONS]);
@@ -47,7 +47,7 @@ test.each([
   expect(seen).toEqual(["TEXT", "JSON", "TEXT", "JSON"]);
 });
 
-test("HTTP/2 programs behind their agent report, too", async () => {
+test("an agent reports load for the HTTP/2 program behind it", async () => {
   const { port } = await startHttp2Server(({ headers }, response) => {
     response.end(String(headers[OPTIONS]));
   });
@@ -57,14 +57,13 @@ test("HTTP/2 programs behind their agent report, too", async () => {
   expect((await client.ask()).headers[REPORT]).toBeUndefined();
 });
 
-/** Answers after some time, with its name. */
+/** Starts a gRPC server that responds with its name after `delayMs`. @returns its port */
 async function aGrpcServer(name: string, delayMs: number, options: ServerOptions = {}) {
   const unary = (_: unknown, reply: (error: null, answer: string) => void) =>
     void setTimeout(() => reply(null, name), delayMs);
   return (await textServer({ unary }, options)).port;
 }
 
-/** The trailers of a call. */
 function trailersOf({ client }: EchoClient, metadata = new Metadata()): Promise<Metadata> {
   const { path, requestSerialize, responseDeserialize } = ECHO_METHODS.unary;
   return new Promise((resolve) => {
@@ -74,7 +73,7 @@ function trailersOf({ client }: EchoClient, metadata = new Metadata()): Promise<
   });
 }
 
-test("an agent reads the reports of gRPC servers, and passes them on", async () => {
+test("an agent reads the load reports of gRPC servers, and forwards them", async () => {
   const port = await aGrpcServer("a", 0, { interceptors: [reportLoadInterceptor()] });
   const { proxy, reports } = await anAgent(port, "grpc");
   const client = clientOf(proxy);
@@ -85,7 +84,7 @@ test("an agent reads the reports of gRPC servers, and passes them on", async () 
   expect((await trailersOf(client, asking)).get(GRPC_REPORT)).toEqual([expect.any(Buffer)]);
 });
 
-test("text in the trailers of a call is a report as well", async () => {
+test("an agent accepts a text-format load report in gRPC trailers", async () => {
   const trailers = new Metadata();
   trailers.set(REPORT, "TEXT cpu_utilization=0.5");
   const { port } = await textServer({ unary: (_, reply) => reply(null, "a", trailers) });
@@ -94,7 +93,7 @@ test("text in the trailers of a call is a report as well", async () => {
   expect(reports()).toMatchObject([{ inFlight: 1 }]);
 });
 
-test("the library's gRPC channels read them, too", async () => {
+test("the library's gRPC channels read load reports", async () => {
   const port = await aGrpcServer("a", 0, { interceptors: [reportLoadInterceptor()] });
   const mesh = new ChannelMesh("adaptive");
   mesh.open();
@@ -114,9 +113,9 @@ test.each([
     start: async (name: string, delayMs: number) =>
       inboundTo(await aGrpcServer(name, delayMs), "grpc"),
   },
-])("gRPC's weighted_round_robin prefers the quicker of $what [full]", async ({ start }) => {
+])("gRPC's weighted_round_robin prefers the faster of two $what [full]", async ({ start }) => {
   const ports = [await start("slow", 50), await start("quick", 1)];
-  // Both must have answered before weights count: docs/internals/findings/grpc-js-weighted-round-robin-newcomer.sh.
+  // Both servers must respond before weights apply: docs/internals/findings/grpc-js-weighted-round-robin-newcomer.sh.
   const policy = { weighted_round_robin: { blackout_period: "2s", weight_update_period: "0.1s" } };
   const client = new EchoClient(`ipv4:${ports.map((port) => `127.0.0.1:${port}`).join()}`, {
     "grpc.service_config": JSON.stringify({ loadBalancingConfig: [policy] }),

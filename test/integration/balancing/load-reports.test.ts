@@ -10,7 +10,7 @@ import { endpointAt, startProxy, startServer, type TestProxy } from "../../suppo
 const REPORT = "endpoint-load-metrics";
 const OPTIONS = "endpoint-load-metrics-format";
 
-/** A server that reports its load. */
+/** Starts a server that reports its load. @returns its port */
 async function reporting(listener: RequestListener): Promise<number> {
   const { server, port, stop } = await startServer(listener);
   reportLoad(server);
@@ -18,7 +18,7 @@ async function reporting(listener: RequestListener): Promise<number> {
   return port;
 }
 
-/** @param zone the agent's; the first endpoint is in zone `a`, the others in `b` */
+/** @param zone the agent's zone; the first endpoint is in zone `a`, the others in `b` */
 async function anAgent(
   ports: readonly number[],
   policy: "adaptive" | "random" = "adaptive",
@@ -38,7 +38,7 @@ async function anAgent(
   return { proxy, ask };
 }
 
-test("an agent asks for reports, uses them, and hands out none", async () => {
+test("an agent requests and uses load reports, and strips them from responses", async () => {
   const port = await reporting((incoming, response) => response.end(incoming.headers[OPTIONS]));
   const { proxy, ask } = await anAgent([port, port]);
   const { headers, text } = await ask();
@@ -49,13 +49,13 @@ test("an agent asks for reports, uses them, and hands out none", async () => {
   expect(reports[0]).toMatchObject({ errorRate: 0 });
 });
 
-test("a client that asks for a report gets it", async () => {
+test("a client that requests a load report receives it through the agent", async () => {
   const port = await reporting((_incoming, response) => response.writeHead(200, { a: "b" }).end());
   const { headers } = await (await anAgent([port])).ask({ [OPTIONS]: "TEXT" });
   expect(headers[REPORT]).toMatch(/^TEXT .*named_metrics\.in_flight:0[.,]/);
 });
 
-test("policies without use for reports do not ask", async () => {
+test("an agent requests no load reports for a policy that does not use them", async () => {
   const port = await reporting((incoming, response) =>
     response.end(incoming.headers[OPTIONS] ?? "no"),
   );
@@ -83,7 +83,7 @@ test.each([
   for (let i = 0; i < 100; i++) await ask();
   expect(counts[0]).toBeGreaterThanOrEqual(least);
   counts.fill(0);
-  // Another client, which this agent knows nothing of.
+  // These requests bypass the agent, as another client's requests would.
   const busy = Array.from({ length: 20 }, () => request(`http://127.0.0.1:${ports[0]}/wait`));
   await waitUntil(() => expect(waiting.length).toBe(20));
   for (let i = 0; i < 100; i++) await ask();
@@ -92,7 +92,7 @@ test.each([
   await Promise.all(busy.map(async (answer) => (await answer).body.dump()));
 });
 
-test("the library asks for reports, too, and its program sees none", async () => {
+test("the library requests load reports, and hides them unless the application asks for them", async () => {
   const { address } = await aControlPlaneServer();
   const port = await reporting((incoming, response) => response.end(incoming.headers[OPTIONS]));
   await registered(address, "a", port);

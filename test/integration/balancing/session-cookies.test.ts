@@ -45,10 +45,10 @@ const WAYS: Record<string, (controlPlane: string) => Promise<Send>> = {
   },
 };
 
-/** What agents that know only the shared cookie put into it. */
+/** The token that older agents, which support only the shared cookie, store in that cookie. */
 const tokenOf = (id: string) => sessionSigner(undefined)(`default/${id.slice(0, 4)}/${id}`);
 
-describe.each(Object.entries(WAYS))("through %s", (_way, open) => {
+describe.each(Object.entries(WAYS))("session cookies through %s", (_way, open) => {
   async function aBrowser() {
     const { address } = await aControlPlaneServer();
     for (const id of ["shop-1", "shop-2", "cart-1", "cart-2"]) {
@@ -80,14 +80,14 @@ describe.each(Object.entries(WAYS))("through %s", (_way, open) => {
     return { jar, visit, reached };
   }
 
-  test("two services with the same cookie name keep their sessions, also when these begin at once", async () => {
+  test("two services with the same cookie name keep their sessions, even if both sessions start concurrently", async () => {
     const { jar, visit, reached } = await aBrowser();
     const homes = await Promise.all([visit("shop"), visit("cart")]);
     expect(await reached("shop", "cart")).toEqual(homes);
     expect(jar.get("own")).toBe("1");
   });
 
-  test("a cookie of an older agent holds, even if another service is visited first [full]", async () => {
+  test("a session cookie set by an older agent stays valid, even if another service is visited first [full]", async () => {
     const { jar, reached } = await aBrowser();
     for (const id of ["shop-1", "shop-2"]) {
       jar.clear();
@@ -96,7 +96,7 @@ describe.each(Object.entries(WAYS))("through %s", (_way, open) => {
     }
   });
 
-  test("an older agent finds its cookie, and a session that it moves stays moved [full]", async () => {
+  test("the shared cookie is still set for older agents, and a session that an older agent moves stays moved [full]", async () => {
     const { jar, visit, reached } = await aBrowser();
     const first = await visit("shop");
     expect(jar.get("home")).toBe(tokenOf(first));

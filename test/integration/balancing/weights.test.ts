@@ -78,7 +78,7 @@ test("an operator's weight reaches the library, DNS and Consul, and survives res
   ]);
 });
 
-test("a policy's slow start reaches clients as weights, and auto says that it has no signal [full]", async () => {
+test("a policy's slow start reaches clients as weights, and weights: auto reports missing load data [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const file = aFile({
     kind: "Policy",
@@ -95,7 +95,7 @@ test("a policy's slow start reaches clients as weights, and auto says that it ha
   ]);
 });
 
-test("what cannot work is refused with its cause [full]", async () => {
+test("invalid weight commands and policies are rejected with the reason [full]", async () => {
   const { address } = await aControlPlaneServer();
   await registered(address, "a", 1);
   const apply = (kind: string, spec: object) => `apply -f ${aFile({ kind, name: "orders", spec })}`;

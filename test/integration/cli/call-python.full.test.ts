@@ -7,7 +7,7 @@ import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** pip may have to fetch it all first. */
+/** Long, because pip may have to download the packages first. */
 const PYTHON_TIMEOUT_MS = 300_000;
 
 const PYTHON_PACKAGES = [
@@ -16,7 +16,7 @@ const PYTHON_PACKAGES = [
   "grpcio-health-checking==1.86.0",
 ];
 
-/** Knows reflection of the older kind only. */
+/** A gRPC server that supports only the older (v1alpha) reflection API. */
 const PYTHON_SERVER = `
 import grpc
 from concurrent import futures
@@ -33,7 +33,7 @@ server.wait_for_termination()
 const hasPip = spawnSync("python3", ["-m", "pip", "--version"]).status === 0;
 
 test.skipIf(!hasPip)(
-  "a service that speaks Python's gRPC, and the older reflection, is called too",
+  "weir call works with a Python gRPC server that supports only v1alpha reflection",
   async () => {
     const folder = scratchFolder();
     const packages = join(folder, "packages");

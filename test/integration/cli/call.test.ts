@@ -6,7 +6,7 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import type { RunningProcess } from "../../support/harness/running-process.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** `weir call` against a real gRPC server: our own control plane, registered as a service. */
+/** Tests `weir call` against a real gRPC server: Weir's control plane, registered as a service. */
 
 const ANY_PORT = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--settle-after", "0s"];
 
@@ -44,7 +44,7 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "weir-call-"));
   address = await startServer("--replica-id", "first");
   await register("plane", address);
-  // Nobody listens on that port: its share of the calls goes to the other one.
+  // Nothing listens on this port, so its share of the calls goes to the live instance.
   await register("plane", "127.0.0.1:9");
   const tokens = join(folder, "tokens");
   writeFileSync(tokens, "tester:0123456789abcdef0123456789abcdef\n");
@@ -57,7 +57,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("a method is found by reflection, and a dead instance takes no call", async () => {
+test("weir call finds a method by reflection, and avoids a dead instance", async () => {
   for (let i = 0; i < 4; i++) {
     const { exit, weir: process } = await weir("call", "plane", "GetStatus");
     expect([exit, process.stderr]).toEqual([0, ""]);
@@ -65,7 +65,7 @@ test("a method is found by reflection, and a dead instance takes no call", async
   }
 });
 
-test("the files that describe a service do as well, with the same JSON [full]", async () => {
+test("weir call --proto prints the same JSON as a call that uses reflection [full]", async () => {
   const proto = repositoryFile("proto/weir/v1/registry.proto");
   const request = '{"service": "plane", "metadata": {}, "pageSize": 1}';
   const asked = ["call", "plane", "weir.v1.RegistryService/ListInstances", request];
@@ -80,7 +80,7 @@ test("the files that describe a service do as well, with the same JSON [full]", 
   expect(second).toEqual(first);
 });
 
-test("a stream is printed as it comes, until the deadline [full]", async () => {
+test("weir call prints stream messages as they arrive, until the deadline [full]", async () => {
   const { exit, weir: process } = await weir(
     ...["call", "plane", "grpc.health.v1.Health/Watch", "-o", "json", "--timeout", "10s"],
   );
@@ -89,7 +89,7 @@ test("a stream is printed as it comes, until the deadline [full]", async () => {
   expect(exit).toBe(7);
 });
 
-test("Ctrl-C ends a stream, and says goodbye [full]", async () => {
+test("Ctrl-C ends a weir call stream and disconnects cleanly from the control plane [full]", async () => {
   const watching = new WeirProcess(["call", "plane", "Health/Watch", "--server", address]);
   processes.push(watching);
   await watching.line(/SERVING/);
@@ -98,7 +98,7 @@ test("Ctrl-C ends a stream, and says goodbye [full]", async () => {
   expect(JSON.parse(agents.weir.stdout).agents).toEqual([]);
 });
 
-test("metadata reaches the service [full]", async () => {
+test("weir call -H sends metadata to the service [full]", async () => {
   const without = await weir("call", "guarded", "GetStatus", "--proto", adminProto());
   expect([without.exit, without.weir.stderr]).toEqual([
     5,
@@ -127,7 +127,7 @@ test.each([
   { args: ["plane", "Drain", '{"deadline": "1h"}'], exit: 2, says: "INVALID_ARGUMENT" },
   { args: ["nobody", "Get"], exit: 3, says: "nobody" },
   { args: ["plane", "Get", "--server", "127.0.0.1:9"], exit: 4, says: "127.0.0.1:9" },
-])("call $args ends with $exit and says $says [full]", async ({ args, exit, says }) => {
+])("weir call $args exits with $exit and prints $says [full]", async ({ args, exit, says }) => {
   const found = await weir("call", ...args);
   expect(found.weir.stderr).toContain(says);
   expect(found.exit).toBe(exit);

@@ -43,7 +43,7 @@ function anApi(address: string) {
   onTestFinished(() => api.close());
   return {
     ...api,
-    /** For five minutes, unless told otherwise. */
+    /** Registers an instance, with a five-minute lease by default. */
     put: (
       of: Partial<Omit<Instance, "id">> & { id: string },
       defaults?: Partial<ServiceDefaults>,
@@ -61,7 +61,7 @@ function anApi(address: string) {
   };
 }
 
-/** An agent that answers updates as a test wants; `undefined` does not answer. */
+/** Starts a fake agent that acknowledges updates as `answer` specifies. For `undefined`, it sends no acknowledgement. */
 function aWatcher(
   address: string,
   agentId: string,
@@ -88,12 +88,12 @@ function aWatcher(
   return stream;
 }
 
-/** Of the same version as the server. */
+/** Starts an agent with the same version as the server. */
 function agentOf(controlPlane: string, fileText: string, stateDir = scratchFolder()) {
   return anAgent(controlPlane, fileText, { stateDir }, VERSION);
 }
 
-test("a mesh with an agent that is well ends with 0", async () => {
+test("weir check exits with 0 for a healthy mesh with an agent", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   await api.put({ id: "a" });
@@ -104,7 +104,7 @@ test("a mesh with an agent that is well ends with 0", async () => {
   expect(run.ids).toEqual(["no-state-directory"]);
 });
 
-test("services that disagree, are alone, are backups, weigh nothing, or serve nobody", async () => {
+test("weir check reports services with conflicting defaults, one instance, only backups, zero weight or no endpoints", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   await api.put({ service: "mixed", id: "m-1" }, { policy: "round_robin" });
@@ -134,10 +134,10 @@ test("services that disagree, are alone, are backups, weigh nothing, or serve no
   expect(run.ids).toContain("no-agents");
 });
 
-test("a fleet that goes silent freezes expiry, and the instances that are silent are named", async () => {
+test("weir check reports frozen expiry and names the instances when a whole fleet stops heartbeating", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
-  // At once: one that came a second before the others would expire before they count as silent.
+  // Register concurrently: an instance registered a second earlier would expire before the others count as silent.
   const fleet = ["a", "b", "c", "d"].map((id, i) => {
     const ports = [{ name: "http", port: 8_080 + i, protocol: "http1" as const }];
     return api.put({ id, ports, leaseMs: 3_000 });
@@ -160,7 +160,7 @@ test("a fleet that goes silent freezes expiry, and the instances that are silent
   expect(run.of("lease-overdue")).toContain("overdue for 4 of 4 instances");
 });
 
-test("agents that reject, are silent, are two in one, are old, or went without a word", async () => {
+test("weir check reports agents that reject updates, are stale, share an id, are outdated or disconnected", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   await api.put({ id: "a" });
@@ -192,7 +192,7 @@ test("agents that reject, are silent, are two in one, are old, or went without a
   expect(run.of("version-skew")).toMatch(/^agent old \| Version 0\.0\.9/);
 });
 
-test("an agent without a control plane that knows nothing", async () => {
+test("weir check reports an agent that has no control plane and no endpoint data", async () => {
   const { grpcAddress } = await aServer();
   const { adminAddress } = await agentOf("127.0.0.1:1", "subscribe: [orders]");
   const run = await weirCheck("--server", grpcAddress, "--agent", adminAddress);
@@ -200,7 +200,7 @@ test("an agent without a control plane that knows nothing", async () => {
   expect(run.of("agent-control-plane-lost")).toContain("weir check --server 127.0.0.1:1");
 });
 
-test("an agent that serves from its file", async () => {
+test("weir check reports an agent that serves saved endpoints", async () => {
   const server = await aServer();
   const api = anApi(server.grpcAddress);
   await api.put({ id: "a" });
@@ -219,7 +219,7 @@ test("an agent that serves from its file", async () => {
   expect(run.ids).not.toContain("agent-not-ready");
 });
 
-test("an agent whose instance another one took", async () => {
+test("weir check reports an agent whose instance was superseded by another agent", async () => {
   const { grpcAddress } = await aServer();
   const fileText = "instances: [{ service: orders, id: o-1, port: 9, probe: { none: true } }]";
   const older = await agentOf(grpcAddress, fileText);
@@ -232,7 +232,7 @@ test("an agent whose instance another one took", async () => {
   expect(run.of("agent-instance-not-registered")).toContain("superseded");
 });
 
-test("an agent whose instance answers its probe with an error", async () => {
+test("weir check reports an agent whose instance fails its probe", async () => {
   const { grpcAddress, adminAddress: program } = await aServer();
   const port = program.split(":")[1];
   const probe = "{ http: /no-such-page, interval: 50ms }";
@@ -249,7 +249,7 @@ test("an agent whose instance answers its probe with an error", async () => {
   expect(run.of("service-without-endpoints")).toContain("o-1");
 });
 
-test("an agent that asks for a token", async () => {
+test("weir check reports that an agent requires a token", async () => {
   const { grpcAddress } = await aServer();
   const token = join(scratchFolder(), "token");
   writeFileSync(token, "a-token-that-is-long-enough-0123456789\n", { mode: 0o600 });
@@ -259,7 +259,7 @@ test("an agent that asks for a token", async () => {
   expect(run.ids).not.toContain("agent-unreachable");
 });
 
-test("an agent that was named and is not there", async () => {
+test("weir check reports that the agent given with --agent is unreachable", async () => {
   const { grpcAddress } = await aServer();
   const agent = `127.0.0.1:${await freePort()}`;
   const run = await weirCheck("--server", grpcAddress, "--agent", agent);

@@ -10,7 +10,7 @@ import { VERSION } from "../../support/programs/version.ts";
 import { type CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** What is found at most where a server has just started alone, when NATS is well. */
+/** The findings that may appear for a single, newly started server when NATS is healthy. */
 const LONE = [
   ...["cluster-alone", "advertise-missing", "nothing-registered", "no-agents"],
   "server-unsettled",
@@ -34,7 +34,7 @@ async function aReplica(replicaId: string, nats: string, more: Record<string, st
   return server;
 }
 
-/** Looks again until it finds something. @param id what, or one of several with `|` between */
+/** Repeats `weir check` until it reports a finding. @param id the finding id, or alternatives separated by `|` */
 async function checkUntil(
   { grpcAddress }: RunningServer,
   id: string,
@@ -55,7 +55,7 @@ async function page({ adminAddress }: RunningServer, path: string): Promise<stri
 }
 
 describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () => {
-  test("NATS that is not there", async () => {
+  test("weir check reports an unreachable NATS server", async () => {
     const server = await aReplica("one", `nats://127.0.0.1:${await freePort()}`);
     const run = await checkUntil(server, "nats-unreachable");
     expect(run.of("nats-unreachable")).toMatch(/nothing listens there.* \| nc -vz/);
@@ -64,13 +64,13 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     expect(run.exit).toBe(1);
   });
 
-  test("NATS that does not know us", async () => {
+  test("weir check reports a NATS authentication failure", async () => {
     const nats = await natsServer({ config: "authorization { user: a, password: b }" });
     const run = await checkUntil(await aReplica("one", nats.url), "nats-auth");
     expect(run.of("nats-auth")).toMatch(/--nats-creds FILE/);
   });
 
-  test("NATS that forbids our subjects, takes small messages only and says how it writes", async () => {
+  test("weir check reports missing NATS permissions, a small max_payload and an unsafe sync interval", async () => {
     const monitor = `127.0.0.1:${await freePort()}`;
     const nats = await natsServer({
       hasJetStream: true,
@@ -90,18 +90,18 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     expect(run.of("nats-sync-interval")).toMatch(/sync_interval: always/);
   });
 
-  test("JetStream that is off", async () => {
+  test("weir check reports that JetStream is disabled", async () => {
     const nats = await natsServer();
     const server = await aReplica("one", nats.url);
     const run = await checkUntil(server, "jetstream-off");
     expect(run.of("jetstream-off")).toMatch(/jetstream \{ store_dir/);
-    // A replica counts as isolated until its next look at its members.
+    // A replica counts as isolated until its next membership check.
     const found = async () =>
       (await weirCheck("--server", server.grpcAddress)).ids.filter((id) => !LONE.includes(id));
     await waitUntil(async () => expect(await found()).toEqual(["jetstream-off"]));
   });
 
-  test("two replicas that are well, and one of them killed", async () => {
+  test("weir check accepts two healthy replicas, and reports a killed replica", async () => {
     const nats = await natsServer({ hasJetStream: true });
     const [here, there] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
     const one = await aReplica("one", nats.url, { listen: here, advertise: here });
@@ -119,7 +119,7 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     await waitUntil("it is ready", async () =>
       /\[\+\]synced ok\n.*\n\[\+\]bus ok\n/.test(await page(one, "/readyz?verbose")),
     );
-    // Each replica settles by its own clock.
+    // The replicas may settle at different times.
     await waitUntil(async () =>
       expect((await weirCheck("--server", here)).ids).toEqual(["nothing-registered"]),
     );

@@ -14,7 +14,7 @@ import { type CheckFinding, CheckRun, weirCheck } from "../../support/programs/w
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { type PairFiles, TestCa } from "../../support/security/certificates.ts";
 
-/** Faults of certificates and tokens, made for real. */
+/** Tests `weir check` with real certificate and token faults. */
 let folder: string;
 let ca: TestCa;
 
@@ -35,14 +35,14 @@ async function aRunningServer(flags: Record<string, string>) {
   return server;
 }
 
-/** @returns its gRPC address. */
+/** @returns the server's gRPC address. */
 async function aServer(flags: Record<string, string> = {}): Promise<string> {
   return (await aRunningServer(flags)).grpcAddress;
 }
 
 const tls = ({ cert, key }: PairFiles): Record<string, string> => ({ tlsCert: cert, tlsKey: key });
 
-/** For certificates that a control plane would not start with. @returns its address. */
+/** Starts a plain TLS server, for certificates that a control plane would reject at startup. @returns its address. */
 async function aTlsPort({ cert, key }: PairFiles): Promise<string> {
   const files = { cert: readFileSync(cert), key: readFileSync(key), ALPNProtocols: ["h2"] };
   const server = createServer(files, (socket) => socket.on("error", () => undefined).end());
@@ -63,7 +63,7 @@ function tokenFile(name: string, ...tokens: readonly string[]): string {
 const TOKEN = "a-token-that-is-long-enough-0123456789";
 const OTHER = "another-token-that-is-long-enough-0123";
 
-test("TLS with a good certificate and token is well, and says when a certificate is about to end", async () => {
+test("weir check accepts a valid certificate and token, and warns when a certificate is about to expire", async () => {
   const file = tokenFile("token", TOKEN);
   const server = await aServer({ ...tls(ca.issue()), tokenFile: file });
   const well = await weirCheck("--server", server, "--ca", ca.path, "--token-file", file);
@@ -75,7 +75,7 @@ test("TLS with a good certificate and token is well, and says when a certificate
   expect(soon.of("certificate-expires-soon")).toMatch(/expires in 4d|expires in 5d/);
 });
 
-test("a server with only a certificate shows in /findings what weir check finds", async () => {
+test("a TLS server without tokens lists the same findings at /findings as weir check", async () => {
   const { grpcAddress, adminAddress } = await aRunningServer(tls(ca.issue({ days: 5 })));
   const asked = ["--server", grpcAddress, "--ca", ca.path];
   const register = [
@@ -108,7 +108,7 @@ test("a server with only a certificate shows in /findings what weir check finds"
   expect(run.ids.filter((id) => id === "certificate-expires-soon")).toHaveLength(1);
 });
 
-test("plaintext to a server that speaks TLS, and the reverse", async () => {
+test("weir check reports plaintext to a TLS server, and TLS to a plaintext server", async () => {
   const secure = await aServer(tls(ca.issue()));
   const plain = await aServer();
   expect((await weirCheck("--server", secure)).of("control-plane-tls-expected")).toContain(
@@ -118,7 +118,7 @@ test("plaintext to a server that speaks TLS, and the reverse", async () => {
   expect(reverse.of("control-plane-tls-absent")).toContain("--tls-cert");
 });
 
-test("no token, and a wrong one", async () => {
+test("weir check reports a missing token and a rejected token", async () => {
   const server = await aServer({ tokenFile: tokenFile("good", TOKEN) });
   expect((await weirCheck("--server", server)).ids).toContain("token-missing");
   const wrong = tokenFile("wrong", OTHER);
@@ -128,14 +128,14 @@ test("no token, and a wrong one", async () => {
   expect(JSON.stringify(run.findings)).not.toContain(OTHER);
 });
 
-test("a certificate that has expired", async () => {
+test("weir check reports an expired certificate", async () => {
   const server = await aTlsPort(ca.issue({ days: -1 }));
   const run = await weirCheck("--server", server, "--ca", ca.path);
   expect(run.of("certificate-expired")).toMatch(/expired (1d|2\dh)[^ ]* ago/);
   expect(run.ids).not.toContain("control-plane-failed");
 });
 
-test("a certificate for another host, and one of another CA", async () => {
+test("weir check reports a certificate for another host, and a certificate from an unknown CA", async () => {
   const elsewhere = await aServer(tls(ca.issue({ names: "DNS:elsewhere.example" })));
   const host = await weirCheck("--server", elsewhere, "--ca", ca.path);
   expect(host.of("certificate-wrong-host")).toContain("DNS:elsewhere.example, not for 127.0.0.1");
@@ -148,7 +148,7 @@ test("a certificate for another host, and one of another CA", async () => {
   expect(run.of("certificate-unknown-ca")).toContain("test-ca");
 });
 
-test("a server that wants a client certificate", async () => {
+test("weir check reports that a server requires a client certificate", async () => {
   const server = await aServer({ ...tls(ca.issue()), tlsClientCa: ca.path });
   const run = await weirCheck("--server", server, "--ca", ca.path);
   expect(run.of("client-certificate-refused")).toContain("--cert client.pem");
@@ -158,7 +158,7 @@ test("a server that wants a client certificate", async () => {
   expect(mine.ids).toContain("no-agents");
 });
 
-test("a CA file that is not there", async () => {
+test("weir check reports a missing CA file", async () => {
   const server = await aServer(tls(ca.issue()));
   const run = await weirCheck("--server", server, "--ca", join(folder, "gone.pem"));
   expect(run.of("credentials-unusable")).toContain("gone.pem");

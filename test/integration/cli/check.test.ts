@@ -20,7 +20,7 @@ import { VERSION } from "../../support/programs/version.ts";
 import { weirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** Faults of the control plane and the way to it, made for real. */
+/** Tests `weir check` with real faults in the control plane and in the connection to it. */
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
@@ -41,7 +41,7 @@ async function aServer(more: Record<string, string | boolean> = {}, version = VE
   return { ...server, stop };
 }
 
-/** A TCP server of another kind. @returns its address. */
+/** Starts a TCP server that is not Weir. @returns its address. */
 async function aStranger(answer: (socket: Socket) => void): Promise<string> {
   const sockets = new Set<Socket>();
   const server: Server = createServer((socket) => {
@@ -57,7 +57,7 @@ async function aStranger(answer: (socket: Socket) => void): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test("a server that is stopped cannot be reached, and is waited for until it is back", async () => {
+test("weir check reports a stopped server as unreachable, and --wait waits for its restart", async () => {
   const listen = `127.0.0.1:${await freePort()}`;
   const first = await aServer({ listen });
   await first.stop();
@@ -72,50 +72,50 @@ test("a server that is stopped cannot be reached, and is waited for until it is 
   expect(findings.map(({ id }) => id)).not.toContain("control-plane-unreachable");
 });
 
-test("a wait that is over ends with 7", async () => {
+test("weir check exits with 7 when --wait times out", async () => {
   const { exit, ids } = await weirCheck("--server", "127.0.0.1:1", "--wait", "1s");
   expect(exit).toBe(7);
   expect(ids).toContain("control-plane-unreachable");
 });
 
-test("a host name that does not exist", async () => {
+test("weir check reports a host name that does not resolve", async () => {
   const run = await weirCheck("--server", "no-such-host.invalid:7400");
 
   expect(run.of("control-plane-unreachable")).toContain("getent hosts");
 });
 
-test("the admin port given for the gRPC port [full]", async () => {
+test("weir check detects an admin port given in place of the gRPC port [full]", async () => {
   const { adminAddress } = await aServer();
   const run = await weirCheck("--server", adminAddress);
   expect(run.exit).toBe(1);
   expect(run.of("control-plane-not-grpc")).toContain("is an admin port of Weir");
 });
 
-test("a server that says nothing hangs [full]", async () => {
+test("weir check reports a server that never responds as hanging [full]", async () => {
   const address = await aStranger(() => undefined);
   expect((await weirCheck("--server", address)).of("control-plane-hangs")).toContain("timed out");
 });
 
-test("something that speaks neither HTTP nor gRPC", async () => {
+test("weir check reports a server that speaks neither HTTP nor gRPC", async () => {
   const address = await aStranger((socket) => socket.write("220 mail.example ESMTP\r\n"));
   const run = await weirCheck("--server", address);
   expect(run.of("control-plane-not-grpc")).toContain("other than HTTP");
 });
 
-test("a gRPC server of another kind", async () => {
+test("weir check reports a gRPC server that is not Weir", async () => {
   const address = await serveForTest([new HealthRegistry().service()]);
   const run = await weirCheck("--server", address);
   expect(run.ids).toContain("control-plane-not-weir");
 });
 
-test("an admin port that nobody answers on [full]", async () => {
+test("weir check reports an unreachable admin port [full]", async () => {
   const { grpcAddress } = await aServer();
   const admin = `127.0.0.1:${await freePort()}`;
   const run = await weirCheck("--server", grpcAddress, "--admin", admin);
   expect(run.of("admin-unreachable")).toContain(admin);
 });
 
-test("a server of another version, without a state directory, that has not settled [full]", async () => {
+test("weir check reports version skew, a missing state directory and an unsettled server [full]", async () => {
   const { grpcAddress } = await aServer({ settleAfter: "1h" }, "9.8.7");
   const run = await weirCheck("--server", grpcAddress);
   expect(run.of("version-skew")).toContain("./weir-mesh-9.8.7.tgz");
@@ -123,13 +123,13 @@ test("a server of another version, without a state directory, that has not settl
   expect(run.of("server-unsettled")).toContain(`weir check --wait 60s --server ${grpcAddress}`);
 });
 
-test("plaintext beyond loopback [full]", async () => {
+test("weir check reports plaintext on a non-loopback address [full]", async () => {
   const { grpcAddress } = await aServer({ listen: "0.0.0.0:0", insecure: true });
   const server = grpcAddress.replace("0.0.0.0", "127.0.0.1");
   expect((await weirCheck("--server", server)).of("plaintext-beyond-loopback")).toContain("grpc");
 });
 
-test("a state directory that is gone [full]", async () => {
+test("weir check reports a deleted state directory [full]", async () => {
   const stateDir = join(scratchFolder(), "state");
   const { grpcAddress } = await aServer({ stateDir });
   const before = await weirCheck("--server", grpcAddress);
@@ -140,7 +140,7 @@ test("a state directory that is gone [full]", async () => {
   expect(run.of("state-directory-unusable")).toContain(`mkdir -p ${stateDir}`);
 });
 
-test("a machine that runs out of everything, with a wrong clock [full]", async () => {
+test("weir check reports exhausted machine resources and a clock offset [full]", async () => {
   const host: ServerHost = {
     listeners: () => [],
     finishedCalls: () => [],

@@ -8,7 +8,7 @@ import { RunningProcess } from "../../support/harness/running-process.ts";
 import { terminalEnvironment } from "../../support/programs/npm.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** `weir dev` and `weir agent` as processes: from a registration to a request. */
+/** Tests `weir dev` and `weir agent` as processes, from registration to request. */
 let directory: string;
 let application: Server;
 let applicationPort: number;
@@ -65,10 +65,10 @@ async function ask(agent: string, service: string): Promise<{ status: number; bo
   });
 }
 
-test("dev answers a request to a service that was registered a moment ago, and ends cleanly", async () => {
+test("weir dev routes a request to a newly registered service, and exits cleanly", async () => {
   const { dev, api, agent, admin } = await startDev();
   const target = `127.0.0.1:${applicationPort}`;
-  // Long enough for a busy machine, which takes seconds to start each of these.
+  // The lease is long enough for a busy machine, where each of these commands takes seconds to start.
   const lease = ["--once", "--lease", "300s", "--server", api];
   const registered = start("register", "hello", target, ...lease);
   expect(await registered.exited).toBe(0);
@@ -83,7 +83,7 @@ test("dev answers a request to a service that was registered a moment ago, and e
   expect(await dev.end("SIGTERM")).toBe(0);
 });
 
-test("agent -- COMMAND gives the command its agent, and ends with its exit code", async () => {
+test("weir agent -- COMMAND passes WEIR_AGENT to the command, and exits with its exit code", async () => {
   const script = "console.log('agent=' + process.env.WEIR_AGENT); process.exit(5)";
   const agent = start("agent", ...PORTS, "--", process.execPath, "-e", script);
   const [, address = ""] = await agent.line(/requests to services +(\S+)/);
@@ -91,7 +91,7 @@ test("agent -- COMMAND gives the command its agent, and ends with its exit code"
   expect(agent.stdout).toContain(`agent=${address}`);
 });
 
-test("a signal reaches the command first, which still has its agent while it finishes", async () => {
+test("a signal reaches the command first, and the agent keeps serving until the command exits", async () => {
   const script = `
     process.on("SIGTERM", () => fetch(process.env.WEIR_AGENT).then((answer) => {
       console.log("last answer " + answer.status);
@@ -105,7 +105,7 @@ test("a signal reaches the command first, which still has its agent while it fin
   expect(agent.stdout).toContain("last answer 404");
 });
 
-test("a command that cannot be started is an error with its name", async () => {
+test("an agent fails with an error that names a command that cannot be started", async () => {
   const agent = start("agent", ...PORTS, "--", join(directory, "no-such-program"));
   expect(await agent.exited).toBe(1);
   expect(agent.stderr).toContain("no-such-program");
@@ -114,40 +114,40 @@ test("a command that cannot be started is an error with its name", async () => {
 test.each([
   { text: "lisen: 127.0.0.1:0", says: "did you mean listen?" },
   { text: "listen: [", says: "agent.yaml" },
-])("settings that cannot be used end with 64: $says", async ({ text, says }) => {
+])("an agent with invalid settings exits with 64 and prints: $says", async ({ text, says }) => {
   await writeFile(join(directory, "agent.yaml"), text);
   const agent = start("agent", "--config", "agent.yaml");
   expect(await agent.exited).toBe(64);
   expect(agent.stderr.toLowerCase()).toContain(says);
 });
 
-test("a settings file that is not there is named", async () => {
+test("an agent's error names a missing settings file", async () => {
   const agent = start("agent", "--config", "nowhere.yaml");
   expect(await agent.exited).toBe(64);
   expect(agent.stderr).toContain("nowhere.yaml");
 });
 
-test("who insists ends an agent and its command at once, where the first signal only asked", async () => {
-  // This command ignores signals, so the agent would wait for it for ever.
+test("repeated signals immediately terminate an agent and a command that ignored the first signal", async () => {
+  // This command ignores SIGTERM, so a single signal does not stop it.
   const script =
     'process.on("SIGTERM", () => console.log("no")); setInterval(() => undefined, 1000); console.log("command is up")';
   const agent = start("agent", ...PORTS, "--", process.execPath, "-e", script);
   await agent.line(/command is up/);
-  // As somebody does who has lost patience.
+  // Repeats the signal, as an impatient user would.
   const insisting = setInterval(() => agent.child.kill("SIGTERM"), 100);
   expect(await agent.exited).toBe(143);
   clearInterval(insisting);
   expect(agent.stdout).toContain("no");
 });
 
-test("a program that npx started ends with the shell between the two", async () => {
-  // As npx does it; `exit` keeps every kind of shell from becoming the program.
+test("a program started by npx exits when the intermediate shell is terminated", async () => {
+  // Mimics npx. The trailing `exit` prevents any shell from replacing itself with the program.
   const line = `"${process.execPath}" "$0" server --listen 127.0.0.1:0 --admin 127.0.0.1:0; exit`;
   const shell = new RunningProcess("sh", ["-c", line, MAIN], {
     cwd: directory,
     env: terminalEnvironment({ npm_lifecycle_event: "npx" }),
   });
   await shell.line(/gRPC API/);
-  // Resolves when nobody holds its output any more.
+  // Resolves only when no process holds the shell's output open.
   expect(await shell.end("SIGTERM")).toBe("SIGTERM");
 });

@@ -7,7 +7,7 @@ import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { anInput } from "../../support/control-plane/control-plane.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** The command line as people run it: real processes against a real control plane. */
+/** Tests the command line with real processes against a real control plane. */
 let directory: string;
 let server: WeirProcess;
 let address: string;
@@ -41,7 +41,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test("an instance lives through register, endpoints, drain, undrain and evict", async () => {
+test("register, endpoints, drain, undrain and evict manage an instance's lifecycle", async () => {
   const registered = await run("register", "orders", "127.0.0.1:8081", "--id", "o-1", "--once");
   expect(registered.exit).toBe(0);
 
@@ -60,7 +60,7 @@ test("an instance lives through register, endpoints, drain, undrain and evict", 
   expect((await run("evict", "orders", "o-1")).exit).toBe(3);
 });
 
-test("what does not exist ends with 3, and bad names with 2 and the field", async () => {
+test("commands exit with 3 for an unknown service, and with 2 and the field name for an invalid name", async () => {
   expect((await run("endpoints", "nobody")).exit).toBe(3);
   expect((await run("drain", "nobody", "n-1")).exit).toBe(3);
   const { exit, weir } = await run("register", "Bad_Name", "127.0.0.1:8081", "--once");
@@ -68,7 +68,7 @@ test("what does not exist ends with 3, and bad names with 2 and the field", asyn
   expect(weir.stderr).toContain("instance.service");
 });
 
-test("register stays, and its instance leaves with it [full]", async () => {
+test("weir register keeps running, and deregisters its instance on exit [full]", async () => {
   const registering = start("register", "carts", "127.0.0.1:8082", "--lease", "3s");
   await registering.line(/registered default\/carts/);
   expect((await run("endpoints", "carts")).weir.stdout).toContain("127.0.0.1:8082");
@@ -76,7 +76,7 @@ test("register stays, and its instance leaves with it [full]", async () => {
   expect((await run("endpoints", "carts")).weir.stdout).not.toContain("127.0.0.1:8082");
 });
 
-test("a second process with the same id makes the first one stop, without a fight [full]", async () => {
+test("a second weir register with the same id makes the first exit instead of re-registering [full]", async () => {
   const first = start("register", "twins", "127.0.0.1:8083", "--id", "t-1", "--lease", "3s");
   await first.line(/registered/);
   const second = start("register", "twins", "127.0.0.1:8084", "--id", "t-1", "--lease", "3s");
@@ -86,7 +86,7 @@ test("a second process with the same id makes the first one stop, without a figh
   expect((await run("endpoints", "twins")).weir.stdout).toContain("127.0.0.1:8084");
 });
 
-test("watch prints what comes, changes and leaves, with the reason, and no drain waits for it [full]", async () => {
+test("weir watch prints added, changed and removed instances with reasons, and does not delay drains [full]", async () => {
   const watching = start("watch", "films");
   await watching.line(/watching through replica/);
   await run("register", "films", "127.0.0.1:8085", "--id", "f-1", "--once");
@@ -102,7 +102,7 @@ test("watch prints what comes, changes and leaves, with the reason, and no drain
   expect(await watching.end("SIGINT")).toBe(130);
 });
 
-test("watch --all comes back when the control plane does [full]", async () => {
+test("weir watch --all reconnects after the control plane restarts [full]", async () => {
   const state = ["--state-dir", join(directory, "restarted"), "--settle-after", "0s"];
   const first = new WeirProcess(["server", ...ANY_PORT, ...state]);
   started.push(first);
@@ -118,7 +118,7 @@ test("watch --all comes back when the control plane does [full]", async () => {
   await watching.line(/watching(.|\n)*watching/);
 });
 
-test("services shows the protocols of the instances' ports, which need not have defaults [full]", async () => {
+test("weir services shows the protocols of instance ports, even without service defaults [full]", async () => {
   const api = connectApi(address ?? "");
   for (const [i, protocol] of (["tcp", "grpc", "grpc"] as const).entries()) {
     const { instance } = anInput({
@@ -135,13 +135,13 @@ test("services shows the protocols of the instances' ports, which need not have 
   );
 });
 
-test("health says that the control plane is well", async () => {
+test("weir health reports a healthy control plane", async () => {
   const { exit, weir } = await run("health");
   expect(weir.stdout).toContain("settled");
   expect(exit).toBe(0);
 });
 
-test("nobody at the address ends with 4 and says what to do", async () => {
+test("a command exits with 4 and gives advice if the server is unreachable", async () => {
   const { exit, weir } = await run("services", "--server", "127.0.0.1:9");
   expect(exit).toBe(4);
   expect(weir.stderr).toMatch(/cannot reach .*127\.0\.0\.1:9 \(connection refused\).*weir server/);
@@ -153,20 +153,20 @@ describe("a server that cannot start", () => {
     { args: ["--listen", "0.0.0.0:0"], exit: 64, says: "--insecure" },
     { args: ["--settle-after", "soon"], exit: 64, says: "soon" },
     { args: ["--lisen", "127.0.0.1:0"], exit: 2, says: "Did you mean --listen?" },
-  ])("$args ends with $exit and says $says [full]", async ({ args, exit, says }) => {
+  ])("weir server $args exits with $exit and prints $says [full]", async ({ args, exit, says }) => {
     const found = await run("server", ...args);
     expect(found.weir.stderr).toContain(says);
     expect(found.exit).toBe(exit);
   });
 
-  test("names the port that is in use [full]", async () => {
+  test("weir server's startup error names the port that is in use [full]", async () => {
     const { exit, weir } = await run("server", "--listen", address, "--admin", "127.0.0.1:0");
     expect(weir.stderr).toContain(address);
     expect(weir.stderr).toMatch(/in use/);
     expect(exit).toBe(1);
   });
 
-  test("names the state directory that it cannot use [full]", async () => {
+  test("weir server's startup error names an unusable state directory [full]", async () => {
     const file = join(directory, "a-file");
     await writeFile(file, "");
     const { exit, weir } = await run("server", ...ANY_PORT, "--state-dir", file);
@@ -175,7 +175,7 @@ describe("a server that cannot start", () => {
   });
 });
 
-test("config shows where each setting comes from", async () => {
+test("weir config shows the source of each setting", async () => {
   const { exit, weir } = await run("config", "server", "--listen", "127.0.0.1:1");
   expect(weir.stdout).toMatch(/listen +127\.0\.0\.1:1 +--listen/);
   expect(weir.stdout).toMatch(/admin +127\.0\.0\.1:7401 +default/);
@@ -183,7 +183,7 @@ test("config shows where each setting comes from", async () => {
 });
 
 test.each(["server", "agent"])(
-  "config %s shows every source, and of a token only that there is one [full]",
+  "weir config %s shows every setting's source, and hides the token's value [full]",
   async (program) => {
     const env = { WEIR_TOKEN: "s3cret-s3cret-s3cret", WEIR_ADMIN: "127.0.0.1:2" };
     const weir = new WeirProcess(["config", program, "--listen", "127.0.0.1:1"], {
@@ -200,7 +200,7 @@ test.each(["server", "agent"])(
   },
 );
 
-test("the installed command passes signals on and keeps exit codes [full]", async () => {
+test("the installed command forwards signals and preserves exit codes [full]", async () => {
   const script = fileURLToPath(new URL("../../../scripts/weir.mjs", import.meta.url));
   const weir = new WeirProcess(["server", ...ANY_PORT], { cwd: directory, script });
   started.push(weir);

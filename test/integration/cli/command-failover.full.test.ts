@@ -28,7 +28,7 @@ async function aReplica(id: string, nats: string) {
 }
 
 test.skipIf(findNatsServer() === undefined)(
-  "commands survive the death of their replica",
+  "running commands fail over when their replica is killed",
   { timeout: 4 * LIMIT_MS },
   async () => {
     const { url } = await natsServer();
@@ -36,7 +36,7 @@ test.skipIf(findNatsServer() === undefined)(
     await waitUntil("one knows two", async () =>
       JSON.stringify(await one.page("/members")).includes(two.address),
     );
-    // They are given one address, and learn the other one from that replica.
+    // The commands get one replica's address, and learn the other address from that replica.
     const watching = weir("watch", "orders", "--server", one.address);
     const registering = weir(
       "register",

@@ -13,7 +13,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
-/** Completion by the shells themselves. */
+/** Tests completion in real shells. */
 
 const run = promisify(execFile);
 
@@ -57,7 +57,7 @@ async function registerAll(): Promise<void> {
   api.close();
 }
 
-/** What bash would offer for a line, as it does when somebody presses Tab. */
+/** Returns the completions that bash offers when the user presses Tab after `line`. */
 async function offered(line: string, controlPlane = server): Promise<string[]> {
   const script = `
     source <(weir completion bash)
@@ -74,7 +74,7 @@ async function offered(line: string, controlPlane = server): Promise<string[]> {
 }
 
 async function expectOffers({ line, offers }: { line: string; offers: string[] }): Promise<void> {
-  // Completion offers no names that take longer than a second, so a busy machine may need another Tab.
+  // Completion omits names if the lookup takes over a second, so retry on a busy machine.
   const sorted = async () => (await offered(line)).sort();
   await waitUntil(async () => expect(await sorted()).toEqual([...offers].sort()), {
     timeoutMs: 150_000,
@@ -94,7 +94,7 @@ test.each([
   { line: "weir completion ", offers: ["bash", "zsh", "fish"] },
   { line: "weir drain -o json o", offers: ["orders"] },
   { line: "weir drain orders ", offers: ["127.0.0.1:8081", "127.0.0.1:9091"] },
-  // Bash replaces only what stands behind the last colon.
+  // Bash replaces only the text after the last colon.
   { line: "weir drain orders 127.0.0.1:8", offers: ["8081"] },
   { line: "weir evict films f-1 ", offers: [] },
   { line: "weir agent --config settings/", offers: ["settings/agent.yaml"] },
@@ -103,11 +103,11 @@ test.each([
   { line: "weir agent -- ls ", offers: [] },
 ])("bash completes `$line` to $offers [full]", expectOffers);
 
-test("without a control plane bash offers no names, and prints nothing into the line [full]", async () => {
+test("without a control plane, bash completion offers no names and prints no error [full]", async () => {
   expect(await offered("weir drain ", "127.0.0.1:1")).toEqual([]);
 });
 
-test.each(["bash", "zsh", "fish"])("%s finds no fault with its script [full]", async (shell) => {
+test.each(["bash", "zsh", "fish"])("the completion script passes the syntax check of %s [full]", async (shell) => {
   skipWithout(shell);
   const weir = new WeirProcess(["completion", shell]);
   expect(await weir.exited).toBe(0);

@@ -76,12 +76,12 @@ const headingsOf = (help: string) => help.match(/^[A-Z][\w ]+(?=:$)/gm);
 const COMMANDS: readonly Command[] = commandTree(await wholeProgram());
 
 describe("examples", () => {
-  test("exist for exactly the visible commands", () => {
+  test("help examples exist for exactly the visible commands", () => {
     expect(Object.keys(EXAMPLES).sort()).toEqual(COMMANDS.map(commandPath).sort());
   });
 
   test.each(Object.entries(EXAMPLES))(
-    "of %s appear in the help and parse",
+    "the examples of %s appear in its help and parse",
     async (path, examples) => {
       const help = await helpOf(path);
       expect([1, 2, 3]).toContain(examples.length);
@@ -95,7 +95,7 @@ describe("examples", () => {
   );
 
   test.each(["help drain", "drain -h", "stat -wh", "token", "token help create"])(
-    "are also shown by weir %s",
+    "weir %s also shows examples",
     async (line) => {
       const cli = new FakeCli();
       await cli.run(line);
