@@ -35,7 +35,7 @@ test("requests are shed without parsing their headers, and later ones are forwar
   const { proxy, client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
   const ask = (id: number) =>
     client.ask({ method: "POST", path: `/items/${id}`, headers: { "x-id": String(id) } });
-  // The client gives up its header table when it has seen the proxy's settings.
+  // The client stops using its HPACK dynamic table once it has received the proxy's settings.
   await ask(0);
   await ask(0);
   const hasRoom = vi.spyOn(proxy.admission.streams, "hasRoomWithin").mockReturnValue(false);
@@ -76,7 +76,7 @@ test("a shed request is not attributed to the host or the wrong token of an earl
 test.each([
   { caller: "that has requests in flight limits", isBusy: true },
   { caller: "that has become idle no longer limits", isBusy: false },
-])("a caller $caller its streams to an instance that sheds", async ({ isBusy }) => {
+])("a caller $caller its streams to an instance that sheds load", async ({ isBusy }) => {
   let [open, mostOpen] = [0, 0];
   const held: (() => void)[] = [];
   const { port } = await startHttp2Server(({ url }, response) => {
@@ -100,7 +100,7 @@ test.each([
   await first;
 });
 
-test("a late HTTP/1.1 request to a limited HTTP/2 instance is rejected without waiting for a timeout", async () => {
+test("an HTTP/1.1 request queued too long for a concurrency-limited HTTP/2 instance is rejected before its timeout", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   const { port } = await startHttp2Server(echoHttp2);
   const { proxy } = await proxyTo(port, 3_600_000);
@@ -165,7 +165,7 @@ test("an HTTP/1.1 pool connects again when a busy instance has not accepted a co
   expect((await taken).isUsable).toBe(true);
 });
 
-test("a head that waits in the write batch precedes its body and the end of the connection", async () => {
+test("a request head buffered in the write batch is sent before its body and before the connection closes", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(WriteBatch.prototype, "add").mockReturnValue();
   const received = Promise.withResolvers<string>();

@@ -11,7 +11,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 const BURST = 80;
 
 test.runIf(CAN_SHARE_PORTS)(
-  "a port with several sockets accepts a burst in few turns, and closes them all",
+  "a listener with several sockets accepts a burst in few event loop turns, and closes all sockets on stop",
   async () => {
     let accepted = 0;
     const port = {
@@ -26,7 +26,7 @@ test.runIf(CAN_SHARE_PORTS)(
       connect(address)
         .on("error", () => undefined)
         .resume();
-    // Only turns that accept count, so that a slow kernel changes nothing.
+    // Counts only the event loop turns that accept a connection, so a slow kernel cannot affect the result.
     let turns = 0;
     while (accepted < BURST) {
       const before = accepted;
@@ -40,7 +40,7 @@ test.runIf(CAN_SHARE_PORTS)(
 );
 
 test.runIf(CAN_SHARE_PORTS)(
-  "a successor in the same process gets the connections that wait in the kernel",
+  "a listener that takes over a port in the same process gets the connections in the accept queue",
   async () => {
     const accepted = { former: 0, next: 0 };
     const port = {
@@ -53,7 +53,7 @@ test.runIf(CAN_SHARE_PORTS)(
     onTestFinished(() => next.stop());
     for (let i = 0; i < BURST; i++)
       connect(splitHostPort(former.address)).on("error", () => undefined);
-    // Node has connected by then, and not yet accepted.
+    // After this tick, Node has opened the connections but has not accepted them yet.
     await new Promise((resolve) => process.nextTick(resolve));
     await former.stop();
     await waitUntil(() => expect(accepted).toEqual({ former: 0, next: BURST }));

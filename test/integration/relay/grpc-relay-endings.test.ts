@@ -9,7 +9,7 @@ import { startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { closedPort, type TestProxy } from "../../support/proxy/proxy.ts";
 import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
-/** How gRPC calls through the agent end when not all is well, and who gets them. */
+/** Tests load balancing, cancellation and failures of gRPC calls through the agent. */
 
 const PATIENCE_MS = 20_000;
 
@@ -21,7 +21,7 @@ function sayOften(client: EchoClient, count: number, request = "hello"): Promise
   return Promise.all(Array.from({ length: count }, () => client.say(request)));
 }
 
-/** A server that never answers, and what it was asked. */
+/** Starts a server that records its calls and never responds. */
 async function silentServer() {
   const calls: (ServerUnaryCall<string, string> | ServerDuplexStream<string, string>)[] = [];
   const server = await textServer({
@@ -35,7 +35,7 @@ async function silentServer() {
   return { ...server, calls };
 }
 
-test("a deadline that passes ends the call at the client and at the service", async () => {
+test("an expired deadline ends the call at the client and at the service", async () => {
   const server = await silentServer();
   const proxy = await proxyToGrpc([server]);
   const answer = clientOf(proxy).say("hello", { deadlineMs: 2_000 });
@@ -45,7 +45,7 @@ test("a deadline that passes ends the call at the client and at the service", as
   expect(proxy.service.stats).toMatchObject({ failed: 1, cancelled: 0 });
 });
 
-test("an answer without a gRPC status counts as what the client takes it for", async () => {
+test("a 404 response without a gRPC status is UNIMPLEMENTED for the client and counts as a failure", async () => {
   const { port } = await startHttp2Server((_request, response) => {
     response.writeHead(404).end();
   });
@@ -55,7 +55,7 @@ test("an answer without a gRPC status counts as what the client takes it for", a
   expect(proxy.service.stats).toMatchObject({ succeeded: 0, failed: 1 });
 });
 
-test("a unary call that its client cancels ends at the service", async () => {
+test("a unary call that the client cancels is cancelled at the service", async () => {
   const server = await silentServer();
   const proxy = await proxyToGrpc([server]);
   const answer = new Promise<string>((resolve) => {
@@ -70,7 +70,7 @@ test("a unary call that its client cancels ends at the service", async () => {
   expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
 });
 
-test("a stream that its client cancels ends at the service", async () => {
+test("a stream that the client cancels is cancelled at the service", async () => {
   const server = await silentServer();
   const proxy = await proxyToGrpc([server]);
   const call = clientOf(proxy).bidi();
@@ -82,7 +82,7 @@ test("a stream that its client cancels ends at the service", async () => {
   await nothingInFlight(proxy);
 });
 
-test("a client that goes away takes its calls with it", async () => {
+test("the calls of a client that disconnects are cancelled at the service", async () => {
   const server = await silentServer();
   const proxy = await proxyToGrpc([server]);
   const client = clientOf(proxy);
@@ -103,13 +103,13 @@ test("calls to an endpoint that refuses connections go to another one", async ()
   expect(answers).toEqual(answers.map(() => "a"));
 });
 
-test("where no endpoint takes connections the client hears which one was tried", async () => {
+test("if all endpoints refuse connections, the gRPC error names the endpoint that was tried", async () => {
   const proxy = await proxyToGrpc([{ port: await closedPort() }]);
   const answer = await clientOf(proxy).say();
   expect(answer).toMatch(/^14: .*orders-0 at 127\.0\.0\.1:\d+.*Check that the instance runs/);
 });
 
-test("a service without endpoints is unavailable, and the client hears why", async () => {
+test("a call to a service without endpoints fails with UNAVAILABLE and the reason", async () => {
   const proxy = await proxyToGrpc([]);
   expect(await clientOf(proxy).say()).toBe(`14: 503: ${proxy.service.whyEmpty()}.`);
   await nothingInFlight(proxy);
@@ -118,7 +118,7 @@ test("a service without endpoints is unavailable, and the client hears why", asy
 test.each([
   { authority: "nobody.weir", says: "Service default/nobody is not known" },
   { authority: "127.0.0.1:80", says: 'No route for host "127.0.0.1:80"' },
-])("a call to $authority is told what is wrong with it", async ({ authority, says }) => {
+])("a call to the unroutable authority $authority fails with an explanation", async ({ authority, says }) => {
   const [a] = await echoServers("a");
   const client = clientOf(await proxyToGrpc([a]), { "grpc.default_authority": authority });
   const answer = await client.say();
@@ -126,7 +126,7 @@ test.each([
   expect(answer).toContain(says);
 });
 
-test("calls at once on one connection go to all endpoints alike", async () => {
+test("concurrent calls on one connection are spread evenly across all endpoints", async () => {
   const servers = await echoServers("a", "b", "c", "d");
   const proxy = await proxyToGrpc(servers);
   const answers = sayOften(clientOf(proxy), 100, "hold");
@@ -140,7 +140,7 @@ test("calls at once on one connection go to all endpoints alike", async () => {
   await nothingInFlight(proxy);
 });
 
-test("a server that shuts down gracefully loses no call, before, while and after it does", async () => {
+test("no call fails before, during or after a server's graceful shutdown", async () => {
   const held: (() => void)[] = [];
   const leaving = await textServer({
     unary: ({ request }, reply) => {
@@ -170,14 +170,14 @@ test("a server that shuts down gracefully loses no call, before, while and after
   expect(await gone).toBeUndefined();
 });
 
-test("an endpoint that dies ends its calls, and the next ones go elsewhere", async () => {
+test("when an endpoint dies, its in-flight calls fail and later calls go to another endpoint", async () => {
   const [a, b] = await echoServers("a", "b");
   const proxy = await proxyToGrpc([a, b]);
   const client = clientOf(proxy);
   const held = sayOften(client, 2, "hold");
   await waitUntil("both are asked", () => a.heldCount === 1 && b.heldCount === 1);
   a.kill();
-  // Nobody knows whether it was carried out: only its client may repeat it.
+  // The in-flight call may have been executed, so only the client may retry it.
   const { length } = await sayOften(client, 20).then((all) => all.filter((one) => one === "b"));
   expect(length).toBe(20);
   b.release();
@@ -187,7 +187,7 @@ test("an endpoint that dies ends its calls, and the next ones go elsewhere", asy
   await nothingInFlight(proxy);
 });
 
-test("a stream whose endpoint dies ends with an error, and not as if it were whole", async () => {
+test("a stream whose endpoint dies ends with UNAVAILABLE instead of OK", async () => {
   const [a] = await echoServers("a");
   const proxy = await proxyToGrpc([a]);
   const call = clientOf(proxy).serverStream("hold");

@@ -13,9 +13,9 @@ import type { EchoClient } from "../../support/proxy/echo-client.ts";
 import { ECHO_METHODS } from "../../support/proxy/echo-server.ts";
 import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
-/** What passes through the agent between a gRPC client and a gRPC server: all of it, as it was said. */
+/** Tests that the agent relays everything between a gRPC client and a gRPC server unchanged. */
 
-/** Above the 4 MB that programs take by default, with room for what is around a message. */
+/** Raises gRPC's default message limit of 4 MB, with room for encoding overhead. */
 const LONG_MESSAGES = {
   "grpc.max_receive_message_length": 16 * 1024 * 1024,
   "grpc.max_send_message_length": 16 * 1024 * 1024,
@@ -23,7 +23,7 @@ const LONG_MESSAGES = {
 
 const answerBack: TextHandlers["unary"] = (call, reply) => reply(null, call.request);
 
-/** Calls with metadata, and resolves with everything that came back. */
+/** Makes a unary call with `metadata`. Resolves with the initial metadata, the trailers and any error. */
 function callWith(client: EchoClient, metadata: Metadata) {
   const { path, requestSerialize, responseDeserialize } = ECHO_METHODS.unary;
   return new Promise<{ initial: Metadata; trailing: Metadata; error: ServiceError | null }>(
@@ -43,7 +43,7 @@ function callWith(client: EchoClient, metadata: Metadata) {
       call.on("metadata", (received) => {
         initial = received;
       });
-      // Comes last, whether the call failed or not.
+      // The status event is emitted last, whether or not the call failed.
       call.on("status", ({ metadata: trailing }) =>
         setImmediate(() => resolve({ initial, trailing, error })),
       );
@@ -84,7 +84,7 @@ test("messages of a server's stream arrive in their order", async () => {
   expect(received).toEqual(Array.from({ length: 1_000 }, (_, index) => `piece ${index}`));
 });
 
-test("two that talk in turns hear each other at once", async () => {
+test("messages of a bidirectional stream are relayed immediately in both directions", async () => {
   const server = await textServer({
     bidi: (call) => {
       call.on("data", (text: string) => call.write(`${text}!`));
@@ -106,7 +106,7 @@ test("messages of 4 MB pass both ways, several at once on one connection", async
   const client = clientOf(proxy, LONG_MESSAGES);
   const texts = Array.from({ length: 4 }, () => randomBytes(2 * 1024 * 1024).toString("hex"));
   const answers = await Promise.all(texts.map((text) => client.say(text)));
-  // Not `toEqual`: nobody wants to read the difference.
+  // Avoids `toEqual` on the texts, because the diff would be megabytes long.
   expect(answers.map((answer, index) => answer === texts[index])).toEqual(texts.map(() => true));
   expect(proxy.path.inFlight).toBe(0);
 });
@@ -169,7 +169,7 @@ const CODES = Object.entries(status).filter(
   (entry): entry is [string, status] => typeof entry[1] === "number" && entry[1] !== status.OK,
 );
 
-test.each(CODES)("a service's %s arrives with its details", async (_name, code) => {
+test.each(CODES)("the gRPC status %s reaches the client with its details", async (_name, code) => {
   const details = "100 % of „Bücher“ are\nsold out";
   const packed = Buffer.from([8, 5, 0, 255]);
   const server = await textServer({
@@ -185,7 +185,7 @@ test.each(CODES)("a service's %s arrives with its details", async (_name, code) 
   expect(trailing.get("grpc-status-details-bin")).toEqual([packed]);
 });
 
-test("an error behind some messages takes none of them back", async () => {
+test("messages sent before a stream's error still reach the client", async () => {
   const server = await textServer({
     serverStream: (call) => {
       call.write("one");
@@ -201,7 +201,7 @@ test("an error behind some messages takes none of them back", async () => {
   expect(received).toEqual(["one", "two"]);
 });
 
-test("a method that the service does not have is the service's answer", async () => {
+test("a call to an unimplemented method returns the service's own error", async () => {
   const server = await textServer({});
   const answer = await clientOf(await proxyToGrpc([server])).say();
   expect(answer).toMatch(/^12: The server does not implement the method/);

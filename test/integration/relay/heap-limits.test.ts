@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 
 const SOURCE = new URL("../../../src/io/", import.meta.url);
 
-/** V8's flags apply to a whole process, so the test needs its own. It prints the young generation's size in MiB. */
+/** Prints the young generation's size in MiB. Runs in its own process, because V8 flags are process-wide. */
 const PROGRAM = `
   import { setImmediate } from "node:timers/promises";
   import { getHeapSpaceStatistics } from "node:v8";

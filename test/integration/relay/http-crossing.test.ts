@@ -10,7 +10,7 @@ import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/ht
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 import { rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
-/** Clients and services that speak different versions of HTTP. */
+/** Tests clients and services that use different HTTP versions. */
 
 async function proxyTo(port: number, protocol: "http1" | "http2"): Promise<TestProxy> {
   const proxy = await startProxy([endpointAt("orders-0", port, undefined, protocol)]);
@@ -18,20 +18,20 @@ async function proxyTo(port: number, protocol: "http1" | "http2"): Promise<TestP
   return proxy;
 }
 
-/** A client of HTTP/2 before a service of HTTP/1.1. */
+/** Returns an HTTP/2 client that reaches an HTTP/1.1 service through a proxy. */
 async function newToOld(listener: RequestListener): Promise<Http2Client> {
   const { port, stop } = await startServer(listener);
   onTestFinished(stop);
   return new Http2Client(await proxyTo(port, "http1"));
 }
 
-/** An agent that takes clients of HTTP/1.1 to a service of HTTP/2. */
+/** Starts a proxy in front of an HTTP/2 service, for use by HTTP/1.1 clients. */
 async function oldToNew(listener: Parameters<typeof startHttp2Server>[0]): Promise<TestProxy> {
   const { port } = await startHttp2Server(listener);
   return proxyTo(port, "http2");
 }
 
-test("HTTP/2 to HTTP/1.1: the service sees a request as its own clients write it", async () => {
+test("HTTP/2 to HTTP/1.1: the service receives an ordinary HTTP/1.1 request without pseudo-headers", async () => {
   const client = await newToOld(echo);
   const { status, body } = await client.ask({ path: "/a?b=c", headers: { cookie: "a=1; b=2" } });
   expect(status).toBe(200);
@@ -61,7 +61,7 @@ test.each([
   { method: "HEAD", status: 200, headers: { "content-length": "1234" } },
   { method: "GET", status: 204, headers: {} },
   { method: "GET", status: 304, headers: { etag: '"a"' } },
-])("HTTP/2 to HTTP/1.1: $method answered by $status has no body", async (wanted) => {
+])("HTTP/2 to HTTP/1.1: a $method request's $status response has no body", async (wanted) => {
   const client = await newToOld((_request, response) => {
     response.writeHead(wanted.status, wanted.headers);
     response.end();
@@ -69,7 +69,7 @@ test.each([
   const { method, status, headers } = wanted;
   const answer = await client.ask({ method });
   expect(answer).toMatchObject({ status, headers, body: "" });
-  // HTTP/2 has no such headers, and clients refuse an answer with them.
+  // HTTP/2 forbids these headers, and clients reject a response that contains them.
   for (const name of ["connection", "keep-alive", "transfer-encoding"])
     expect(answer.headers).not.toHaveProperty(name);
 });
@@ -84,10 +84,10 @@ test("HTTP/2 to HTTP/1.1: trailers follow the body", async () => {
   expect(await client.ask()).toMatchObject({ body: "text", trailers: { "x-sum": "42" } });
 });
 
-test("HTTP/2 to HTTP/1.1: the largest head that a service may send arrives", async () => {
+test("HTTP/2 to HTTP/1.1: a response head of the maximum size reaches the client", async () => {
   const value = "a".repeat(MAX_HEAD_BYTES - "HTTP/1.1 200 OK\r\nx: ".length);
   const client = await newToOld(({ socket }) => {
-    // Its body has no length: the relay says so in a line of its own.
+    // The body has no declared length, so the relay adds a header line to a head that is already at the limit.
     socket.end(`HTTP/1.1 200 OK\r\nx: ${value}\r\n\r\ntext`);
   });
   const { headers, body } = await client.ask();
@@ -95,8 +95,8 @@ test("HTTP/2 to HTTP/1.1: the largest head that a service may send arrives", asy
   expect(body).toBe("text");
 });
 
-test("HTTP/2 to HTTP/1.1: an answer before the end of its request ends it", async () => {
-  // Unlike Node's server it keeps the connection, and waits for the rest.
+test("HTTP/2 to HTTP/1.1: an early response ends the unfinished request", async () => {
+  // Unlike Node's server, this endpoint keeps the connection open and waits for the rest of the body.
   const { port } = await rawEndpoint((socket, text) => {
     if (text.endsWith("\r\n\r\n"))
       socket.write("HTTP/1.1 413 No\r\ncontent-length: 8\r\n\r\ntoo much");
@@ -109,7 +109,7 @@ test("HTTP/2 to HTTP/1.1: an answer before the end of its request ends it", asyn
   await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
 });
 
-test("HTTP/2 to HTTP/1.1: nothing is kept of requests that failed", async () => {
+test("HTTP/2 to HTTP/1.1: failed requests leak no timers", async () => {
   const client = await newToOld(({ socket }) => void socket.destroy());
   const timers = () => process.getActiveResourcesInfo().filter((name) => name === "Timeout").length;
   const before = timers();
@@ -119,7 +119,7 @@ test("HTTP/2 to HTTP/1.1: nothing is kept of requests that failed", async () => 
   expect(timers()).toBeLessThan(before + 25);
 });
 
-test("HTTP/1.1 to HTTP/2: the service sees a request as its own clients write it", async () => {
+test("HTTP/1.1 to HTTP/2: the service receives an ordinary HTTP/2 request without hop-by-hop headers", async () => {
   const proxy = await oldToNew(echoHttp2);
   const { status, body } = await ask(proxy, {
     path: "/a?b=c",
@@ -153,7 +153,7 @@ test.each([
   { method: "HEAD", status: 200, headers: { "content-length": "1234" } },
   { method: "GET", status: 204, headers: {} },
   { method: "GET", status: 304, headers: { etag: '"a"' } },
-])("HTTP/1.1 to HTTP/2: $method answered by $status has no body", async (wanted) => {
+])("HTTP/1.1 to HTTP/2: a $method request's $status response has no body", async (wanted) => {
   const proxy = await oldToNew((_request, response) => {
     response.writeHead(wanted.status, wanted.headers);
     response.end();
@@ -176,7 +176,7 @@ test("HTTP/1.1 to HTTP/2: trailers follow the body", async () => {
   expect(response.trailers).toEqual({ "x-sum": "42" });
 });
 
-test("a service that speaks another version than it was registered with is told so", async () => {
+test("a service registered with the wrong HTTP version causes an error that explains the mismatch", async () => {
   const old = await startServer(echo);
   onTestFinished(old.stop);
   const grpc = { method: "POST", headers: { "content-type": "application/grpc" } };
@@ -186,7 +186,7 @@ test("a service that speaks another version than it was registered with is told 
   expect((await ask(await proxyTo(port, "http1"))).body).toContain("with protocol: grpc, or http2");
 });
 
-test("HTTP/1.1 to HTTP/2: a response before the end of its request keeps the connection", async () => {
+test("HTTP/1.1 to HTTP/2: the client's connection stays usable after a response to an unfinished request", async () => {
   const proxy = await oldToNew(({ url }, response) => void response.end(`got ${url}`));
   const socket = connect(proxy.port, "127.0.0.1");
   onTestFinished(() => void socket.destroy());

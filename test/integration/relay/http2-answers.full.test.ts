@@ -14,7 +14,7 @@ import { Http2Client } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
-/** Answers of HTTP/2 that no program of good faith gives. */
+/** Tests how the agent handles malformed HTTP/2 responses. */
 
 type Part = Omit<Frame, "id">;
 
@@ -27,7 +27,7 @@ function data(text: string, isEnd = false): Part {
   return { type: DATA, flags: isEnd ? END_STREAM : 0, payload: Buffer.from(text) };
 }
 
-/** Soon over: some of these answers never end. */
+/** Short timeouts, because some of these responses never end. */
 const settings = { requestTimeoutMs: 1_500, idleTimeoutMs: 1_500 };
 
 async function proxyTo(answer: readonly Part[]) {
@@ -38,7 +38,7 @@ async function proxyTo(answer: readonly Part[]) {
   return { proxy, endpoint };
 }
 
-/** The head of a RST_STREAM frame. */
+/** The frame header of a RST_STREAM for stream 1. */
 const RESET_OF_FIRST = "\0\0\x04\x03\0\0\0\0\x01";
 
 const OK = { ":status": "200" };
@@ -55,7 +55,7 @@ test.each([
     what: "a length and no body",
     answer: [headers({ ...OK, "content-length": "5" }, true)],
   },
-])("$what is no answer, whatever the client speaks", async ({ answer }) => {
+])("a malformed response ($what) yields 502 for HTTP/1.1 and HTTP/2 clients", async ({ answer }) => {
   const { proxy } = await proxyTo(answer);
   expect(await ask(proxy)).toMatchObject({ status: 502 });
   expect(await new Http2Client(proxy).ask()).toMatchObject({ status: 502 });
@@ -79,7 +79,7 @@ test.each([
     what: "a second head",
     answer: [headers(OK), data("abc"), headers(OK, true)],
   },
-])("$what is not taken for a whole answer, whatever the client speaks", async ({ answer }) => {
+])("a response with $what does not look complete to HTTP/1.1 or HTTP/2 clients", async ({ answer }) => {
   const { proxy } = await proxyTo(answer);
   const isWhole = ({ status }: { readonly status: number }) => status === 200;
   const isBroken = () => false;
@@ -92,7 +92,7 @@ test.each([
   { what: "a body", answer: [headers({ ...OK, "content-length": "5" }), data("hello")] },
   { what: "no body", answer: [headers({ ...OK, "content-length": "0" })] },
   { what: "a body without a length", answer: [headers(OK), data("hello")] },
-])("a stream with $what that the endpoint leaves open is closed", async ({ answer }) => {
+])("the agent resets a response stream with $what that the endpoint leaves open", async ({ answer }) => {
   const { proxy, endpoint } = await proxyTo(answer);
   await ask(proxy).catch(() => undefined);
   const isClosed = () => endpoint.received.includes(RESET_OF_FIRST);
@@ -105,7 +105,7 @@ const CALM = Buffer.from([0, 0, 0, 11]);
 test.each([
   { what: "holds as much as it will", answer: [{ type: RST_STREAM, flags: 0, payload: CALM }] },
   { what: "says nothing any more", answer: [] },
-])("an endpoint that $what is asked on another connection", async ({ answer }) => {
+])("after an endpoint $what, the next request uses a new connection", async ({ answer }) => {
   const askOnce = [
     (proxy: TestProxy) => ask(proxy, { method: "POST" }),
     (proxy: TestProxy) => new Http2Client(proxy).ask({ method: "POST" }),

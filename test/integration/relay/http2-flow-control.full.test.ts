@@ -15,12 +15,12 @@ import { ask } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
-/** Windows grow with the distance, and within bounds. */
+/** Tests that HTTP/2 flow control windows grow with the round-trip time and stay within their limits. */
 
 const MB = 1_000_000;
 const PIECE = Buffer.alloc(50_000, "x");
 
-/** A link with a round trip of 100 ms, which counts what the far side sends. */
+/** Starts a TCP relay to `port` with a 100 ms round trip. The relay counts the bytes that the server sends. */
 async function distant(port: number) {
   const link = { port: 0, receivedBytes: 0 };
   const sockets: Socket[] = [];
@@ -45,7 +45,7 @@ async function distant(port: number) {
   return Object.assign(link, { port: (server.address() as AddressInfo).port });
 }
 
-/** Responds with as many bytes as the path says. */
+/** Responds with the number of bytes given in the URL path. */
 function sized({ url }: Http2ServerRequest, response: Http2ServerResponse) {
   const pieces = Array.from({ length: Number(url.slice(1)) / PIECE.length }, () => PIECE);
   Readable.from(pieces).pipe(response);
@@ -58,7 +58,7 @@ async function proxyTo(port: number, protocol: "http1" | "http2") {
   return proxy;
 }
 
-/** An agent whose connection to a distant instance has learned a window of some megabytes. */
+/** Starts a proxy whose connection to a high-latency instance has grown its window to several megabytes. */
 async function warmProxy() {
   const link = await distant((await startHttp2Server(sized)).port);
   const proxy = await proxyTo(link.port, "http2");
@@ -66,7 +66,10 @@ async function warmProxy() {
   return { link, proxy };
 }
 
-/** Other clients are served, until nothing else moves. @returns what has arrived since the call. */
+/**
+ * Sends empty requests until the link carries no other traffic.
+ * @returns the number of bytes received since `start`
+ */
 async function untilStalled(proxy: TestProxy, link: { receivedBytes: number }, start: number) {
   await waitUntil("nothing moves", async () => {
     const before = link.receivedBytes;
@@ -79,7 +82,7 @@ async function untilStalled(proxy: TestProxy, link: { receivedBytes: number }, s
 
 const nothingIsHeld = () => waitUntil("nothing is held", () => agentBudget.usedBytes === 0);
 
-test("an HTTP/2 client that stops reading holds no more than its budget", async () => {
+test("the agent buffers no more than the client budget for an HTTP/2 client that stops reading", async () => {
   const { link, proxy } = await warmProxy();
   const start = link.receivedBytes;
   const client = new Http2Client(proxy, { initialWindowSize: 0 });
@@ -98,19 +101,19 @@ test("an HTTP/2 client that stops reading holds no more than its budget", async 
   const held = await untilStalled(proxy, link, start);
   const unenlarged = streams.length * DEFAULT_WINDOW;
   expect(held).toBeGreaterThan(2 * unenlarged);
-  // A thousandth is for the frames.
+  // Allows 0.1 % for frame overhead.
   expect(held).toBeLessThan((MAX_CLIENT_BUDGET + unenlarged) * 1.001);
   expect((await ask(proxy, { path: `/${MB}` })).body.length).toBe(MB);
   client.session.destroy();
   await nothingIsHeld();
 });
 
-test("an HTTP/1.1 client that stops reading holds one window, and gets all of it later", async () => {
+test("the agent buffers one window for an HTTP/1.1 client that stops reading, and later delivers the whole body", async () => {
   const { link, proxy } = await warmProxy();
   const start = link.receivedBytes;
   const request = get(`${proxy.url}/${50 * MB}`, { headers: { host: "orders.weir" } });
   const [response] = (await once(request, "response")) as [IncomingMessage];
-  // The kernel's buffers take up to 10 MB.
+  // The kernel's socket buffers hold up to 10 MB.
   expect(await untilStalled(proxy, link, start)).toBeLessThan(MAX_STREAM_WINDOW + 12 * MB);
   let length = 0;
   for await (const piece of response) length += piece.length;
@@ -118,7 +121,7 @@ test("an HTTP/1.1 client that stops reading holds one window, and gets all of it
   await nothingIsHeld();
 });
 
-test("an upload from a distant client gets a larger window, and frees it when it is cancelled", async () => {
+test("an upload from a high-latency client gets a larger window, which is released on cancellation", async () => {
   const { port, stop } = await startServer(() => {});
   onTestFinished(stop);
   const link = await distant((await proxyTo(port, "http1")).port);

@@ -21,7 +21,7 @@ import { type Frame, frameBytes, framesOf } from "../../support/proxy/http2-fram
 import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
 import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
-/** Which error of RFC 9113 each wrong frame causes, and whether it ends a stream or the connection. */
+/** Tests which RFC 9113 stream error or connection error each invalid frame causes. */
 
 const HEAD = { ":method": "POST", ":scheme": "http", ":path": "/", ":authority": "orders.weir" };
 
@@ -43,7 +43,10 @@ const CANCEL = frame(RST_STREAM, 1, "00000008");
 const BYTE = frame(DATA, 1, "00");
 const LAST_PING = frame(PING, 0, "ff".repeat(8));
 
-/** @returns the errors that the agent has sent when it answers a ping behind the frames, or closes the connection. */
+/**
+ * Sends `frames`, then a PING.
+ * @returns the errors that the agent sends before it acknowledges the PING or closes the connection
+ */
 async function errorsAfter(frames: readonly Frame[]): Promise<string> {
   const { port } = await rawHttp2Endpoint([]);
   const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
@@ -128,6 +131,6 @@ test.each(
   Object.entries(CASES).flatMap(([error, cases]) =>
     Object.entries(cases).map(([what, frames]) => ({ what, frames, error })),
   ),
-)("$what: $error", async ({ frames, error }) => {
+)("the agent responds to $what with $error", async ({ frames, error }) => {
   expect(await errorsAfter(frames)).toBe(error);
 });

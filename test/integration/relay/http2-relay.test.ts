@@ -12,7 +12,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 
-/** HTTP/2 that is not gRPC, between programs that speak it. */
+/** Tests plain HTTP/2 (not gRPC) between HTTP/2 clients and services. */
 
 type Listener = (request: Http2ServerRequest, response: Http2ServerResponse) => void;
 
@@ -26,7 +26,7 @@ async function proxyTo(...listeners: readonly Listener[]): Promise<TestProxy> {
   return proxy;
 }
 
-test("a request reaches its service, with what tells where it came from", async () => {
+test("an HTTP/2 request reaches its service with x-forwarded headers", async () => {
   const proxy = await proxyTo(echoHttp2);
   const answer = await new Http2Client(proxy).ask({
     path: "/a?b=c",
@@ -48,7 +48,7 @@ test("a request reaches its service, with what tells where it came from", async 
   });
 });
 
-test("an upload may take longer than an answer, as long as it moves", async () => {
+test("an upload may outlast the request timeout as long as it makes progress", async () => {
   const { port } = await startHttp2Server(echoHttp2);
   const endpoint = endpointAt("orders-0", port, undefined, "http2");
   const proxy = await startProxy([endpoint], { settings: { requestTimeoutMs: 1_000 } });
@@ -69,7 +69,7 @@ test("an upload may take longer than an answer, as long as it moves", async () =
   expect(headers[":status"]).toBe(408);
 });
 
-test("a body of 4 MB goes there and comes back", async () => {
+test("a 4 MB body is relayed intact in both directions", async () => {
   const proxy = await proxyTo((request, response) => void request.pipe(response));
   const body = randomBytes(2 * 1024 * 1024).toString("hex");
   const answer = await new Http2Client(proxy).ask({ method: "POST", body });
@@ -81,7 +81,7 @@ test.each([
   { method: "GET", status: 204, headers: {} },
   { method: "GET", status: 304, headers: { etag: '"a"' } },
   { method: "DELETE", status: 404, headers: { "x-empty": "" } },
-])("$method answered by $status has no body", async ({ method, status, headers }) => {
+])("a $method request's $status response has no body", async ({ method, status, headers }) => {
   const proxy = await proxyTo((_request, response) => {
     response.writeHead(status, headers);
     response.end();
@@ -102,7 +102,7 @@ test("repeated headers stay apart, and trailers follow the body", async () => {
   expect(answer.trailers).toMatchObject({ "x-sum": "42" });
 });
 
-test("answers before the answer pass", async () => {
+test("informational (1xx) responses are forwarded before the final response", async () => {
   const proxy = await proxyTo((_request, response) => {
     response.stream.additionalHeaders({ ":status": 103, link: "</a.css>; rel=preload" });
     response.end("text");
@@ -126,7 +126,7 @@ test("requests of one connection go to all endpoints in turn", async () => {
   expect(bodies.join("")).toBe("a".repeat(10) + "b".repeat(10) + "c".repeat(10));
 });
 
-test("an answer that breaks off breaks off at the client", async () => {
+test("a response stream that the service resets is also reset at the client", async () => {
   const proxy = await proxyTo((_request, response) => {
     response.write("half of it");
     setImmediate(() => response.stream.close(2));
@@ -137,7 +137,7 @@ test("an answer that breaks off breaks off at the client", async () => {
   await expect(stream.toArray()).rejects.toThrow(/INTERNAL_ERROR/);
 });
 
-test("a request that its client gives up ends at the service", async () => {
+test("a request that the client cancels is aborted at the service", async () => {
   let [hasArrived, isAborted] = [false, false];
   const proxy = await proxyTo((request) => {
     hasArrived = true;
@@ -156,7 +156,7 @@ test("a request that its client gives up ends at the service", async () => {
   await waitUntil("the service hears it", () => isAborted);
 });
 
-test("clients and services may remember as few headers as they like", async () => {
+test("clients and services may use any HPACK table size", async () => {
   for (const headerTableSize of [0, 1_000, 4_096, 65_536]) {
     const settings = { headerTableSize };
     const { port } = await startHttp2Server(echoHttp2, settings);
@@ -167,7 +167,7 @@ test("clients and services may remember as few headers as they like", async () =
   }
 });
 
-test("a client that reads slowly holds back its own answer only", async () => {
+test("a response that the client reads slowly does not block other streams on the connection", async () => {
   const long = "x".repeat(8 * 1024 * 1024);
   const proxy = await proxyTo((request, response) => {
     response.end(request.url === "/long" ? long : "short");
@@ -176,13 +176,13 @@ test("a client that reads slowly holds back its own answer only", async () => {
   const slow = client.start({ path: "/long" });
   slow.end();
   await once(slow, "response");
-  // Nobody reads the long one meanwhile.
+  // The long response stays unread during these requests.
   for (let count = 0; count < 20; count++) expect((await client.ask()).body).toBe("short");
   const { length } = Buffer.concat(await slow.toArray());
   expect(length).toBe(long.length);
 });
 
-test("an answer that its client does not read ends, and is not the endpoint's failure", async () => {
+test("a response that the client never reads times out, and does not count as an endpoint failure", async () => {
   const { port } = await startHttp2Server((_request, response) => {
     response.end("x".repeat(8 * 1024 * 1024));
   });
@@ -196,14 +196,14 @@ test("an answer that its client does not read ends, and is not the endpoint's fa
   expect(proxy.service.stats).toMatchObject({ failed: 0, inFlight: 0 });
 });
 
-test("a host that no service has is told so, in the form of HTTP", async () => {
+test("an HTTP/2 request for an unknown host gets a 503 with an explanation", async () => {
   const client = new Http2Client(await proxyTo(echoHttp2));
   const answer = await client.ask({ headers: { ":authority": "nobody.weir" } });
   expect(answer).toMatchObject({ status: 503, headers: { "x-weir-reason": "NR" } });
   expect(answer.body).toContain("Service default/nobody is not known");
 });
 
-test("a refusal of a HEAD has no body", async () => {
+test("the error response to a HEAD request has no body", async () => {
   const client = new Http2Client(await proxyTo(echoHttp2));
   const asked = { method: "HEAD", headers: { ":authority": "nobody.weir" } };
   expect(await client.ask(asked)).toMatchObject({ status: 503, body: "" });
@@ -216,7 +216,7 @@ const hasCurl = await run("curl", ["--version"]).then(
 );
 
 test.skipIf(!hasCurl)(
-  "curl gets its answer, sends a file, and asks for a head [full]",
+  "curl can send GET, file upload and HEAD requests over HTTP/2 [full]",
   async () => {
     const proxy = await proxyTo(echoHttp2);
     const curl = async (...args: readonly string[]): Promise<string> => {
@@ -234,7 +234,7 @@ test.skipIf(!hasCurl)(
   },
 );
 
-test("a client may make its windows larger while data waits for that", async () => {
+test("blocked response data is sent when the client increases its initial window size", async () => {
   const proxy = await proxyTo((_request, response) => void response.end("x".repeat(50_000)));
   const client = new Http2Client(proxy, { initialWindowSize: 0 });
   const streams = [client.start(), client.start()];

@@ -18,11 +18,11 @@ import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/prox
 import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
-/** Many clients share the agent's connections to an endpoint, and must not feel each other. */
+/** Tests that clients which share the agent's connections to an endpoint do not affect each other. */
 
 const PATIENCE_MS = 20_000;
 
-/** More than any window: somebody has to wait for the reader. */
+/** Larger than any flow control window, so the sender has to wait for the reader. */
 const LONG = "x".repeat(16 * 1024 * 1024);
 
 async function proxyTo(
@@ -34,7 +34,7 @@ async function proxyTo(
   return proxy;
 }
 
-test("a client that reads slowly holds back no other client", async () => {
+test("a client that reads slowly does not block other clients", async () => {
   const proxy = await proxyTo((request, response) => {
     response.end(request.url === "/long" ? LONG : LONG.slice(0, 300_000));
   });
@@ -49,7 +49,7 @@ test("a client that reads slowly holds back no other client", async () => {
   }
 });
 
-test("a body that its service does not read holds back no other one", async () => {
+test("a request body that the service does not read does not block other requests", async () => {
   const waiting: Http2ServerRequest[] = [];
   const proxy = await proxyTo((request, response) => {
     if (request.url === "/long") waiting.push(request);
@@ -69,7 +69,7 @@ test("a body that its service does not read holds back no other one", async () =
   expect((await Promise.all(slow)).map(({ body }) => body)).toEqual(slow.map(() => "all of it"));
 });
 
-test("a client that leaves in the middle of its answer takes nothing from the others", async () => {
+test("a client that aborts in the middle of a response does not affect other clients", async () => {
   const proxy = await proxyTo((_request, response) => response.end(LONG));
   for (let count = 0; count < 50; count++) {
     const client = new Http2Client(proxy);
@@ -77,7 +77,7 @@ test("a client that leaves in the middle of its answer takes nothing from the ot
     stream.on("error", () => undefined);
     stream.end();
     await once(stream, "response");
-    // By turns: it gives the answer up, or goes away altogether.
+    // Alternates between cancelling the stream and closing the connection.
     if (count % 2 === 0) stream.close(constants.NGHTTP2_CANCEL);
     else client.session.destroy();
   }
@@ -88,7 +88,7 @@ test("a client that leaves in the middle of its answer takes nothing from the ot
 test.each([
   { connection: "a new", isWarm: false },
   { connection: "a known", isWarm: true },
-])("on $connection connection a server gets no more calls than it takes at a time", async (way) => {
+])("calls above a server's concurrent stream limit all succeed on $connection connection", async (way) => {
   const held: (() => void)[] = [];
   const server = await textServer(
     {
@@ -141,7 +141,7 @@ test("headers that need more than one frame arrive", async () => {
   expect(String(status.metadata.get("long"))).toBe(text);
 });
 
-test("a call without a deadline may take longer than a request", async () => {
+test("a gRPC call without a deadline may outlast the request timeout", async () => {
   const server = await textServer({
     clientStream: (_call, reply) => void delay(300).then(() => reply(null, "done")),
   });
@@ -166,7 +166,7 @@ test.runIf(IS_LINUX)("an agent that hands its port over fails no call", async ()
   await stopped;
 });
 
-test("a client that reads none of its answers is refused more of them, until it does", async () => {
+test("new streams of a client with too many unread responses are refused until it reads them", async () => {
   const answer = "x".repeat(60_000);
   const proxy = await proxyTo((_request, response) => void response.end(answer));
   const client = new Http2Client(proxy, { initialWindowSize: 0 });
@@ -194,7 +194,7 @@ test("a client that reads none of its answers is refused more of them, until it 
   expect((await client.ask()).status).toBe(200);
 });
 
-test("a head above the instance's own limit is not sent, whatever the client speaks", async () => {
+test("headers above the instance's own limit yield 431 for HTTP/1.1 and HTTP/2 clients", async () => {
   const { port, sessions } = await startHttp2Server(echoHttp2, { maxHeaderListSize: 8_192 });
   const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
   onTestFinished(() => proxy.stop());
@@ -209,7 +209,7 @@ test("a head above the instance's own limit is not sent, whatever the client spe
   expect(proxy.service.stats.failed).toBe(0);
 });
 
-test("a client that cancels thousands of requests ends no stream of another one", async () => {
+test("a client that cancels over a thousand requests does not break another client's stream", async () => {
   let count = 0;
   const proxy = await proxyTo((request, response) => {
     count++;
@@ -228,7 +228,7 @@ test("a client that cancels thousands of requests ends no stream of another one"
   expect(Buffer.concat(await other.toArray()).toString()).toContain("still here");
 });
 
-test("a frozen instance ends the calls of a client with keepalive, and no others", async () => {
+test("calls to a frozen instance fail early only for clients that use keepalive", async () => {
   const endpoint = await rawHttp2Endpoint([]);
   const orders = endpointAt("orders-0", endpoint.port, undefined, "grpc");
   const proxy = await startProxy([orders], { settings: { idleTimeoutMs: 300_000 } });
@@ -238,7 +238,7 @@ test("a frozen instance ends the calls of a client with keepalive, and no others
   await waitUntil("both have arrived", () => proxy.service.stats.inFlight === 2);
   const target = proxy.service.targetOf(orders, "grpc");
   const pool = target && proxy.pools.http2.poolFor(target);
-  // Each sweep is a second.
+  // Each sweep simulates one second.
   await waitUntil("one has ended", () => {
     pool?.sweep();
     return proxy.service.stats.inFlight < 2;
@@ -249,7 +249,7 @@ test("a frozen instance ends the calls of a client with keepalive, and no others
   expect(await patient).toMatch(/^14: .*did not answer a keepalive probe/);
 });
 
-test("a silent instance that answers probes keeps its calls", async () => {
+test("calls to an idle instance stay open while it answers keepalive probes", async () => {
   const { port, sessions } = await startHttp2Server(() => undefined);
   const orders = endpointAt("orders-0", port, undefined, "grpc");
   const proxy = await startProxy([orders]);

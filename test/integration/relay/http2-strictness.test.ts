@@ -17,7 +17,7 @@ import { type Frame, frameBytes, framesOf } from "../../support/proxy/http2-fram
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
-/** Requests that no program of good faith sends, and that would harm whoever shares a connection with them. */
+/** Tests malformed requests that could break an upstream connection shared with other clients. */
 
 const VALID = [
   literalField(":method", "POST"),
@@ -26,7 +26,7 @@ const VALID = [
   literalField(":authority", "orders.weir"),
 ];
 
-/** A text in Huffman's code fills its last byte up with ones, never with zeros. */
+/** A header field with invalid Huffman coding: its last byte is padded with zeros instead of ones. */
 const NO_HUFFMAN = Buffer.from([0x00, 0x01, 0x78, 0x81, 0x00]);
 
 function asked(fields: readonly Buffer[], body?: string): Frame[] {
@@ -36,7 +36,10 @@ function asked(fields: readonly Buffer[], body?: string): Frame[] {
   return [head, { type: DATA, flags: END_STREAM, id: 1, payload: Buffer.from(body) }];
 }
 
-/** Sends frames on a connection of their own. @returns what ended their stream, or the connection: a status, or an error's number. */
+/**
+ * Sends `frames` on a new connection.
+ * @returns the response status, or the code of the stream error or connection error
+ */
 function answerTo({ port }: TestProxy, frames: readonly Frame[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connectSocket(port, "127.0.0.1");
@@ -64,7 +67,7 @@ function statusOf(block: Buffer): string {
   return "missing";
 }
 
-/** An agent before a service of either version, on whose connections others are, too. */
+/** Starts a proxy in front of an echo service that records each request's method and headers in `seen`. */
 async function sharedProxy(protocol: "http1" | "http2") {
   const seen: string[] = [];
   const server =
@@ -119,7 +122,7 @@ test.each([
     body: "123",
     is: "stream error 1",
   },
-])("$what harms no connection to a service", async ({ fields, body, is }) => {
+])("a request with $what is rejected without breaking the shared upstream connection", async ({ fields, body, is }) => {
   for (const protocol of ["http2", "http1"] as const) {
     const { proxy, seen } = await sharedProxy(protocol);
     const other = new Http2Client(proxy);
@@ -133,7 +136,7 @@ test.each([
 
 const TOO_LARGE = "x".repeat(90_000);
 
-test("a head that is too large costs its client the request, not the connection", async () => {
+test("an oversized request head yields 431 and leaves the connection open", async () => {
   const { proxy } = await sharedProxy("http2");
   const client = new Http2Client(proxy);
   const other = client.start({ method: "POST" });
@@ -143,7 +146,7 @@ test("a head that is too large costs its client the request, not the connection"
   expect(Buffer.concat(await other.toArray()).toString()).toContain("still here");
 });
 
-test("an answer whose head is too large takes no other answer with it", async () => {
+test("an oversized response head yields 502 and does not affect other responses", async () => {
   const { port } = await startHttp2Server((request, response) => {
     if (request.url === "/large") response.setHeader("x-large", TOO_LARGE);
     echoHttp2(request, response);

@@ -31,7 +31,7 @@ test("an overloaded port serves the connections in its accept queue before it cl
 test.each([
   [{}, 6],
   [{ "x-weir-refused-by": "overload" }, 0],
-])("six responses with 503 and %o are %d failures towards an ejection", async (headers, count) => {
+])("six 503 responses with the headers %o count as %d failures towards an ejection", async (headers, count) => {
   const server = await startServer((_, response) => void response.writeHead(503, headers).end());
   const proxy = await startProxy([endpointAt("a", server.port)]);
   onTestFinished(async () => {

@@ -21,7 +21,7 @@ async function aProxy(status = 200, received: () => unknown = () => undefined) {
   return { ...proxy, handle: proxy.path.handle.bind(proxy.path) };
 }
 
-test("a pause of the agent while it connects is not a timeout", async () => {
+test("an event loop stall in the agent while it connects does not cause a timeout", async () => {
   const { path, port, handle } = await aProxy();
   path.handle = (exchange) => {
     handle(exchange);
@@ -30,7 +30,7 @@ test("a pause of the agent while it connects is not a timeout", async () => {
   expect(await sendRaw(port, REQUEST)).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("a pause of the agent while it awaits the response is not a timeout", async () => {
+test("an event loop stall in the agent while it awaits the response does not cause a timeout", async () => {
   const { port } = await aProxy(200, pause);
   expect(await sendRaw(port, REQUEST)).toMatch(/^HTTP\/1.1 200/);
 });

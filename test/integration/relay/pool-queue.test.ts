@@ -9,7 +9,7 @@ import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
 const ONE_CONNECTION = { maxConnectionsPerEndpoint: 1, connectTimeoutMs: 300, retryAttempts: 0 };
 
-/** A proxy whose only connection carries a response that has begun, and lasts until `finish`. */
+/** Starts a proxy whose only upstream connection is busy with a response until `finish` is called. */
 async function aFullPool(settings: Partial<ServiceSettings>) {
   const held: (() => void)[] = [];
   const server = await startServer(({ url }, response) => {
@@ -44,7 +44,7 @@ test("a request waits for a free connection beyond the connect timeout", async (
 test.each([
   { limit: "its own timeout", settings: { requestTimeoutMs: 1_000 } },
   { limit: "an explicit connect timeout", settings: { limitsPoolWait: true } },
-])("a waiting request is rejected after $limit, and is told the setting", async ({ settings }) => {
+])("a request that waits for a pooled connection is rejected after $limit, with an error that names the setting", async ({ settings }) => {
   const { proxy, finish } = await aFullPool(settings);
   const { status, headers, body } = await ask(proxy);
   expect([status, headers["x-weir-reason"]]).toEqual([503, "UO"]);
@@ -52,7 +52,7 @@ test.each([
   await finish();
 });
 
-test("requests that time out behind each other are not taken for failed connects", async () => {
+test("requests that time out in the pool's queue are not reported as connect failures", async () => {
   const server = await startServer(() => undefined);
   onTestFinished(() => server.stop());
   const settings = { ...ONE_CONNECTION, maxConnectionsPerEndpoint: 4, requestTimeoutMs: 1_000 };
@@ -97,7 +97,7 @@ test("a TCP connection waits for a full primary, and does not go to its backup",
   await nothingIsLeft(proxy);
 });
 
-test("a TCP connection does not wait while another instance has room", async () => {
+test("a TCP connection does not wait while another instance has capacity", async () => {
   const { services, open } = await aFullTcpPool([0, 0], { retryAttempts: 2 });
   await textOf(open("second"), "second");
   expect(services.map(({ acceptedCount }) => acceptedCount)).toEqual([1, 1]);

@@ -20,7 +20,7 @@ async function proxyTo(port: number, options?: TestProxyOptions) {
   return proxy;
 }
 
-/** A client that keeps what it gets; it reads nothing while it is paused. */
+/** Connects a raw client that records the data it receives. The client reads nothing while paused. */
 function client(port: number, allowHalfOpen = false): { socket: Socket; received: () => string } {
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen });
   let text = "";
@@ -38,12 +38,12 @@ const HOST = "Host: orders.weir\r\n";
 const GET = `GET / HTTP/1.1\r\n${HOST}\r\n`;
 const OK = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 
-test("a client that leaves while it waits leaves no connection behind", async () => {
+test("the agent closes the connection of a client that half-closes while it awaits a response", async () => {
   const endpoint = await rawEndpoint((socket) => socket.on("end", () => socket.end()));
   const proxy = await proxyTo(endpoint.port);
   const { socket } = client(proxy.port, true);
   socket.end(GET);
-  // Its half of the connection is still open: only the agent can end this.
+  // The client can still receive on the half-closed connection, so the agent has to close it.
   await closed(socket.resume().once("end", () => socket.destroy()));
   await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
@@ -57,7 +57,7 @@ test("requests that a client sent before it closed its side are all answered", a
   expect(received().match(/HTTP\/1\.1 200/g)).toHaveLength(3);
 });
 
-test("what comes behind an early answer reaches no client", async () => {
+test("data that an endpoint sends after an early response is not forwarded to the client", async () => {
   const endpoint = await rawEndpoint((socket, text) => {
     if (!text.endsWith("half")) return;
     socket.write(OK);
@@ -71,7 +71,7 @@ test("what comes behind an early answer reaches no client", async () => {
   expect(received()).not.toContain("408");
 });
 
-test("an endpoint that refuses an upload and closes is heard", async () => {
+test("the client receives the response of an endpoint that rejects an upload and closes the connection", async () => {
   const endpoint = await rawEndpoint((socket) => {
     socket.pause();
     socket.end("HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 3\r\n\r\nbig");
@@ -89,7 +89,7 @@ test("an endpoint that refuses an upload and closes is heard", async () => {
   expect(proxy.service.stats.failed).toBe(0);
 });
 
-test("a slow client gets the end of an answer that closes the connection", async () => {
+test("a slow client receives the whole response before the connection closes", async () => {
   const body = "x".repeat(8_000_000);
   const endpoint = await rawEndpoint(
     always(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`),
@@ -105,7 +105,7 @@ test("a slow client gets the end of an answer that closes the connection", async
   expect(received().endsWith(body)).toBe(true);
 });
 
-test("a connection that waited for a slow client serves the next one", async () => {
+test("an upstream connection that was paused for a slow client can serve the next client", async () => {
   const body = "x".repeat(8_000_000);
   const endpoint = await rawEndpoint((socket, text) => {
     if (text.endsWith("half")) {
@@ -127,7 +127,7 @@ test("a connection that waited for a slow client serves the next one", async () 
   expect(answer).toMatch(/^HTTP\/1\.1 200 OK/);
 });
 
-test("a tunnel goes on when its client reads again, and breaks when its endpoint does", async () => {
+test("a tunnel resumes when its client reads again, and is reset when its endpoint resets", async () => {
   const bytes = 20_000_000;
   const endpoint = await rawEndpoint((socket, text) => {
     if (text.endsWith("\r\n\r\n")) {
