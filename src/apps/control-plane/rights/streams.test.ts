@@ -80,12 +80,12 @@ test("strict mode ends the streams of callers without an identity, and no others
   setMode("strict");
   expect(agents.map(({ end }) => end)).toEqual(["PERMISSION_DENIED", undefined]);
   expect(sessions.map(({ hasEnded }) => hasEnded)).toEqual([true, false]);
-  // Refused as a whole, it keeps the endpoints that it has.
+  // The whole stream is rejected, so the proxy keeps its current endpoints.
   expect(proxy.endedWith).toMatchObject({ code: "PERMISSION_DENIED" });
   expect(() => new XdsTestClient(plane)).toThrow("weir token create");
 });
 
-test("a stream ends when one of its rights ends or begins, and is refused single services", async () => {
+test("a stream ends when it gains or loses a right, and is denied individual services after reconnecting", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   const [near, far] = [watch(plane, "default/web", ORDERS), watch(plane, "shop/cart", ORDERS)];
   await apply({ discovery: "namespace" });
@@ -97,7 +97,7 @@ test("a stream ends when one of its rights ends or begins, and is refused single
   expect(back.end).toBe("ok");
 });
 
-test("a session ends with the grant or the address that it registered by", async () => {
+test("a registration session ends when its grant is revoked or its address is no longer allowed", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   await apply({ grants: [{ to: ["reader/m"], verbs: ["register"], on: ["*"] }] });
   const [granted, own] = [attach(plane, "reader/m"), attach(plane, ORDERS)];
@@ -107,7 +107,7 @@ test("a session ends with the grant or the address that it registered by", async
   expect(own.hasEnded).toBe(true);
 });
 
-test("a query that waits tells nothing after its right has ended", async () => {
+test("a blocking query fails if its caller loses the right while it waits", async () => {
   const { plane, setMode, clock } = aSecuredPlane("permissive");
   plane.replica.register(anInput());
   clock.advance(10);
@@ -120,7 +120,7 @@ test("a query that waits tells nothing after its right has ended", async () => {
   await expect(waiting).rejects.toThrow("lacks the right watch");
 });
 
-test("the quota of streams counts those of all protocols while they are open", async () => {
+test("the stream quota counts the open streams of all protocols", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   await apply({ quotas: [{ for: [`service/${ORDERS}`], streams: 2 }] });
   attach(plane, ORDERS);
@@ -130,7 +130,7 @@ test("the quota of streams counts those of all protocols while they are open", a
   watch(plane, ORDERS);
 });
 
-test("another identity cannot stand in for a lost agent", () => {
+test("an agent with another identity does not count as a disconnected agent's reconnection", () => {
   const { plane, clock } = aSecuredPlane("strict");
   plane.replica.register(anInput());
   clock.advance(10);
@@ -167,7 +167,7 @@ test("an agent reports traffic as its own service only", () => {
 
 const REGISTER = "/v1/agent/service/register";
 
-test("a client of Consul has its own address probed, and changes its own services", async () => {
+test("a Consul client may only have its own address probed, and only change its own services", async () => {
   const { plane, clock } = aSecuredPlane("strict");
   const consul = new TestConsul(plane, clock);
   const service = (host: string) => ({
@@ -188,7 +188,7 @@ test("a client of Consul has its own address probed, and changes its own service
   expect(plane.replica.registry.instanceCount).toBe(1);
 });
 
-test("strict mode stops keeping what a client of Consul registered without an identity", async () => {
+test("strict mode lets instances expire that a Consul client registered without an identity", async () => {
   const { plane, clock, setMode } = aSecuredPlane("permissive");
   const consul = new TestConsul(plane, clock);
   await consul.put(REGISTER, { ID: "old", Name: "orders", Port: 80 });

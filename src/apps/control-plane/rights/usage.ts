@@ -5,13 +5,13 @@ import type { RegistryObserver } from "../../../core/registry/registry-listener.
 import type { Quotas } from "./core/rulebook.ts";
 import type { Subject } from "./core/subject.ts";
 
-/** A forgotten bucket starts full, which is harmless. */
+/** The number of token buckets retained. An evicted bucket restarts full, which is harmless. */
 const MAX_BUCKETS = 50_000;
 
-/** A fleet that reconnects may use this many seconds of its rate at once. */
+/** The burst size in seconds of the request rate, which allows for a fleet that reconnects at once. */
 const BURST_SECONDS = 2;
 
-/** What each identity uses: instances in the whole mesh, streams and requests at this replica. */
+/** Tracks each identity's quota usage: instances in the whole mesh, and streams and requests at this replica. */
 export class Usage implements RegistryObserver {
   readonly #owners = new Map<InstanceRecord, string>();
   readonly #instances = new Map<string, number>();
@@ -45,7 +45,7 @@ export class Usage implements RegistryObserver {
     add(this.#streams, id, change);
   }
 
-  /** @returns 0 when the request may go on, otherwise the milliseconds to wait */
+  /** @returns 0 if the request may proceed, otherwise the milliseconds to wait */
   takeRequest(id: string, perSecond: number, nowMs: number): number {
     if (!Number.isFinite(perSecond)) return 0;
     let bucket = this.#buckets.get(id);

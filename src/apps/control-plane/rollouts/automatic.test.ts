@@ -3,7 +3,7 @@ import { aService, EQUAL } from "../../../../test/support/control-plane/rolled-o
 
 const AUTOMATIC = { rollout: { label: "version", steps: [10, 100], stepTime: "5s" } };
 
-test("under a Policy a new version has no weight until its rollout has begun, which needs no command", async () => {
+test("under a Policy, a new version has no weight until its rollout starts automatically", async () => {
   const service = aService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);
@@ -28,7 +28,7 @@ test("under a Policy a new version has no weight until its rollout has begun, wh
   expect(service.spec()?.from).toBeUndefined();
 });
 
-test("a version that replaces the old one at once is adopted, and is the next one's yardstick", async () => {
+test("a version that replaces the old version at once is adopted, and is the baseline for the next rollout", async () => {
   const service = aService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);
@@ -43,7 +43,7 @@ test("a version that replaces the old one at once is adopted, and is the next on
 });
 
 test.each([true, false])(
-  "a version that comes right after the Policy has its rollout too (settled: %s)",
+  "a version that appears right after the Policy is applied also gets a rollout (settled: %s)",
   async (isSettled) => {
     const service = aService("v1");
     await service.run(1);
@@ -62,7 +62,7 @@ test.each([true, false])(
   },
 );
 
-test("a version that stands in for the old one does not become the next one's yardstick", async () => {
+test("a version that serves while the old version is down does not become the next rollout's baseline", async () => {
   const service = aService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);

@@ -7,7 +7,7 @@ import {
   NO_CONNECTIONS,
 } from "../../../core/telemetry/connection-counts.ts";
 
-/** One second with 100 new connections. */
+/** Builds the counts for one second with 100 new connections. */
 function second(closed: Partial<ConnectionCounts["closed"]>, receivedBytes = 0): ConnectionCounts {
   return {
     open: 0,
@@ -54,7 +54,7 @@ test.each([
   expect(await outcomeOf(old, fresh)).toMatch(/^rolled-back: .*dropped or never answered/);
 });
 
-test("a version that drops connections only with all the traffic is rolled back", async () => {
+test("a version that drops connections only under the full traffic is rolled back", async () => {
   expect(await outcomeOf(ANSWERS, ANSWERS, DROPS)).toMatch(/^rolled-back/);
 });
 

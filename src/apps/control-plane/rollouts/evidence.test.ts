@@ -13,7 +13,7 @@ describe("a step does not pass", () => {
   test.each([
     ["all traffic", {}],
     ["the new version's traffic", { v1: [100] }],
-  ] as const)("after %s has stopped", async (_, rest) => {
+  ] as const)("a step does not pass after %s has stopped", async (_, rest) => {
     const service = await aRollout({ stepTimeMs: 20_000, stepTimeoutMs: 30_000 });
     await service.run(4, EQUAL);
     await service.run(40, rest);
@@ -29,7 +29,7 @@ describe("a step does not pass", () => {
     expect((await service.status()).step).toBe(1);
   });
 
-  test("when the traffic stops at 100 %", async () => {
+  test("the last step does not pass when the traffic stops at 100 %", async () => {
     const service = await aRollout({ steps: [50, 100] });
     await service.run(16, EQUAL);
     await service.run(60);
@@ -40,7 +40,7 @@ describe("a step does not pass", () => {
     ["both versions", { v1: [0, 0, 0, 20], v2: [0, 0, 0, 5] }],
     ["the old version", { v1: [0, 0, 0, 20] }],
   ] as const)(
-    "on connections that stay open at %s, and the status says what to do",
+    "a step does not pass on connections that stay open at %s, and the status suggests a remedy",
     async (_, open) => {
       const service = await aRollout({ stepTimeoutMs: 30_000 });
       await service.run(40, open);
@@ -63,10 +63,10 @@ describe("an outage of both versions", () => {
     ["every request is retried at the other version", DOWN],
     ["a part of the requests fails and is retried", { v1: [97, 40], v2: [45, 18] }],
     ["callers eject the old version", { v1: [0, 0, 0, 0, 1], v2: [100, 100] }],
-  ] as const)("is not blamed on the new version if %s", async (_, outage) => {
+  ] as const)("an outage of both versions is not blamed on the new version if %s", async (_, outage) => {
     const service = await aRollout(PLAN);
     await service.run(30, USUAL);
-    // The new version's failures are reported first, and last.
+    // The new version's failures are reported both before and after the old version's.
     await service.run(1, { v1: [50], v2: [50, 45] });
     await service.run(90, outage);
     expect(await service.status()).toMatchObject({
@@ -78,7 +78,7 @@ describe("an outage of both versions", () => {
     expect(await service.status()).toMatchObject({ isOver: false, step: 1 });
   });
 
-  test("is not blamed on the new version if only the old version's health check notices it", async () => {
+  test("an outage of both versions is not blamed on the new version if only the old version's health check fails", async () => {
     const service = await aRollout(PLAN);
     await service.run(30, USUAL);
     await service.runs("v2");
@@ -88,7 +88,7 @@ describe("an outage of both versions", () => {
     expect(await service.status()).toMatchObject({ isOver: false, step: 1 });
   });
 
-  test("is not blamed on a new version that starts during it, or cannot start", async () => {
+  test("an outage is not blamed on a new version that starts during the outage, or cannot start", async () => {
     const service = aService("v1");
     await service.run(1);
     await service.start("v2", { ...PLAN, stepTimeoutMs: 100_000 });
@@ -105,7 +105,7 @@ describe("an outage of both versions", () => {
     ["has recovered", { v1: [95], v2: [5, 2] }],
     ["is still degraded", { v1: [100, 20], v2: [25, 25] }],
   ] as const)(
-    "does not excuse a version that keeps failing when the old one %s",
+    "after a shared outage, a new version that keeps failing is rolled back when the old version %s",
     async (_, after) => {
       const service = await aRollout(PLAN);
       await service.run(10, USUAL);
@@ -127,7 +127,7 @@ describe("the status names a retired version", () => {
     ],
     ["promote", EQUAL, 100, "version=v1 is retired but still receives traffic"],
   ] as const)(
-    "for as long as it is in use after %s: %j",
+    "the status reports a retired version for as long as it is in use after %s: %j",
     async (action, traffic, servedPercent, text) => {
       const service = await aRollout();
       await service.run(5, EQUAL);
@@ -144,7 +144,7 @@ describe("the status names a retired version", () => {
     },
   );
 
-  test("that is the last resort, also during the next rollout", async () => {
+  test("the status reports a retired version that serves as the last resort, even during the next rollout", async () => {
     const service = await aRollout();
     await service.change("abort");
     await service.start("v3");

@@ -17,25 +17,25 @@ import {
   works,
 } from "./core/versions.ts";
 
-/** Old versions that are remembered. A label whose value differs for each instance would have no end. */
+/** The number of old versions remembered. Bounded because a label may have a different value for each instance. */
 const MAX_SEEN = 16;
 
 /** For this long after traffic has moved between the versions, reports still describe the time before the move. */
 const LATE_REPORTS_MS = 5_000;
 
-/** One rollout as a replica follows it. Every replica counts, so that a new leader goes on without a gap. */
+/** A replica's live state of one rollout. Every replica counts traffic, so a new leader continues without a gap. */
 export class FollowedRollout {
   spec: RolloutSpec;
   traffic: StepTraffic;
   use: RecentUse;
-  /** The old versions that it has had. */
+  /** The old versions seen during the rollout. */
   seen: readonly Labels[] = [];
-  /** The leader's: the revision that every agent has, and whether it is asking for that. */
+  /** Leader only: the revision that every agent has applied. `isAsking` is true while that query is in flight. */
   deliveredRevision = 0;
   isAsking = false;
-  /** Instances that left stay for the step, because their reports come later. */
+  /** Roles by instance id. Removed instances are kept for the step, because their reports arrive late. */
   #roles = new Map<string, Role>();
-  /** What was reported since the last poll. */
+  /** The samples reported since the last poll. */
   #counted: Counted[] = [];
   readonly #ejected = new Set<string>();
   #outages = new OutageFilter();
@@ -51,7 +51,7 @@ export class FollowedRollout {
     this.#sinceMs = { neverMs: nowMs, freshGoneMs: nowMs, oldGoneMs: nowMs };
   }
 
-  /** A step's counts begin when every agent has its share. */
+  /** Applies a new stored state. A step's counts begin when every agent has applied the step's share. */
   update(spec: RolloutSpec, nowMs: number): void {
     const isBegun = this.spec.state === "delivering" && spec.state === "observing";
     if (spec.step < this.spec.step) {
@@ -121,7 +121,7 @@ export class FollowedRollout {
       }
   }
 
-  /** Counts anew when an absent version arrives. Otherwise a fault of both would weigh more in the new version's counts. */
+  /** Restarts the counts when an absent version appears, so that a shared fault does not bias the comparison. */
   #alignPeriods(isFresh: boolean, nowMs: number): void {
     const { spec, traffic } = this;
     if (isFresh && !this.#wasHealthy) this.#countInto(traffic.next(nowMs));

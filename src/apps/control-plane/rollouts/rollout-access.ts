@@ -30,7 +30,7 @@ interface Parts {
 
 type Change = (spec: RolloutSpec | undefined, context: RolloutContext) => RolloutSpec;
 
-/** Rollouts with access checks. Any replica takes an operator's change; the leader does the rest. */
+/** Creates the rollout API with access checks. Any replica accepts commands, but only the leader advances steps. */
 export function rolloutAccess(parts: Parts): RolloutService {
   const { rollouts, resources, guard } = parts;
   return {
@@ -50,7 +50,7 @@ export function rolloutAccess(parts: Parts): RolloutService {
       guard.allow(caller, "policy", service, `${action} a rollout`);
       return write(parts, { caller, service, requestId }, (spec, context) => {
         if (spec === undefined) throw noRollout(resources, service);
-        // The way back stays open while a replica settles: a retired version serves when no other does.
+        // An abort is safe even on an unsettled replica, because a retired version serves when no other version does.
         if (action === "promote" || action === "undo") checkSettled(parts);
         const next = commanded(spec, {
           ...{ ...context, action, service, by: caller.name },
@@ -96,7 +96,7 @@ async function write(
   return { ...statusOf(service, rollout, rollouts), exceptions };
 }
 
-/** Of other services' Routes, only those that the caller may list. */
+/** Lists waiting versions, and route rules that bypass the rollout's share in Routes that the caller may list. */
 function exceptionsOf(
   { discovery, guard, rollouts }: Parts,
   caller: Principal,
@@ -126,7 +126,7 @@ function beforeEnd(
     .find((spec) => spec.startedAtMs === startedAtMs && !isOver(spec));
 }
 
-/** A replica that has just started would take the versions that it has not heard of for gone. */
+/** A replica that has just started would assume that versions it has not learned of yet have no instances. */
 function checkSettled({ discovery }: Parts): void {
   if (discovery.isComplete) return;
   const message = "this replica has not heard from all instances yet; try again in a moment";

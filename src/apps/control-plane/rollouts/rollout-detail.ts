@@ -7,7 +7,7 @@ import { isOver } from "./core/rollout-spec.ts";
 import { isHealthy, membersOf, works } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
 
-/** What the explanation of a rollout's state is based on. */
+/** The inputs for explaining a rollout's state. */
 export interface DetailFacts {
   readonly service: ServiceKey;
   readonly rollout: FollowedRollout;
@@ -16,7 +16,7 @@ export interface DetailFacts {
   readonly nowMs: number;
 }
 
-/** Says what a rollout is waiting for, or why it has finished. */
+/** Describes what a rollout is waiting for, or why it has finished. */
 export function progressOf(facts: DetailFacts): string {
   const { rollout, verdict, members, nowMs } = facts;
   const { spec } = rollout;

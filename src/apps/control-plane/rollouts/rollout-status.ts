@@ -14,12 +14,12 @@ import type { FollowedRollout } from "./followed-rollout.ts";
 import { type DetailFacts, progressOf, retiredInUse } from "./rollout-detail.ts";
 import type { Rollouts } from "./rollouts.ts";
 
-/** Agents, or rules, that a status names. */
+/** The maximum number of agents or rules that a status lists. */
 const MAX_NAMED = 5;
 
 const MAX_OPERATIONS = 10;
 
-/** A rollout as this replica sees it, without asking for agents and rules. */
+/** Builds a rollout's status from local state, leaving `waitsFor` and `exceptions` empty. */
 export function statusOf(
   service: ServiceKey,
   rollout: FollowedRollout,
@@ -61,7 +61,7 @@ export function statusOf(
   };
 }
 
-/** The same with the agents that do not go by it yet. */
+/** Builds a rollout's status, including the agents that have not applied its current state. */
 export async function statusWithAgents(
   service: ServiceKey,
   rollout: FollowedRollout,
@@ -80,7 +80,7 @@ export function named(lines: readonly string[]): string[] {
   return more > 0 ? [...lines.slice(0, MAX_NAMED), `${more} more`] : [...lines];
 }
 
-/** The share of a version without healthy instances goes to the others. That of a withdrawn version is measured. */
+/** Returns the new version's effective share, allowing for unhealthy versions. After a withdrawal, it is measured. */
 function servedPercentOf(
   { rollout: { spec, use }, members, nowMs }: DetailFacts,
   percent: number,
@@ -91,7 +91,7 @@ function servedPercentOf(
   return ended === 0 ? percent : Math.ceil((100 * ended) / use.of(members, nowMs).ended);
 }
 
-/** That of the verdict first, then the busiest. None while the requests name no operation. */
+/** Lists the operation that the verdict names first, then the busiest. Unnamed operations are omitted. */
 function operationsOf({ fresh, old, verdict }: Comparison): OperationComparison[] {
   const first = verdict.kind === "pass" ? undefined : verdict.operation;
   const rank = ([name, { requests }]: [string, Sample]): number =>

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ANN, aService, EQUAL } from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 test.each([false, true])(
-  "a good version passes each step in its time (counted beside the instances: %s)",
+  "a good version passes each step after the step time (counted at the instances: %s)",
   async (isServed) => {
     const service = aService("v1", "v2");
     await service.run(1);
@@ -17,7 +17,7 @@ test.each([false, true])(
   },
 );
 
-test("too few requests are a state that raises an alarm, and never a verdict", async () => {
+test("a step with too few requests raises an alarm and reaches no verdict", async () => {
   const service = aService("v1", "v2");
   await service.run(1);
   await service.start("v2", { stepTimeoutMs: 30_000 });
@@ -32,7 +32,7 @@ test("too few requests are a state that raises an alarm, and never a verdict", a
   expect(await service.status()).toMatchObject({ percent: 10, isStalled: false });
 });
 
-test("a version that breaks late in a pause is rolled back, and people are told why", async () => {
+test("a version that breaks late in a pause is rolled back, and an alarm gives the reason", async () => {
   const service = aService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -54,7 +54,7 @@ test("a fault that hits both versions alike rolls nothing back", async () => {
   expect((await service.status()).isOver).toBe(false);
 });
 
-test("at 100 % the new version is compared with what the old one did before", async () => {
+test("at 100 % the new version is compared with the old version's earlier requests", async () => {
   const service = aService("v1", "v2");
   await service.run(1);
   await service.start("v2", { steps: [50, 100] });
@@ -64,7 +64,7 @@ test("at 100 % the new version is compared with what the old one did before", as
     percent: 50,
     detail: expect.stringMatching(/compared again.*latency/),
   });
-  // It is slow only under the whole load.
+  // The new version is slow only under the full load.
   await service.run(14, EQUAL);
   await service.run(5, { v2: [200, 0, 60] });
   expect(await service.status()).toMatchObject({ state: "rolled-back", step: 1 });
@@ -81,7 +81,7 @@ test("a dependency that fails at 100 % rolls nothing back", async () => {
   expect((await service.status()).state).toBe("promoted");
 });
 
-test("a rollout waits for its first instance, and is rolled back when the last one has gone", async () => {
+test("a rollout waits for the new version's first instance, and is rolled back when its last instance is removed", async () => {
   const service = aService("v1");
   await service.run(1);
   await service.start("v2");
@@ -97,7 +97,7 @@ test("a rollout waits for its first instance, and is rolled back when the last o
   expect((await service.status()).state).toBe("rolled-back");
 });
 
-test("what one rollout retired gets no requests in the next, unless it is the new version", async () => {
+test("a retired version stays retired in the next rollout, unless it is that rollout's target", async () => {
   const service = aService("v1", "v2", "v3");
   await service.run(1);
   await service.start("v2");
@@ -111,7 +111,7 @@ test("what one rollout retired gets no requests in the next, unless it is the ne
   expect(service.retired()).toEqual([{ version: "v2" }]);
 });
 
-test("versions stay retired while they are down, also one that was down at the promotion", async () => {
+test("versions stay retired while they are down, including a version that was down at the promotion", async () => {
   const service = aService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -123,7 +123,7 @@ test("versions stay retired while they are down, also one that was down at the p
   expect(service.retired()).toEqual([{ version: "v2" }, { version: "v1" }]);
 });
 
-test("no command retires the only version that works, and one takes a promotion back", async () => {
+test("no command retires the only healthy version, and undo reverts a promotion", async () => {
   const service = aService("v1");
   await service.run(1);
   await service.start("v2");
@@ -139,7 +139,7 @@ test("no command retires the only version that works, and one takes a promotion 
   expect(service.retired()).toEqual([{ version: "v2" }]);
 });
 
-test("a failing version stays while the old one is away, and the status shows its real share", async () => {
+test("a failing version keeps serving while the old version is down, and the status shows its real share", async () => {
   const service = aService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -156,7 +156,7 @@ test("a failing version stays while the old one is away, and the status shows it
   expect((await service.status()).state).toBe("rolled-back");
 });
 
-test("a version that never becomes healthy ends its rollout, and an outage of both does not", async () => {
+test("a version that never becomes healthy is rolled back, but not during an outage of both versions", async () => {
   const service = aService("v1");
   await service.run(1);
   await service.start("v2", { stepTimeoutMs: 30_000 });
@@ -172,7 +172,7 @@ test("a version that never becomes healthy ends its rollout, and an outage of bo
   expect((await service.status()).isOver).toBe(false);
 });
 
-test("a saved state is not applied, and no revision of it can be restored", async () => {
+test("a saved Rollout resource cannot be applied, and its old revisions cannot be restored", async () => {
   const service = aService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -191,7 +191,7 @@ test("a saved state is not applied, and no revision of it can be restored", asyn
   expect(service.spec()).toBeUndefined();
 });
 
-test("a Route that would decide the share is refused, and rules that choose a version are named", async () => {
+test("a Route that overrides the rollout's share is rejected, and the status lists rules that pin a version", async () => {
   const service = aService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -210,7 +210,7 @@ test("a Route that would decide the share is refused, and rules that choose a ve
   expect((await service.change("abort")).exceptions).toEqual([expect.stringContaining("retired")]);
 });
 
-test("a replaced version that is all that runs is the next old one, and an aborted one is not", async () => {
+test("a replaced version that runs alone becomes the next rollout's old version, but an aborted version does not", async () => {
   const service = aService("v1", "v2");
   await service.run(1);
   await service.start("v2");

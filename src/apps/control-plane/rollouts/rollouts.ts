@@ -25,14 +25,14 @@ import { versionsOf } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
 
-/** As often as traffic is reported. */
+/** Matches the interval of traffic reports. */
 const POLL_MS = 1_000;
 
-/** One question for the agents that lack a step; it is asked again for as long as any does. */
+/** The timeout of one wait for agents to apply a step. The wait is repeated until all agents have applied it. */
 const DELIVERY_WAIT_MS = 5_000;
 
 export interface RolloutsOptions {
-  /** With the wall time that replicas agree on. */
+  /** Provides the wall time that replicas agree on. */
   readonly clock: Clock;
   readonly log: Log;
   readonly discovery: Discovery;
@@ -40,13 +40,13 @@ export interface RolloutsOptions {
   readonly resources: Resources;
   readonly drains: DrainWaits;
   readonly traffic: Traffic;
-  /** Left out by a replica that runs alone. */
+  /** Omitted for a standalone replica. */
   readonly cluster?: { readonly leadership?: Leadership } | undefined;
 }
 
 /**
- * Follows all rollouts, and advances them while this replica leads. Each write names the revision that it was decided for, so
- * neither a former leader nor a race with an operator can undo anything.
+ * Tracks all rollouts, and advances them while this replica is the leader. Each write is conditional on a revision, so
+ * neither a former leader nor a race with an operator can undo a change.
  */
 export class Rollouts {
   readonly followed = new Map<ServiceKey, FollowedRollout>();
@@ -60,7 +60,7 @@ export class Rollouts {
     this.#options = options;
     const { clock, delivery, discovery, traffic } = options;
     this.clock = clock;
-    // Each replica does this by itself, so a new version also waits while there is no leader.
+    // Each replica withholds new versions locally, so they also wait while there is no leader.
     discovery.withholdWith((service, { metadata }) =>
       isWaiting(this.followed.get(service)?.spec, this.policies.get(service), metadata),
     );
@@ -73,7 +73,7 @@ export class Rollouts {
     });
   }
 
-  /** @returns how to stop */
+  /** @returns a function that stops the polling */
   start(): () => void {
     const end = repeat(this.clock, POLL_MS, () => {
       const open = [...this.followed].filter(([, { spec }]) => !isOver(spec) || spec.from);
@@ -99,7 +99,7 @@ export class Rollouts {
     return this.#options.resources.store.history.get(resourceKey(ROLLOUT.name, service));
   }
 
-  /** The agents, at any replica, that do not go by a revision when they all do, or the time is over. */
+  /** Waits up to `waitMs` for the agents of all replicas to apply a revision, and returns those still pending. */
   async lacking(
     service: ServiceKey,
     { key, revision }: Revision,
@@ -168,7 +168,7 @@ export class Rollouts {
     if (lacking.length === 0) rollout.deliveredRevision = stored.revision;
   }
 
-  /** A write that fails is decided anew by the next poll. */
+  /** Stores the next state. After a failure, the next poll computes the state again. */
   async #write(
     service: ServiceKey,
     stored: Revision | undefined,

@@ -6,10 +6,10 @@ import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { RolloutService } from "./ports/rollout-service.ts";
 
-/** A screen or two. */
+/** About one or two screens of output. */
 const MAX_ROWS = 50;
 
-/** `/routes?service=NAME`: its rollout, and its busiest rules by backend. `rollouts` checks the caller's right. */
+/** Serves `/routes?service=NAME`: the service's rollout and busiest rules. `rollouts` checks the caller's right. */
 export async function routesPage(
   rollouts: RolloutService,
   traffic: Traffic,

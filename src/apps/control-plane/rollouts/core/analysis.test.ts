@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { judge } from "./analysis.ts";
 import { DEFAULT_PLAN } from "./rollout-spec.ts";
 
-/** By operation: its requests, the failed ones, and the half bucket of the others' latency. */
+/** Builds samples. Each operation has a request count, a failure count and the latency half bucket of its successes. */
 function version(operations: Record<string, readonly [number, number, number?]>) {
   return new Map(
     Object.entries(operations).map(([name, [requests, failed, half = 20]]) => {
@@ -34,6 +34,6 @@ test.each([
   ],
   ["breaks a rare operation", { a: [5_000, 0], b: [6, 6] }, { a: [5_000, 0], b: [500, 0] }, "fail"],
   ["fails an operation of its own", { a: [5_000, 0], b: [60, 60] }, { a: [5_000, 0] }, "fail"],
-] as const)("a version that %s", (_, fresh, old, kind) => {
+] as const)("the analysis returns the expected verdict for a version that %s", (_, fresh, old, kind) => {
   expect(judge(version(fresh), version(old), DEFAULT_PLAN, { needsEach: true }).kind).toBe(kind);
 });

@@ -10,54 +10,54 @@ import {
 } from "./share-test.ts";
 
 /**
- * Compares a new version with the old one by its errors, its client errors, its median and its 90th percentile: in each
- * operation, and in all together. docs/reference/rollout-analysis.md states the hypotheses.
+ * How much worse a new version may be than the old version. Errors, client errors, median and 90th percentile are
+ * compared per operation and in total: see docs/reference/rollout-analysis.md.
  */
 
 export interface Tolerance {
-  /** A rise of the error rate, in percentage points, that must not pass. */
+  /** The increase of the error rate, in percentage points, that is unacceptable. */
   readonly errorIncrease: number;
-  /** Of the new version's median and 90th percentile to the old one's. */
+  /** The limit on the ratio of the new version's median and 90th percentile latency to the old version's. */
   readonly latencyRatio: number;
 }
 
 export type Verdict =
   | { readonly kind: "pass" }
-  /** `operation`: all together have passed, and this one has not. */
+  /** `operation` names an operation that has not passed yet, although the total has. */
   | { readonly kind: "undecided"; readonly operation?: string }
   | { readonly kind: "fail"; readonly why: string; readonly operation: string };
 
-/** The chance that one test fails a version that is as good as the old one. The operations share it. */
+/** The probability that a test fails a version that is as good as the old version. Split among the operations. */
 export const FALSE_ALARM = 0.001;
 
-/** The same for tests of the last minute, which are repeated for as long as a rollout lasts. */
+/** The false alarm probability for tests of the last minute, which are repeated throughout a rollout. */
 export const RECENT_FALSE_ALARM = 0.000_001;
 
-/** One test of one step passes a version that is as bad as the tolerance says with a chance of 1 in 20. */
+/** The log-likelihood ratio needed to pass. A version at the tolerance limit passes a test with a 1 in 20 chance. */
 const PASS_EVIDENCE = Math.log(20);
 
-/** Of each version, before latencies are compared: the first requests of a process are slow. */
+/** The requests needed from each version before latencies are compared, because a process starts slow. */
 const MIN_REQUESTS = 50;
 
-/** Smaller differences are those of the network and the scheduler. */
+/** Smaller latency differences are attributed to the network and the scheduler. */
 const LATENCY_SLACK_MS = 2;
 
-/** The rise that one operation alone, or client errors, must rule out. A smaller one would take very long. */
+/** The rate increase that tests of a single operation, or of client errors, must rule out. Less would take too long. */
 export const COARSE_GAP = 0.1;
 
-/** An operation with this share of the requests must pass by itself. */
+/** An operation with at least this share of the requests must pass individually. */
 const FREQUENT = 0.05;
 
-/** Stands for a higher error rate of the old version, so that its repair can pass, and a version as broken cannot. */
+/** Caps the old version's assumed error rate, so that a fix can pass but an equally broken version cannot. */
 const MOST_FAILED = 0.9;
 
-/** `good` and `good + gap` lie on both sides of `1 - quantile`. */
+/** `good` and `good + gap` lie on opposite sides of `1 - quantile`. */
 const LATENCY_TESTS = [
   { name: "median", quantile: 0.5, good: 0.4, gap: 0.2 },
   { name: "90th percentile", quantile: 0.9, good: 0.07, gap: 0.07 },
 ];
 
-/** The requests of one operation. */
+/** Both versions' samples for one operation. */
 interface Pair {
   readonly operation: string;
   readonly fresh: Sample;
@@ -66,10 +66,10 @@ interface Pair {
 
 interface Test {
   readonly hypotheses: Hypotheses;
-  /** Those of one operation's pass. They also find a grave fault sooner. */
+  /** The hypotheses for passing a single operation. They also detect a severe fault sooner. */
   readonly coarse: Hypotheses;
   readonly most?: number;
-  /** It counts successes only. */
+  /** A latency test, which counts only successful requests. */
   readonly isOfLatency?: boolean;
   sharesOf(pair: Pair): Shares;
   text(pair: Pair): string;
@@ -77,7 +77,7 @@ interface Test {
 
 export interface TestOptions {
   readonly falseAlarm?: number;
-  /** A pass needs that of each frequent operation. */
+  /** If true, each frequent operation must also pass individually. */
   readonly needsEach?: boolean;
 }
 
@@ -100,7 +100,7 @@ export function judge(
   const limit = -Math.log(falseAlarm);
   const failed = [
     ...[errors, ...others].map((test) => failureOf(test, pairs, limit)),
-    // An operation that the old version never gets has no yardstick, except that it should not fail.
+    // An operation that the old version never receives has no baseline, so only its error rate is tested.
     ...unmatched.map((pair) => failureOf(errors, [pair], limit + Math.log(fresh.size))),
   ].find((verdict) => verdict !== undefined);
   if (failed !== undefined) return failed;
@@ -112,7 +112,7 @@ export function judge(
   const frequent = [...old].filter(([, { requests }]) => requests >= FREQUENT * oldTotal.requests);
   const lagging = (needsEach && pairs.length > 1 ? frequent : []).find(([operation]) => {
     const own = pairs.filter((pair) => pair.operation === operation);
-    // A rule may keep an operation away from the new version.
+    // A route rule may keep an operation away from the new version.
     return (
       own.length > 0 && ![errors, ...others].every((test) => passes(alone(test), own, isRepair))
     );
@@ -145,14 +145,14 @@ function failureOf(test: Test, pairs: readonly Pair[], limit: number): Verdict |
   return { kind: "fail", operation, why: together + where + test.text(pair) };
 }
 
-/** @param isRepair the old version fails clearly more. Agents then eject it, so that its requests may never be enough. */
+/** @param isRepair the old version fails clearly more often, so agents eject it and its sample may stay too small */
 function passes(test: Test, pairs: readonly Pair[], isRepair: boolean): boolean {
   const shares = pooled(pairs.map(test.sharesOf));
   if (Math.round(Math.min(shares.fresh.count, shares.old.count)) >= MIN_REQUESTS)
     return evidenceOfGood(shares, test.hypotheses, test.most) >= PASS_EVIDENCE;
   if (isRepair && shares.fresh.count >= MIN_REQUESTS) return true;
   if (!test.isOfLatency) return false;
-  // An old version that rarely succeeds is no yardstick.
+  // An old version that rarely succeeds provides no latency baseline.
   const requests = pairs.reduce((sum, { old }) => sum + old.requests, 0);
   return shares.old.count < MIN_REQUESTS && 2 * shares.old.count < requests;
 }
@@ -191,7 +191,7 @@ function errorTest(how: string, badOf: (one: Sample) => number): Pick<Test, "sha
   };
 }
 
-/** The successes that took longer than a limit. A request that the old version would have failed may take any time. */
+/** Counts the successes slower than `limitMs`, excusing requests that the old version would have failed. */
 function slowShares({ fresh, old }: Pair, limitMs: number): Shares {
   const first = halfBucketOf(limitMs) + 1;
   const [hits, count, oldCount] = [successesOf(fresh, first), successesOf(fresh), successesOf(old)];

@@ -11,14 +11,14 @@ import {
 import { adopted, type RolloutContext, started, withdrawn } from "./transitions.ts";
 import { retiring, roleOf, versionsOf, withRole, works } from "./versions.ts";
 
-/** The `rollout` of a Policy. */
+/** The `rollout` field of a Policy. */
 export interface RolloutPolicy extends RolloutSettings {
   readonly label: string;
-  /** The versions that ran when the Policy arrived, until the rollout's `from` has taken their place. */
+  /** The versions that were running when the Policy arrived. Used until the rollout's `from` is set. */
   readonly running?: readonly Labels[] | undefined;
 }
 
-/** Whether an instance has to wait for its rollout. */
+/** Whether an instance's version must wait for its own rollout before it receives traffic. */
 export function isWaiting(
   spec: RolloutSpec | undefined,
   policy: RolloutPolicy | undefined,
@@ -30,8 +30,8 @@ export function isWaiting(
 }
 
 /**
- * What a Policy asks of the service's rollout, given its instances.
- * @returns `undefined` when that stays as it is
+ * Computes the rollout state that the service's Policy requires, given the current instances.
+ * @returns `undefined` if the rollout needs no change
  */
 export function byPolicy(
   spec: RolloutSpec | undefined,
@@ -56,13 +56,13 @@ export function byPolicy(
   const retired = retiring(former, versions, members);
   const next = started({ ...settingsOf(policy), to }, { ...former, retired }, context);
   if (withRole(next, "old", members).length > 0) return next;
-  // Until it is healthy, the old version may only be restarting.
+  // Adopt only a healthy new version, because the old version may only be restarting.
   return waiting.some(isUp)
     ? adopted(next, "no other version had an instance", context)
     : undefined;
 }
 
-/** A version that has not passed serves in place of the old one, which may return. It must not become the next yardstick. */
+/** Whether an unproven version serves while the old version may still return. It must not become the next baseline. */
 function isStandingIn(spec: RolloutSpec, { members }: RolloutContext): boolean {
   if (hasArrived(spec) ? works(spec, "fresh", members) : works(spec, "old", members)) return false;
   const standIns = hasArrived(spec) ? (["retired"] as const) : (["fresh", "retired"] as const);
@@ -71,7 +71,7 @@ function isStandingIn(spec: RolloutSpec, { members }: RolloutContext): boolean {
   return mayReturn || (!isOver(spec) && spec.percent !== 100);
 }
 
-/** A version that waits has no weight. */
+/** Ignores the weight, because a version that waits for its rollout has none. */
 function isUp({ state }: RolloutContext["members"][number]): boolean {
   return state === "healthy";
 }
@@ -84,7 +84,7 @@ function first(policy: RolloutPolicy, context: RolloutContext): RolloutSpec | un
   return adopted(spec, "it was the first version under the Policy", context);
 }
 
-/** The Policy is new, or has another label: the versions that serve now need no rollout. */
+/** Records the serving versions as needing no rollout, after the Policy was added or its label changed. */
 function withKnown(
   spec: RolloutSpec,
   label: string,

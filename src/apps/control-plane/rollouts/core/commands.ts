@@ -11,15 +11,15 @@ export type RolloutAction = (typeof ROLLOUT_ACTIONS)[number];
 export interface Command extends RolloutContext {
   readonly action: RolloutAction;
   readonly by: string;
-  /** As people write it. */
+  /** The service name as shown in messages. */
   readonly service: string;
-  /** The last state in which the rollout was under way, if the history still has it. */
+  /** The rollout's last state before it ended, if the history still has it. */
   readonly beforeEnd: RolloutSpec | undefined;
-  /** Why the service's Route decides the share. */
+  /** Set if the service's Route overrides the rollout's traffic share: the explanation. */
   readonly whyOverruled: string | undefined;
 }
 
-/** @returns the next state, or why the command is refused */
+/** @returns the next state, or the reason why the command is rejected */
 export function commanded(spec: RolloutSpec, command: Command): RolloutSpec | string {
   const { action, by, service, members, wallMs } = command;
   if (isOver(spec)) return afterEnd(spec, command);
@@ -36,7 +36,7 @@ export function commanded(spec: RolloutSpec, command: Command): RolloutSpec | st
 function afterEnd(spec: RolloutSpec, command: Command): RolloutSpec | string {
   const { action, service, by } = command;
   const already = `the rollout of ${service} is ${spec.state} already`;
-  // A pipeline's clean-up may abort what has failed already, and must not take back what has not.
+  // A pipeline's cleanup may abort a rollout that has already failed, but must not revert a successful rollout.
   if (!hasArrived(spec))
     return action === "abort" || action === "undo" ? spec : `${already}; start another one`;
   if (action === "promote") return spec;

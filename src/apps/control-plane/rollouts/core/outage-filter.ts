@@ -2,7 +2,7 @@ import type { ConnectionCounts } from "../../../../core/telemetry/connection-cou
 import { type Samples, totalOf } from "./sample.ts";
 import { SIDES, type Side, type Version } from "./step-traffic.ts";
 
-/** The requests of one instance in one report. */
+/** The request samples of one instance from one traffic report. */
 export interface Counted {
   readonly side: Side;
   readonly version: Version;
@@ -25,13 +25,13 @@ interface Tally {
 
 type Tallies = Record<Version, Tally>;
 
-/** An outage begins and ends inside a report, and agents report at different moments. Batches this close to it are affected too. */
+/** Batches this close to an outage are excluded too, because outages and agents' reports are not aligned in time. */
 const MARGIN_MS = 3_000;
 
-/** A service with little traffic needs several batches to show an outage. */
+/** The number of batches examined together, because a low-traffic service needs several to show an outage. */
 const MAX_COMBINED = 5;
 
-/** Fewer failures of the old version may be its usual errors. */
+/** Fewer failures of the old version may be its normal errors rather than an outage. */
 const MIN_FAILURES = 3;
 
 /** The error rates at which a version counts as down, and as degraded. */
@@ -43,7 +43,7 @@ const [DOWN, DEGRADED] = [0.9, 0.1];
  */
 export class OutageFilter {
   #held: Batch[] = [];
-  /** Newest first. */
+  /** The totals of the latest batches, newest first. */
   #recent: Record<Side, Tallies>[] = [];
   #outageAtMs = Number.NEGATIVE_INFINITY;
 
@@ -52,9 +52,9 @@ export class OutageFilter {
   }
 
   /**
-   * A batch with failures is held until it is known not to be the start of an outage.
+   * Filters a batch. A batch with failures is held until it is known not to be the start of an outage.
    * @param percent the new version's share, below 100
-   * @returns the batches that now count, in their order
+   * @returns the batches to include in the comparison, in order
    */
   pass(batch: Batch, percent: number): Batch[] {
     const { atMs: nowMs } = batch;
@@ -91,12 +91,12 @@ function isSpillover({ fresh, old }: Tallies, percent: number): boolean {
   const standardError = Math.sqrt(ratio * (fresh.requests + old.requests));
   const isDiverted = excess > Math.max(MIN_FAILURES, 3 * standardError) && excess <= 2 * old.failed;
   const isShared = rateOf(old) >= DEGRADED && rateOf(fresh) >= rateOf(old) / 2;
-  // A version that does not even answer its own share has a fault of its own.
+  // A version that does not even answer its own share of the requests is itself faulty.
   const answersShare = fresh.requests - fresh.failed >= (ratio * (old.requests - old.failed)) / 2;
   return isDiverted && isShared && answersShare;
 }
 
-/** A version without requests has shown no sign of working. */
+/** Returns the failure rate; 1 without requests, because nothing shows that the version works. */
 function rateOf({ requests, failed }: Tally): number {
   return requests === 0 ? 1 : failed / requests;
 }

@@ -4,7 +4,7 @@ import type { Side } from "./step-traffic.ts";
 
 /** The recent traffic of some instances. */
 export interface Use {
-  /** Attempts and connections that ended. */
+  /** The number of finished attempts and closed connections. */
   ended: number;
   /** The sum of the open requests and connections over all reports, which come once a second. */
   openSeconds: number;
@@ -19,7 +19,7 @@ export function isLongLived({ ended, openSeconds }: Use): boolean {
   return openSeconds > LONG_LIVED_SECONDS * ended;
 }
 
-/** Where a service's traffic really went during the last 10 to 15 seconds, whatever the rollout's share is. */
+/** Tracks each instance's actual traffic during the last 10 to 15 seconds, regardless of the rollout's share. */
 export class RecentUse {
   readonly #fromMs: number;
   readonly #window = new SlidingWindow<Slice>({
@@ -44,7 +44,7 @@ export class RecentUse {
     }
   }
 
-  /** Callers and instances may both report a request, so the larger count of each instance is used. */
+  /** Sums the instances' traffic. Callers and instances may both report a request, so the larger count is used. */
   of(instances: readonly { readonly id: string }[], nowMs: number): Use {
     const sum = { ended: 0, openSeconds: 0 };
     for (const { callers, served } of this.#window.slices(nowMs)) {

@@ -21,18 +21,18 @@ export const ROLLOUT_STATES = [
 export type RolloutState = (typeof ROLLOUT_STATES)[number];
 
 export interface RolloutSettings extends Tolerance, Pick<RolloutTraffic, "sticky"> {
-  /** Rising shares in percent; the last is 100. */
+  /** The new version's traffic share at each step, in percent and ascending; the last is 100. */
   readonly steps: readonly number[];
-  /** The least time of a step. */
+  /** The minimum duration of a step. */
   readonly stepTimeMs: number;
-  /** After this time without a verdict, a step counts as stalled. It goes on all the same. */
+  /** After this time without a verdict, a step is reported as stalled but continues. */
   readonly stepTimeoutMs: number;
 }
 
-/** What an operator asks for. */
+/** The target version and settings that an operator requests. */
 export interface RolloutPlan extends RolloutSettings, Pick<RolloutTraffic, "to"> {}
 
-/** All that a new leader needs. Agents route by the same document, so that state and share cannot disagree. */
+/** A rollout's complete stored state. Agents route by the same document, so state and share cannot disagree. */
 export interface RolloutSpec extends RolloutPlan, RolloutTraffic {
   readonly state: RolloutState;
   /** Index into `steps`. */
@@ -40,10 +40,10 @@ export interface RolloutSpec extends RolloutPlan, RolloutTraffic {
   /** In milliseconds since 1970. */
   readonly startedAtMs: number;
   readonly changedAtMs: number;
-  /** Why it is over; before that, why it went back from the last step. */
+  /** Why the rollout ended or, while it is in progress, why it stepped back from the last step. */
   readonly reason?: string | undefined;
   readonly baseline?: Baseline | undefined;
-  /** Only under a Policy: the versions in service besides `to`. Any other waits for its rollout. */
+  /** Set only under a Policy: the versions in service besides `to`. Any other version waits for its rollout. */
   readonly from?: readonly Labels[] | undefined;
 }
 
@@ -59,7 +59,7 @@ export function isOver({ state }: RolloutSpec): boolean {
   return state !== "delivering" && state !== "observing" && state !== "paused";
 }
 
-/** It is over, and its version is in service. */
+/** Whether the rollout has ended with the new version in service. */
 export function hasArrived({ state }: RolloutSpec): boolean {
   return state === "promoted" || state === "adopted";
 }

@@ -6,23 +6,23 @@ import { works } from "./versions.ts";
 /** For how long one version may have no healthy instance while the other has. */
 const MAX_GONE_MS = 60_000;
 
-/** In milliseconds; 0 for what is not so. */
+/** How long each version has lacked a healthy instance, in milliseconds; 0 if the condition does not hold. */
 export interface Absences {
   /** The new version has never had a healthy instance, although the old version has one. */
   readonly neverMs: number;
-  /** It had one, and only the old version has now. */
+  /** The new version has lost its healthy instances, while the old version has one. */
   readonly freshGoneMs: number;
-  /** Only the new version has one. */
+  /** Only the new version has a healthy instance. */
   readonly oldGoneMs: number;
 }
 
-/** What the leader knows of a rollout that is not over. */
+/** The leader's inputs for advancing a rollout in progress. */
 export interface RolloutFacts extends RolloutContext, Absences {
   readonly nowMs: number;
   readonly traffic: StepTraffic;
-  /** Every agent goes by the stored revision. */
+  /** Every agent has applied the stored revision. */
   readonly isDelivered: boolean;
-  /** The service's Route decides the share. */
+  /** The service's Route overrides the rollout's traffic share. */
   readonly isOverruled: boolean;
 }
 
@@ -33,7 +33,7 @@ export function comparisonOf(spec: RolloutSpec, traffic: StepTraffic, nowMs: num
       errorIncrease: spec.errorIncrease,
       latencyRatio: spec.latencyRatio,
       baseline: spec.step === last ? (spec.baseline ?? NO_BASELINE) : undefined,
-      // Small shares would take very long to show each operation.
+      // Require each operation to pass only in the second-last step: small shares would take too long.
       needsEach: spec.step === last - 1,
     },
     nowMs,
@@ -49,11 +49,11 @@ export function lacksEvidence(
   return kind === "undecided" || (kind === "pass" && traffic.time.hasStopped(nowMs));
 }
 
-/** @returns `undefined` when it stays as it is */
+/** @returns the rollout's next state; `undefined` if it does not change */
 export function advanced(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | undefined {
   const { wallMs: changedAtMs, nowMs, traffic, members } = facts;
   const { verdict } = comparisonOf(spec, traffic, nowMs);
-  // While it is all that works, a worse version stays.
+  // A failing version is not rolled back while the old version has no healthy instance.
   if (verdict.kind === "fail" && works(spec, "old", members))
     return failed(spec, verdict.why, facts);
   const absent = afterAbsence(spec, lacksEvidence(verdict, traffic, nowMs), facts);
@@ -67,7 +67,7 @@ export function advanced(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | 
   return isLast ? promoted(spec, "every step passed", facts) : atStep(spec, spec.step + 1, facts);
 }
 
-/** At 100 %, the cause may be a dependency or a change of the load. So both versions run side by side once more. */
+/** Rolls back. A first failure at 100 % only repeats the previous step, because a dependency or load may be the cause. */
 function failed(spec: RolloutSpec, why: string, facts: RolloutFacts): RolloutSpec {
   const isAlone = spec.step === spec.steps.length - 1;
   if (!isAlone || spec.reason !== undefined) return withdrawn(spec, "rolled-back", why, facts);
@@ -87,7 +87,7 @@ function afterAbsence(
   if (facts.neverMs >= spec.stepTimeoutMs)
     return rolledBack("no instance of the new version became healthy within the step's timeout");
   if (facts.oldGoneMs < MAX_GONE_MS) return undefined;
-  // It has all requests anyway.
+  // The new version receives all requests anyway, so skip to the last step.
   const last = spec.steps.length - 1;
   if (spec.step < last) return atStep(spec, last, facts);
   const isStalled = isUndecided && facts.nowMs - facts.traffic.sinceMs >= spec.stepTimeoutMs;

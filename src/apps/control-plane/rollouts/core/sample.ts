@@ -1,15 +1,15 @@
 import { halfBucketBoundMs } from "../../../../core/telemetry/latency-histogram.ts";
 
-/** The requests that one version ended. */
+/** Statistics of the requests that one version finished. */
 export interface Sample {
   readonly requests: number;
-  /** All but successes and client errors. */
+  /** The number of requests that ended in neither success nor a client error. */
   readonly failed: number;
-  /** Of the successes, by half bucket of the latency histogram; empty ones at the end may be missing. */
+  /** The latency histogram of the successes, by half bucket. Trailing empty buckets may be omitted. */
   readonly latency: readonly number[];
 }
 
-/** By operation. `""` stands for connections, and for requests whose operation is not known. */
+/** Samples by operation. The key `""` holds connections, and requests whose operation is unknown. */
 export type Samples = ReadonlyMap<string, Sample>;
 
 export const NO_SAMPLE: Sample = { requests: 0, failed: 0, latency: [] };
@@ -34,14 +34,14 @@ export function merged(a: Samples, b: Samples): Samples {
   return all;
 }
 
-/** The successes in the half buckets from `first` on. */
+/** Counts the successes in the latency half buckets from index `first` on. */
 export function successesOf({ latency }: Sample, first = 0): number {
   let count = 0;
   for (let i = first; i < latency.length; i++) count += latency[i] ?? 0;
   return count;
 }
 
-/** Within 10 %; 0 without successes. */
+/** Estimates a latency quantile to within 10 %; 0 without successes. */
 export function quantileMs(sample: Sample, quantile: number): number {
   const rank = quantile * successesOf(sample);
   if (rank === 0) return 0;

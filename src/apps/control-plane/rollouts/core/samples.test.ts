@@ -8,7 +8,7 @@ import { DEFAULT_PLAN } from "./rollout-spec.ts";
 import type { Samples } from "./sample.ts";
 import { samplesOf } from "./samples.ts";
 
-/** 300 requests that end so in turn; 0 for one that is abandoned. Only successes take time. */
+/** Builds 300 requests that cycle through `statuses`, where 0 means abandoned. Only successes have a latency. */
 function version(statuses: readonly number[], retriedCount = 0): Samples {
   const counter = new RequestCounter();
   const attempts = { succeeded: 0, failed: retriedCount, cancelled: 0 };
@@ -35,6 +35,6 @@ test.each([
   ["fails everything too", version([500]), version([500]), "undecided"],
   ["has as many client errors", version([200, 200, 404]), version([200, 200, 404]), "pass"],
   ["has only client errors too", version([404]), version([404]), "pass"],
-])("a version that %s", (_, fresh, old, kind) => {
+])("reported traffic yields the expected verdict for a version that %s", (_, fresh, old, kind) => {
   expect(judge(fresh, old, DEFAULT_PLAN).kind).toBe(kind);
 });

@@ -6,15 +6,15 @@ import type { RequestCount, ServiceTraffic } from "../../../../core/telemetry/tr
 import type { Sample, Samples } from "./sample.ts";
 
 /**
- * The requests that ended at each instance. An attempt that failed there and was retried counts against it too: at 100 %
- * no other version would take the retry.
+ * Converts a traffic report to samples per instance. A failed attempt that was retried also counts against its
+ * instance, because at 100 % no other version would receive the retry.
  */
 export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Samples][] {
   const all = traffic.requests;
   const rowsAt = Map.groupBy(all, ({ endpoint }) => endpoint);
   return traffic.endpoints.map((attempts) => {
     const own = rowsAt.get(attempts.id) ?? [];
-    // The rows of a very large report lose their endpoint.
+    // A very large report omits the endpoint from its rows.
     const isWhole = countOf(own) >= attempts.succeeded - attempts.clientErrors;
     const rows = isWhole ? own : requestsOfAttempts([attempts]);
     const lastFailures = rows.filter(({ outcome: how }) => !isAnswered(how) && how !== "abandoned");
@@ -24,7 +24,7 @@ export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Samples
   });
 }
 
-/** Reports do not name the operation of an attempt, so these are divided as the service's requests are. */
+/** Distributes retried attempts over the operations in proportion to the requests, because reports omit the operation. */
 function retriedRows(count: number, all: readonly RequestCount[]): RequestCount[] {
   if (count <= 0) return [];
   const row = { ...RESULT_OF_ATTEMPT.failure, endpoint: "", latency: [], latencySumMs: 0 };

@@ -1,9 +1,9 @@
 /**
- * A sequential probability ratio test of the share of requests that fare badly. It may be looked at every second without
+ * A sequential probability ratio test of the share of failed or slow requests. It may be evaluated every second without
  * raising its error rate (Ville's inequality). Source: Wald, "Sequential Tests of Statistical Hypotheses", 1945.
  */
 
-/** `hits` of `count` requests. Weighted counts are not whole. */
+/** A proportion: `hits` out of `count` requests. Weighted counts may be fractional. */
 export interface Share {
   readonly hits: number;
   readonly count: number;
@@ -15,17 +15,17 @@ export interface Shares {
 }
 
 export interface Hypotheses {
-  /** A share up to this is good, however low the old version's is. */
+  /** A share of bad requests up to this value is acceptable, however low the old version's share is. */
   readonly good: number;
-  /** By how much a bad share exceeds a good one. */
+  /** The difference between an unacceptable and an acceptable share of bad requests. */
   readonly gap: number;
 }
 
-/** The old version's share is an estimate too. A failure is judged against a bound this many standard errors worse. */
+/** The standard errors added to the old version's estimated share before the new version can fail against it. */
 const CAUTION = 2;
 
 /**
- * The shares of several operations as if both versions had the same mix of them, with the counts that are as precise.
+ * Pools the shares of several operations as if both versions had the same operation mix, with effective sample sizes.
  * Sources: Mantel and Haenszel, 1959, for the weights; Kish, "Survey Sampling", 1965, for the counts.
  */
 export function pooled(parts: readonly Shares[]): Shares {
@@ -44,16 +44,16 @@ export function pooled(parts: readonly Shares[]): Shares {
   return { fresh: shareOf("fresh"), old: shareOf("old") };
 }
 
-/** The logarithm of how much likelier the new version is bad than good, in its favour where the old one's share is uncertain. */
+/** Returns the log-likelihood ratio that the new version is bad, against an upper bound of the old version's share. */
 export function evidenceOfBad({ fresh, old }: Shares, { good, gap }: Hypotheses): number {
-  // Real errors come in bursts, so that one or two say little, even against a flawless old version.
+  // Real errors come in bursts, so one or two are weak evidence even against a flawless old version.
   const base = Math.max(good, gap / 10, upperBound(old));
   return base + gap >= 1 ? 0 : logRatio(fresh, base, base + gap);
 }
 
 /**
- * The reverse, by the old version's likeliest share. Infinite where no share could be worse by the gap.
- * @param most stands for a higher share of the old version
+ * Returns the log-likelihood ratio that the new version is good; infinite if no share could be worse by the gap.
+ * @param most caps the old version's estimated share
  */
 export function evidenceOfGood(
   { fresh, old }: Shares,
@@ -68,7 +68,7 @@ function logRatio({ hits, count }: Share, good: number, bad: number): number {
   return hits * Math.log(bad / good) + (count - hits) * Math.log((1 - bad) / (1 - good));
 }
 
-/** Of Wilson's interval. */
+/** Returns the upper bound of the Wilson score interval. */
 function upperBound({ hits, count }: Share): number {
   if (count === 0) return 1;
   const square = CAUTION ** 2;

@@ -1,7 +1,7 @@
 /** A longer gap between two responses means that the traffic has stopped. Reports alone can be a few seconds late. */
 const MIN_GAP_MS = 5_000;
 
-/** A long step tolerates longer gaps, because it suits a service with little traffic. */
+/** The tolerated gap between responses, as a share of the step time. Long steps suit low-traffic services. */
 const GAP_SHARE = 0.25;
 
 /** Measures a step by the time in which the new version answered requests, because an idle version proves nothing. */
@@ -16,7 +16,7 @@ export class StepTime {
     this.#answeredAtMs = nowMs;
   }
 
-  /** For how long the new version must still answer requests. */
+  /** The remaining time for which the new version must answer requests. */
   get leftMs(): number {
     return Math.max(0, this.#leftMs);
   }

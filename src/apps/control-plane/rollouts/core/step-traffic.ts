@@ -10,12 +10,12 @@ import { connectionFailure } from "./connection-analysis.ts";
 import { merged, NO_SAMPLE, type Sample, type Samples, sumOf, totalOf } from "./sample.ts";
 import { StepTime } from "./step-time.ts";
 
-/** Where requests were counted: by the agents that sent them, or beside the instances. The two are never mixed. */
+/** Where requests were counted: by the calling agents, or at the serving instances. The two are never mixed. */
 export type Side = "callers" | "served";
 
 export const SIDES: readonly Side[] = ["callers", "served"];
 
-/** The old version's requests during the steps that have passed. At 100 % it gets none to compare with. */
+/** The old version's samples from the completed steps. Used at 100 %, when the old version receives no requests. */
 export type Baseline = Readonly<Record<Side, Sample>>;
 
 export const NO_BASELINE: Baseline = { callers: NO_SAMPLE, served: NO_SAMPLE };
@@ -27,19 +27,19 @@ export interface Comparison extends Readonly<Record<Version, Samples>> {
 }
 
 export interface Question extends Tolerance {
-  /** In place of the old version's present requests. */
+  /** If set, replaces the old version's samples of the current step. */
   readonly baseline: Baseline | undefined;
-  /** A pass needs that of each frequent operation. */
+  /** If true, each frequent operation must also pass individually. */
   readonly needsEach: boolean;
 }
 
-/** "The last minute" lasts 30 to 60 seconds. */
+/** The sliding window for "the last minute", which covers 30 to 60 seconds. */
 const LAST_MINUTE: WindowOptions<Counts> = { sliceMs: 30_000, pastSlices: 1, newSlice: noCounts };
 
-/** Callers also see what never arrives, so their counts decide, unless most requests come from others. */
+/** Callers' counts decide, because they include lost requests, unless instances count this many times more. */
 const SERVED_LEAD = 2;
 
-/** Each agent names 100 at most, but not all name the same. */
+/** Each agent reports at most 100 operations, but different agents may report different ones. */
 const MAX_OPERATIONS = 200;
 
 interface SideCounts extends Record<Version, Map<string, Sample>> {
@@ -57,13 +57,13 @@ function noCounts(): Counts {
   return { callers: side(), served: side() };
 }
 
-/** What both versions were asked during one step of a rollout. */
+/** The request statistics of both versions during one step of a rollout. */
 export class StepTraffic {
   readonly sinceMs: number;
   readonly time: StepTime;
   readonly #stepTimeMs: number;
   readonly #all = noCounts();
-  /** The baseline by operation, as far as this replica has counted it. */
+  /** The baseline by operation, limited to the requests that this replica has counted. */
   #earlier: Readonly<Record<Side, Samples>> = { callers: new Map(), served: new Map() };
   #earlierConnections: Record<Side, ConnectionCounts> = {
     callers: NO_CONNECTIONS,
@@ -79,7 +79,7 @@ export class StepTraffic {
     this.#recent = new SlidingWindow(LAST_MINUTE, nowMs);
   }
 
-  /** New counts with the same baseline, for a step whose requests so far cannot be compared. */
+  /** Returns empty counts with the same baseline, for a step whose requests so far cannot be compared. */
   restarted(nowMs: number): StepTraffic {
     const next = new StepTraffic(this.#stepTimeMs, nowMs);
     next.#earlier = this.#earlier;
@@ -88,7 +88,7 @@ export class StepTraffic {
     return next;
   }
 
-  /** New counts, for which the old version's requests so far are part of the baseline. */
+  /** Returns empty counts whose baseline includes the old version's requests so far. */
   next(nowMs: number): StepTraffic {
     const next = this.restarted(nowMs);
     const earlier = (side: Side): Samples => merged(this.#earlier[side], this.#all[side].old);
@@ -141,7 +141,7 @@ export class StepTraffic {
     };
   }
 
-  /** The last minute is judged apart, because a long good time would hide a version that breaks. */
+  /** The last minute is judged separately, because a long healthy period would mask a version that breaks. */
   #compare(side: Side, { baseline, needsEach, ...tolerance }: Question, nowMs: number): Comparison {
     // A replica that started during the rollout has only the stored sum of all operations.
     const stored = baseline?.[side];

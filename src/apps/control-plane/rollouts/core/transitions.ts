@@ -12,7 +12,7 @@ import {
   withRole,
 } from "./versions.ts";
 
-/** How rollouts begin and end, for commands and verdicts alike. */
+/** The inputs for starting or ending a rollout, whether by a command or by a verdict. */
 
 export interface RolloutContext {
   readonly wallMs: number;
@@ -21,7 +21,7 @@ export interface RolloutContext {
   readonly seen?: readonly Labels[];
 }
 
-/** @param former the service's last rollout, which is over. What it retired stays so. */
+/** @param former the service's previous, finished rollout. The versions that it retired stay retired. */
 export function started(
   plan: RolloutPlan,
   former: RolloutSpec | undefined,
@@ -30,7 +30,7 @@ export function started(
   const { to } = plan;
   const kept = apartFrom(to, former?.retired ?? [], members);
   const known = former?.from && [...former.from, ...(hasArrived(former) ? [former.to] : [])];
-  // A team went back by deploying the replaced version again. Without it, the new one would get all requests at once.
+  // Detect a manual redeployment of the replaced version. If it stayed retired, the new version would get all requests.
   const isBack =
     former?.state === "promoted" &&
     withRole({ to, retired: kept, from: known }, "old", members).length === 0;
@@ -43,13 +43,13 @@ export function started(
     ...{ state: "delivering", step: 0, percent: plan.steps[0] },
     retired: without(kept, serving),
     from: known && without(distinct([...known, ...serving]), [to]),
-    // It identifies the rollout, and orders it after the former one whatever the clocks say.
+    // The start time identifies the rollout, and orders it after the previous rollout despite clock skew.
     startedAtMs: Math.max(wallMs, (former?.startedAtMs ?? -1) + 1),
     changedAtMs: wallMs,
   };
 }
 
-/** Retires the old versions. Later ones get requests as they would without a rollout. */
+/** Ends the rollout and retires the old versions. Later versions receive requests as if there were no rollout. */
 export function promoted(spec: RolloutSpec, reason: string, context: RolloutContext): RolloutSpec {
   const { members, seen = [] } = context;
   const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", members));
@@ -58,7 +58,7 @@ export function promoted(spec: RolloutSpec, reason: string, context: RolloutCont
   return { ...ended(spec, reason, context), state: "promoted", retired, from: spec.from && [] };
 }
 
-/** Retires the new version. */
+/** Ends the rollout and retires the new version. */
 export function withdrawn(
   spec: RolloutSpec,
   state: "rolled-back" | "aborted",
@@ -72,12 +72,12 @@ export function withdrawn(
   };
 }
 
-/** Retires nothing, because nothing was compared. */
+/** Ends the rollout without retiring any version, because no comparison took place. */
 export function adopted(spec: RolloutSpec, reason: string, context: RolloutContext): RolloutSpec {
   return { ...ended(spec, reason, context), state: "adopted" };
 }
 
-/** The rollout before its promotion retired these versions. */
+/** Returns the rollout with the `replaced` versions no longer retired, to undo a promotion. */
 export function withRevived(spec: RolloutSpec, replaced: readonly Labels[]): RolloutSpec {
   const from = spec.from && distinct([...spec.from, ...replaced]);
   return { ...spec, retired: without(spec.retired ?? [], replaced), from };

@@ -7,12 +7,12 @@ import type { RolloutSpec } from "./rollout-spec.ts";
 
 export type Member = Pick<Endpoint, "metadata" | "state" | "weight" | "firstRegistered">;
 
-/** `waiting`: a Policy has not begun its rollout yet. */
+/** An instance's role in a rollout. `fresh`: the new version. `waiting`: its automatic rollout has not begun. */
 export type Role = "fresh" | "old" | "retired" | "waiting";
 
 type Roles = Pick<RolloutSpec, "to" | "retired" | "from">;
 
-/** Agents test every instance against each. Beyond it, the oldest without instances are forgotten. */
+/** Limited because agents match every instance against each retired version. The oldest unused ones are dropped. */
 const MAX_RETIRED = 50;
 
 export function roleOf({ to, retired = [], from }: Roles, metadata: Metadata): Role {
@@ -42,7 +42,7 @@ export function membersOf<One extends Member>(labels: Labels, members: readonly 
   return members.filter(({ metadata }) => hasLabels(metadata, labels));
 }
 
-/** The values that instances have under these keys; the version that appeared last comes last. */
+/** Returns the instances' distinct label values for `keys`, in order of first registration. */
 export function versionsOf(keys: readonly string[], members: readonly Member[]): Labels[] {
   return distinct(
     members
@@ -60,7 +60,7 @@ export function without(all: readonly Labels[], others: readonly Labels[]): Labe
   return all.filter((labels) => !texts.has(labelsText(labels)));
 }
 
-/** Those that do not take in the version `to`, as `track=canary` would take in `version=v3`. */
+/** Drops the selectors that match an instance of `to`, as `track=canary` might match an instance of `version=v3`. */
 export function apartFrom(
   to: Labels,
   all: readonly Labels[],
@@ -70,7 +70,7 @@ export function apartFrom(
   return without(all, [to]).filter((labels) => membersOf(labels, fresh).length === 0);
 }
 
-/** The last that was retired comes last. */
+/** Returns the retired versions with `more` appended, oldest first and limited in number. */
 export function retiring(
   { retired = [] }: Pick<RolloutSpec, "retired">,
   more: readonly Labels[],

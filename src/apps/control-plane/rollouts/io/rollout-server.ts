@@ -8,7 +8,7 @@ import { durationToMs } from "../../../../io/wire/duration.ts";
 import { ROLLOUT_ACTIONS } from "../core/commands.ts";
 import type { RolloutService } from "../ports/rollout-service.ts";
 
-/** `weir.v1.RolloutService`. */
+/** Implements `weir.v1.RolloutService`. */
 export function rolloutService(rollouts: RolloutService): GrpcService {
   const idOf = (requestId: string): string =>
     changeFromWire({ requestId, etag: "", validateOnly: false }).requestId;

@@ -4,7 +4,7 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { RolloutAction } from "../core/commands.ts";
 import type { GivenSettings, RolloutPlan } from "../core/rollout-spec.ts";
 
-/** `weir.v1.RolloutService`. Methods throw MeshError. A change that is repeated with its `requestId` is made once. */
+/** The API behind `weir.v1.RolloutService`. Methods throw MeshError. Changes are idempotent by `requestId`. */
 export interface RolloutService {
   start(
     caller: Principal,
@@ -19,6 +19,6 @@ export interface RolloutService {
     requestId: string,
   ): Promise<RolloutStatus>;
   get(caller: Principal, service: ServiceKey): Promise<RolloutStatus>;
-  /** Without the agents that each waits for. @param namespace `""` for all */
+  /** Lists the statuses without their pending agents. @param namespace `""` for all */
   list(caller: Principal, namespace: string): RolloutStatus[];
 }

@@ -13,17 +13,17 @@ const INCOMPLETE =
 
 interface Overlap {
   readonly guarded: Match<Rule>;
-  /** It takes precedence. */
+  /** The match that takes precedence over `guarded`. */
   readonly rival: Match<Rule>;
   readonly lost: readonly FilterField[];
 }
 
-/** The alarms ask for every Route at each evaluation. */
+/** Caches the results, because each evaluation of the alarms checks every Route. */
 const cache = new WeakMap<ServiceRules, readonly string[]>();
 
 /**
- * Names each rule that takes requests from a guarded rule without having the same protection, with an example request.
- * If the overlap can be neither shown nor ruled out, the rule is named without an example.
+ * Describes each rule that captures a guarded rule's requests without the same protection, with an example request. If
+ * the overlap can be neither proved nor ruled out, the rule is reported without an example.
  */
 export function bypassedGuards(rules: ServiceRules): readonly string[] {
   const lines = cache.get(rules) ?? describeAll(rules);
