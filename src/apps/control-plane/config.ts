@@ -112,12 +112,15 @@ const NO_CA =
 
 export type ServerConfig = z.infer<typeof schema>;
 
-/** What a state directory says of a replica that runs a NATS server. */
+/** Reads a replica's NATS membership from its state directory; `undefined` if it runs no NATS server. */
 type NatsMemberReader = (
   stateDir: string,
 ) => { replicaId: string; address: string; cluster: string } | undefined;
 
-/** A replica that runs a NATS server has other defaults: it keeps state, and the other machines reach it. */
+/**
+ * Parses the settings. A replica that runs its own NATS server defaults to a state directory and a public listen
+ * address.
+ */
 function withOwnNats(
   raw: RawSettings,
   isInitialised: (stateDir: string) => boolean,
@@ -144,7 +147,7 @@ function withOwnNats(
   return { ...parsed, violations: ownNatsViolations(parsed, natsMember?.cluster) };
 }
 
-/** All interfaces, unless the cluster is on loopback. */
+/** Returns the default listen address: all interfaces, unless the cluster runs on loopback. */
 function defaultListen(advertised: string | undefined, token = ""): string {
   const [first = "0.0.0.0"] = parseJoinToken(token)?.addresses ?? [];
   const known = advertised || joinHostPort(hostOf(first), DEFAULT_PORT);
@@ -152,7 +155,7 @@ function defaultListen(advertised: string | undefined, token = ""): string {
   return isLoopback(known) ? known : joinHostPort(isIPv6(host) ? "::" : "0.0.0.0", port);
 }
 
-/** @param name of the cluster, if this replica has joined it */
+/** @param name the cluster's stored name, if this replica has already joined */
 function ownNatsViolations(
   { settings, placeOf }: ParsedSettings<ServerConfig>,
   name = settings.cluster,
@@ -189,7 +192,7 @@ export function serverConfigFrom(
     ...(nacosHttp && { nacosHttp }),
   };
   const { stateDir, join } = settings;
-  // Its ports refuse strangers from other machines, unless `insecure` allows them.
+  // With a CA, the ports reject unauthenticated remote callers, unless `insecure` is set.
   const hasCa =
     stateDir !== undefined &&
     ((join ?? settings.kubernetesFounder) !== undefined || isInitialised(stateDir));

@@ -1,25 +1,25 @@
-/** How far a replica can speak for its cluster. */
+/** A replica's connectivity to its peers, which determines whether its state is authoritative. */
 export interface Contact {
-  /** It hears too few of the others, or none hears it: it may lack their changes, and they may lack its own. */
+  /** Whether the replica receives from too few peers, or no peer receives from it. Either side may lack changes. */
   readonly isCutOff: boolean;
-  /** It has just started, and has met neither a peer nor JetStream: its NATS server may be the one that is cut off. */
+  /** Whether the replica just started and has reached neither a peer nor JetStream. Its NATS server may be partitioned. */
   readonly mayBeApart: boolean;
-  /** It is cut off, and no other replica's port responds either: what else it cannot reach may be well. */
+  /** Whether the replica is cut off and no peer's port responds. Its failed probes are then unreliable. */
   readonly isOffline: boolean;
-  /** For how long it has been cut off; 0 while it is not. */
+  /** How long the replica has been cut off; 0 if it is not. */
   readonly cutOffMs: number;
   /**
-   * A client that is silent here is not speaking to another replica instead: all have been heard for some seconds,
-   * apart from those whose port is closed, or that have been silent for ten minutes.
+   * Whether all peers have been reachable for several seconds, so that a silent client cannot be using an unreachable
+   * replica. Ignores peers whose port is closed or that have been silent for ten minutes.
    */
   readonly hearsAll: boolean;
-  /** The same, also for those, until they are forgotten after a day. */
+  /** Like `hearsAll`, but also requires stopped and long-silent peers, until they are forgotten after a day. */
   readonly hearsEveryone: boolean;
-  /** Whether the clients of all replicas can learn of what this one changed at that time (monotonic). */
+  /** Whether a change that this replica made at `changedAtMs` (monotonic) can reach the clients of all replicas. */
   isShared(changedAtMs: number): boolean;
 }
 
-/** Of a replica that runs alone. */
+/** The constant peer connectivity of a standalone replica. */
 export const ALONE: Contact = {
   isCutOff: false,
   mayBeApart: false,

@@ -30,7 +30,7 @@ import { nacosServices } from "./nacos/io/nacos-server.ts";
 import { nacosApi } from "./nacos/nacos-api.ts";
 import { nacosHttpApi } from "./nacos/nacos-http.ts";
 
-/** A port for programs that were written for another registry. */
+/** A listener that implements another registry's protocol. */
 interface CompatListener {
   /** `host:port` as bound. */
   readonly address: string;
@@ -45,7 +45,7 @@ interface CompatDependencies
   readonly log: Log;
   readonly softwareVersion: string;
   readonly stateFiles: StateFiles | undefined;
-  /** Counts answers by DNS. */
+  /** Counts DNS responses by code. */
   readonly dnsAnswers: Tally<DnsCode>;
 }
 
@@ -55,7 +55,7 @@ type OpenOne = (
   config: ServerConfig,
 ) => Promise<CompatListener>;
 
-/** By their settings. */
+/** The function that opens each listener, by setting name. */
 const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   dns: (listen, { registry, dnsAnswers, replicas }) =>
     startDns(listen, registry, dnsAnswers, replicas),

@@ -6,10 +6,10 @@ import type { Principal } from "../../../ports/authorizer.ts";
 import type { RegistryService, ServiceState } from "../../../ports/registry-service.ts";
 import { newestVersion } from "../discovery/change-waits.ts";
 
-/** The services of the mesh that another registry's name may be: its label, if that is valid, and then the hashed one. */
+/** The service keys to which another registry's name can map: the plain label (if valid), then the hashed name. */
 export type Candidates = readonly [ServiceKey, ServiceKey?];
 
-/** The service for a new instance: the label, unless the same registry's clients use that for another name. */
+/** Selects the service for a new instance: the plain label, unless another name of the same registry uses it. */
 export function serviceFor(
   registry: Pick<RegistryService, "holderOf">,
   [plain, hashed = plain]: Candidates,
@@ -21,9 +21,12 @@ export function serviceFor(
 }
 
 export interface NamedViews {
-  /** Of those that exist; none while the replica awaits its peers, because a short list would replace a client's whole one. */
+  /**
+   * The views of the candidates that exist. Empty while the replica awaits its peers, because clients would accept an
+   * incomplete list.
+   */
   readonly views: readonly ServiceView[];
-  /** Changes whenever one of them does, or what the replica can vouch for. */
+  /** Changes when a candidate service changes, or when the replica's sync state changes. */
   readonly version: number;
   readonly isComplete: boolean;
 }
@@ -31,7 +34,7 @@ export interface NamedViews {
 /** `undefined` for a service that does not exist. */
 type States = readonly (ServiceState | undefined)[];
 
-/** The candidates when `known` is not their version: at once, at the next change, or when `signal` aborts. */
+/** Returns the candidates' views. If their version equals `known`, first waits for a change or for `signal` to abort. */
 export async function viewsSince(
   registry: RegistryService,
   caller: Principal,

@@ -1,21 +1,21 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { Follower } from "../../../ports/follower.ts";
 
-/** A reader that is further behind looks at all services. */
+/** The log's capacity. A reader that is further behind must scan all services. */
 const MAX_CHANGES = 1_024;
 
-/** Which services changed lately, so that an index need not look at the others. */
+/** A log of recently changed services, so that indexes can update incrementally. */
 export class ChangeLog implements Follower {
   readonly #changes: { readonly view: ServiceView; readonly version: number }[] = [];
   /** All changes after this version are in the log. */
   #floor: number;
 
-  /** @param version the present one */
+  /** @param version the current discovery version */
   constructor(version: number) {
     this.#floor = version;
   }
 
-  /** @returns `undefined` when the log does not reach back that far */
+  /** @returns the services changed after `version`, or `undefined` if the log does not reach back that far */
   since(version: number): ServiceView[] | undefined {
     if (version < this.#floor) return undefined;
     const start = this.#changes.findLastIndex((change) => change.version <= version) + 1;

@@ -2,7 +2,7 @@ import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 
-/** Waits for any service: no service has this key. */
+/** The key under which requests wait for a change to any service. No real service has this key. */
 const ANY = "" as ServiceKey;
 
 /** Long polling: answers requests that wait for a service's next version. */
@@ -42,7 +42,7 @@ export class ChangeWaits implements Follower {
     return this.#end(ANY) || isHeard;
   }
 
-  /** What is missing is gone from now on: that changes every answer that said otherwise. */
+  /** Wakes all waiting requests, because results become authoritative once the replica is complete. */
   completed(): void {
     for (const key of [...this.#waits.keys()]) this.#end(key);
   }
@@ -61,7 +61,10 @@ export class ChangeWaits implements Follower {
     this.#isFollowing = true;
   }
 
-  /** @returns whether any request waited */
+  /**
+   * Wakes the requests that wait for `key`.
+   * @returns whether any request was waiting
+   */
   #end(key: ServiceKey): boolean {
     const waits = this.#waits.get(key);
     this.#waits.delete(key);
@@ -83,7 +86,7 @@ export class ChangeWaits implements Follower {
   }
 }
 
-/** Grows with every change of the service's endpoints or defaults. */
+/** Returns a version that increases with every change to the service's endpoints or defaults. */
 export function newestVersion({ version, serviceVersion }: ServiceView): number {
   return Math.max(version, serviceVersion);
 }

@@ -21,7 +21,7 @@ beforeEach(() => {
   });
 });
 
-test("the first change is sent at once, and later ones of the same moment together", () => {
+test("the first change is sent immediately, and subsequent simultaneous changes are batched", () => {
   coalescer.changed();
   coalescer.changed();
   coalescer.changed();
@@ -32,7 +32,7 @@ test("the first change is sent at once, and later ones of the same moment togeth
   expect(toldAtMs).toHaveLength(2);
 });
 
-test("the more sending costs, the longer the pause, up to the limit", () => {
+test("the pause between sends grows with the cost of sending, up to the maximum", () => {
   costMs = 0.125;
   coalescer.changed();
   coalescer.changed();
@@ -47,7 +47,7 @@ test("the more sending costs, the longer the pause, up to the limit", () => {
   expect(toldAtMs.slice(2)).toEqual([startMs, startMs + MAX_COALESCE_MS]);
 });
 
-test("changes without a receiver may wait", () => {
+test("after a send without receivers, the next change waits for the maximum pause", () => {
   isHeard = false;
   coalescer.changed();
   coalescer.changed();

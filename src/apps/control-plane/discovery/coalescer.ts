@@ -3,16 +3,18 @@ import type { Clock } from "../../../ports/clock.ts";
 /** The longest that a change waits before it is sent. */
 export const MAX_COALESCE_MS = 2;
 
-/** The shortest pause between two sends: it joins changes of one turn of the event loop. */
+/** The shortest pause between two sends, which batches the changes of one event loop turn. */
 export const MIN_COALESCE_MS = 0.2;
 
-/** Sending takes at most a sixth of the time, unless `MAX_COALESCE_MS` cuts the pause short. */
+/**
+ * The pause as a multiple of the send time, so that sending uses at most a sixth of the time. `MAX_COALESCE_MS` caps
+ * the pause.
+ */
 const REST_FACTOR = 5;
 
 /**
- * Decides when changes are sent: the first one after a pause at once, later ones together. An update for
- * one watcher is cheap, so that the next change need not wait; for thousands of watchers, ten changes
- * cost as much as one.
+ * Batches changes: the first change after a pause is sent immediately, and later changes together. The pause grows with
+ * the cost of sending, so a single watcher gets low latency and thousands of watchers get batching.
  */
 export class Coalescer {
   readonly #clock: Clock;
@@ -20,13 +22,16 @@ export class Coalescer {
   #readyAtMs = Number.NEGATIVE_INFINITY;
   #cancel: (() => void) | undefined;
 
-  /** @param tell sends what changed; returns false when it had no receiver, so that the next change can wait */
+  /** @param tell sends the changes; returns false if there was no receiver, which lengthens the next pause */
   constructor(clock: Clock, tell: () => boolean) {
     this.#clock = clock;
     this.#tell = tell;
   }
 
-  /** Something changed. @param isUrgent sends it now */
+  /**
+   * Schedules a send.
+   * @param isUrgent sends immediately
+   */
   changed(isUrgent = false): void {
     if (isUrgent) {
       this.#run();

@@ -12,7 +12,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 import { Coalescer } from "./coalescer.ts";
 
-/** The weight that clients get for an endpoint as it was registered. */
+/** Computes the effective weight of a registered endpoint. */
 type Weigh = (key: ServiceKey, registered: Endpoint) => number;
 
 interface AttachedResources {
@@ -25,18 +25,18 @@ export class Discovery implements RegistryObserver, FollowedServices {
   readonly epoch: number;
   version = 0;
   isSettled = false;
-  /** It has the instances from before its start: from a settled peer, or from its disk when it runs alone. */
+  /** Whether the replica has loaded the pre-restart instances, from a settled peer or (if standalone) from disk. */
   isRestored = false;
-  /** In a cluster, until it first has the instances of its peers, or gives up waiting: its disk holds only those that it owned. */
+  /** True until a clustered replica receives its peers' instances or times out. Its disk holds only its own instances. */
   awaitsPeers = false;
   #isCutOff = false;
   readonly #services = new Map<ServiceKey, PublishedService>();
   readonly #staged = new Set<PublishedService>();
-  /** Operators' policies, also of services that no instance has registered. */
+  /** Operators' policies by service, including services without registered instances. */
   readonly #overrides = new Map<ServiceKey, PolicyOverrides>();
-  /** The resources that agents receive, likewise. */
+  /** The resources that agents receive, by service, including services without registered instances. */
   readonly #resources = new Map<ServiceKey, AttachedResources>();
-  /** Services that exist because of their resources, whatever the registry knows. */
+  /** Services that exist because of their resources, even without registered instances. */
   readonly #virtual = new Set<ServiceKey>();
   readonly #followers: Follower[] = [];
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
@@ -52,7 +52,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     this.#coalescer = new Coalescer(clock, () => this.#flush());
   }
 
-  /** `follower` receives every change from now on. */
+  /** Subscribes `follower` to all subsequent changes. */
   follow(follower: Follower): void {
     this.#followers.push(follower);
   }
@@ -61,7 +61,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     return this.#isCutOff;
   }
 
-  /** False while a service that is not listed may exist all the same. */
+  /** Whether the replica's view is authoritative: a service that is not listed does not exist. */
   get isComplete(): boolean {
     return this.isSettled && !this.#isCutOff;
   }
@@ -80,7 +80,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
 
   removed(record: InstanceRecord, reason: RemovalReason): void {
     const { id, registrationId } = record.instance;
-    // Only an expired process can return, and agents must tell its return from a replica that lags.
+    // An expired instance may return. The version lets agents distinguish that from a lagging replica's stale data.
     const version = reason === "expired" && { contentVersion: record.endpoint.contentVersion };
     this.#stage(record.service.key).stage({ id, registrationId, reason, ...version });
     this.#isUrgent = true;
@@ -97,7 +97,10 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (!this.#virtual.has(key)) this.#stage(key).stageEnd();
   }
 
-  /** An operator's policy overrides what instances registered; `undefined` removes it. `publish` sends the change. */
+  /**
+   * Sets the operator's policy, which overrides registered defaults; `undefined` removes it. `publish` sends the
+   * change.
+   */
   overrule(key: ServiceKey, overrides: PolicyOverrides | undefined): void {
     if (overrides === undefined) this.#overrides.delete(key);
     else this.#overrides.set(key, overrides);
@@ -112,12 +115,12 @@ export class Discovery implements RegistryObserver, FollowedServices {
     this.#weightOf = weigh;
   }
 
-  /** These endpoints have the weight 0 from their first publication on, so they get requests only while no other can. */
+  /** Sets the predicate for endpoints that are published with weight 0, and so get requests only as a last resort. */
   withholdWith(isWithheld: (key: ServiceKey, registered: Endpoint) => boolean): void {
     this.#isWithheld = isWithheld;
   }
 
-  /** Asks for the weights of a service again. `publish` sends those that changed. */
+  /** Recomputes a service's weights. `publish` sends the weights that changed. */
   reweigh(key: ServiceKey): void {
     const service = this.#services.get(key);
     if (service?.stageWeights(this.#weigh)) this.#staged.add(service);
@@ -125,7 +128,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
 
   /**
    * Sets the resources in the service's record. `publish` sends the change.
-   * @param isVirtual they make the service exist without instances
+   * @param isVirtual whether the resources make the service exist without instances
    */
   attach(
     key: ServiceKey,
@@ -146,33 +149,33 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (this.#staged.size > 0) this.#coalescer.changed(this.#isUrgent);
   }
 
-  /** Sends staged changes now: all later answers include them. */
+  /** Sends staged changes immediately, so that all later responses include them. */
   commit(): void {
     if (this.#staged.size > 0) this.#coalescer.changed(true);
   }
 
-  /** Sets `isRestored`, and tells followers. */
+  /** Sets `isRestored` and notifies the followers. */
   restored(): void {
     this.commit();
     this.isRestored = true;
     for (const follower of this.#followers) follower.restored?.();
   }
 
-  /** Ends `awaitsPeers`, and tells followers. */
+  /** Clears `awaitsPeers` and notifies the followers. */
   metPeers(): void {
     this.commit();
     this.awaitsPeers = false;
     for (const follower of this.#followers) follower.restored?.();
   }
 
-  /** This replica now knows all services. */
+  /** Marks the replica as settled, and notifies the followers if that makes it complete. */
   settle(): void {
     this.commit();
     this.isSettled = true;
     if (this.isComplete) this.#completed();
   }
 
-  /** While this replica is cut off from others, a service that it does not list may exist. */
+  /** Records whether this replica is cut off from its peers, in which case an unlisted service may still exist. */
   setCutOff(isCutOff: boolean): void {
     if (isCutOff === this.#isCutOff) return;
     this.#isCutOff = isCutOff;
@@ -195,7 +198,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     return Array.from(this.#services.values(), ({ view }) => view);
   }
 
-  /** The view of a service that may never exist. It stays the same object until each `hold` has had its `release`. */
+  /** Returns a service's view, even if the service does not exist, and pins it until the matching `release`. */
   hold(key: ServiceKey): ServiceView {
     const service = this.#serviceOf(key);
     service.holders++;
@@ -213,7 +216,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     return this.#followers.flatMap((follower) => [...follower.agentsOf(service)]);
   }
 
-  /** Followers call it when an agent of the service applied a version, became idle, came or went. */
+  /** Called by followers when an agent of the service applies a version, becomes idle, connects or disconnects. */
   progressed(service: ServiceKey): void {
     for (const listener of this.#progressListeners) listener(service);
   }
@@ -240,7 +243,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     return service;
   }
 
-  /** @returns whether any agent follows what changed */
+  /** @returns whether any client follows a changed service */
   #flush(): boolean {
     this.#isUrgent = false;
     const version = ++this.version;
@@ -262,7 +265,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
 /** One service: its published view and its staged changes. */
 class PublishedService {
   readonly view: ServiceView;
-  /** How many callers need the view to stay, though no instance may ever register. */
+  /** The number of `hold` calls that pin the view, even if the service does not exist. */
   holders = 0;
   /** An instance has registered, and the registry has not forgotten the service since. */
   isRegistered = false;
@@ -304,7 +307,7 @@ class PublishedService {
     const outdated = view
       .endpoints()
       .filter((endpoint) => weigh(view.key, asRegistered(endpoint)) !== endpoint.weight);
-    // Before the changes that are staged already, which are newer.
+    // Prepended, so that the newer changes that are already staged take precedence.
     this.#changes = [...outdated.map(asRegistered), ...this.#changes];
     return outdated.length > 0;
   }
@@ -316,7 +319,8 @@ class PublishedService {
       else this.view.upsert(withWeight(change, weigh(this.view.key, change)), version);
     }
     this.#changes = [];
-    // The first registration of a service that already has resources, without defaults of its own.
+    // A service that already has resources or a policy must publish them with its first registration, even without
+    // defaults.
     const isFirst = (this.#overrides ?? resources) !== undefined && this.view.serviceVersion === 0;
     if (this.#hasNewDefaults || isFirst) {
       this.view.resources = resources?.list;
@@ -324,7 +328,7 @@ class PublishedService {
       this.view.setDefaults(withOverrides(this.#defaults, this.#overrides), version);
     }
     this.#hasNewDefaults = false;
-    // An instance may have registered since.
+    // An instance may have registered after the service's removal was staged.
     if (this.#isEnding && this.view.size === 0) this.view.forget(version);
     this.#isEnding = false;
   }

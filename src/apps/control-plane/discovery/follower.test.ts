@@ -6,7 +6,7 @@ import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 
-/** The least that another protocol needs: one agent that receives every change and reports when it is idle. */
+/** A minimal follower with one agent, which records every change and reports its requests in flight. */
 class OneAgent implements Follower {
   readonly told: string[] = [];
   readonly #discovery: FollowedServices;
@@ -37,7 +37,7 @@ class OneAgent implements Follower {
   }
 }
 
-test("another protocol receives every change, and holds up a drain until its agent is idle", async () => {
+test("a custom follower receives every change, and delays a drain until its agent is idle", async () => {
   const clock = new FakeClock();
   const { replica, discovery } = aControlPlane(clock);
   clock.advance(10);

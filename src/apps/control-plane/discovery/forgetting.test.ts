@@ -28,7 +28,7 @@ function aMesh() {
 const kindsOf = ({ updates }: TestAgent): string[] =>
   updates.map(({ kind, exists }) => (exists ? kind : "unknown"));
 
-test("a service without instances leaves the server after the retention, with its traffic and tombstones", async () => {
+test("a service without instances is removed after the retention period, with its traffic data and tombstones", async () => {
   const { clock, plane, comeAndGo } = aMesh();
   await comeAndGo("a-1");
   const names = { namespace: "default", service: "orders", source: "" };
@@ -44,7 +44,7 @@ test("a service without instances leaves the server after the retention, with it
   expect(sizes()).toEqual([0, 0, 0]);
 });
 
-test("a watcher of all services is told, holds nothing of it, and gets the service when it returns", async () => {
+test("a watcher of all services is notified of a removed service, does not pin it, and receives it when it returns", async () => {
   const { clock, plane, comeAndGo } = aMesh();
   clock.advance(10);
   const agent = new TestAgent(plane, "gateway", false);
@@ -58,7 +58,7 @@ test("a watcher of all services is told, holds nothing of it, and gets the servi
   expect(kindsOf(agent)).toEqual(["unknown", ...life, ...life]);
 });
 
-test("a watcher by name stays subscribed, and the returning service has no defaults of its former life", async () => {
+test("a watcher by name stays subscribed to a removed service, which returns without its previous defaults", async () => {
   const { clock, plane, comeAndGo } = aMesh();
   clock.advance(10);
   const [named, all] = [new TestAgent(plane, "a", false).watch(), new TestAgent(plane, "b", false)];
@@ -72,7 +72,7 @@ test("a watcher by name stays subscribed, and the returning service has no defau
 });
 
 test.each(["state", "delta"] as const)(
-  "Envoy loses the cluster of a forgotten service: %s",
+  "Envoy's cluster for a service is removed after the retention period: %s",
   async (variant) => {
     const { clock, plane, comeAndGo } = aMesh();
     await comeAndGo("a-1");

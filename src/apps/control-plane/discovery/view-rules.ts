@@ -5,14 +5,14 @@ import { withoutGuards } from "../../../core/routing/guarded-route.ts";
 import { compileRules, type ServiceRules } from "../../../core/routing/service-rules.ts";
 
 interface Compiled {
-  /** Changes when the rules do. */
+  /** A cache key that changes when the rules change. */
   readonly revisions: string;
   readonly rules: ServiceRules | undefined;
 }
 
 const compiled = new WeakMap<ServiceView, Compiled>();
 
-/** The rules in a service's record. As in agents, the former ones stay when these cannot be read. */
+/** Returns a service's compiled routing rules. As in agents, the previous rules stay in force if new ones are invalid. */
 export function rulesOf(view: ServiceView): Compiled {
   const resources = routingResources(view.resources);
   const revisions = resources.map(({ revision }) => revision).join();

@@ -269,7 +269,7 @@ describe("the Eureka application list", () => {
     expect(await listed()).toEqual(["pc-7:orders:5000 UP"]);
   });
 
-  test("has another number after each change, and answers questions for changes, too", async () => {
+  test("the Eureka list's version changes with each change, and apps/delta returns the same list", async () => {
     const numbers = new Set<string>();
     for (const instanceId of ["a", "b", "c"]) {
       await register({ instanceId });
@@ -279,7 +279,7 @@ describe("the Eureka application list", () => {
     expect(await ask("GET /eureka/apps/delta")).toEqual(await ask("GET /eureka/apps"));
   });
 
-  test("is packed for clients that can unpack it", async () => {
+  test("the Eureka list is gzipped for clients that accept gzip", async () => {
     await register();
     const packed = await ask("GET /eureka/apps", { acceptsGzip: true });
     expect(packed.headers).toEqual({ "content-encoding": "gzip" });
@@ -287,7 +287,7 @@ describe("the Eureka application list", () => {
     expect(gunzipSync(packed.body as Buffer).toString()).toBe(String(plain.body));
   });
 
-  test("is XML for clients that do not ask for JSON, whatever it has to hold", async () => {
+  test("the Eureka list is XML unless JSON is requested, with special characters escaped", async () => {
     const metadata = { "1 key": 'a<b & "c"', mark: "\u0001" };
     await register({ metadata });
     const { body, contentType } = await ask("GET /eureka/v2/apps", { accept: "*/*" });
@@ -305,7 +305,7 @@ describe("the Eureka application list", () => {
     ["instances/b", ["b"]],
     ["vips/first", ["a"]],
     ["svips/orders", ["a", "b"]],
-  ])("can be asked for %s", async (path, ids) => {
+  ])("GET /eureka/%s returns the matching instances", async (path, ids) => {
     await register({ instanceId: "a", vipAddress: "first,second" });
     await register({ instanceId: "b" });
     const { body } = await ask(`GET /eureka/${path}`);
@@ -320,12 +320,12 @@ describe("the Eureka application list", () => {
     "GET /eureka/constructor/a",
     "POST /eureka/apps",
     "PATCH /eureka/apps/ORDERS/a",
-  ])("has nothing for %s", async (call) => {
+  ])("%s returns 404", async (call) => {
     expect((await ask(call)).status).toBe(404);
   });
 });
 
-test("an instance that registers again and again has one lease, which runs from the last time", async () => {
+test("an instance that registers repeatedly has one lease, which starts at the last registration", async () => {
   await register({ instanceId: "other", hostName: "pc-8", leaseInfo: { durationInSecs: 300 } });
   for (let build = 0; build < 10; build++) {
     await register({ metadata: { build } });
@@ -338,6 +338,6 @@ test("an instance that registers again and again has one lease, which runs from 
   expect(await listed()).toEqual(["other UP"]);
 });
 
-test("a method that Eureka does not have is no call, whatever its name", async () => {
+test("an unknown HTTP method returns 404, even if it is named like an Object property", async () => {
   expect((await ask("toString /eureka/apps/ORDERS/a")).status).toBe(404);
 });

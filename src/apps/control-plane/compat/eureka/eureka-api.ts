@@ -24,7 +24,7 @@ const NO_SUCH_CALL = {
   body: "this port speaks to Eureka's clients: give them http://HOST:PORT/eureka/ as the server's URL; the dashboard is on the admin port\n",
 };
 
-/** Clients were written for `eureka/`, `eureka/v2/` or `v2/`. */
+/** Returns the number of prefix segments: clients use `eureka/`, `eureka/v2/` or `v2/`. */
 function prefixLength([first, second]: readonly string[]): number {
   const start = first === "eureka" ? 1 : 0;
   return [first, second][start] === "v2" ? start + 1 : start;

@@ -1,16 +1,16 @@
 import { z } from "zod";
 import { jsonText } from "../../../../core/model/json-limits.ts";
 
-/** Clients write numbers and switches as texts, too. */
+/** A string field. Also accepts numbers and booleans, which clients use interchangeably with strings. */
 const text = z.union([z.string(), z.number().transform(String), z.boolean().transform(String)], {
   error: "must be a text",
 });
-/** Without `z.coerce`, which `z.compile` leaves to the slow parser. */
+/** An integer or a numeric string. Avoids `z.coerce`, for which `z.compile` falls back to the slow parser. */
 const count = z.union([z.int(), z.string().transform(Number).pipe(z.int())], {
   error: "must be a whole number",
 });
 
-/** What Eureka's clients read as statuses; any other is `UNKNOWN` to them. */
+/** The statuses that Eureka clients recognize. They treat any other status as `UNKNOWN`. */
 export const STATUSES = ["UP", "DOWN", "STARTING", "OUT_OF_SERVICE", "UNKNOWN"] as const;
 
 export type Status = (typeof STATUSES)[number];
@@ -29,7 +29,7 @@ const port = z.union(
   { error: 'must be like {"$": 8080, "@enabled": "true"}' },
 );
 
-/** Java adds the class of its map to an empty one. */
+/** A string map. Drops the `@class` key that Java clients add to an empty map. */
 const pairs = z.custom<Record<string, unknown>>(isObject, "must be an object").transform((sent) => {
   const texts: Record<string, string> = {};
   for (const key in sent) if (key !== "@class") texts[key] = jsonText(sent[key]);
@@ -37,8 +37,8 @@ const pairs = z.custom<Record<string, unknown>>(isObject, "must be an object").t
 });
 
 /**
- * What clients say of an instance. A field that a client cannot read makes the whole list unreadable to it, so
- * only these are passed on, and only in these forms. Source: com.netflix.appinfo.InstanceInfo.
+ * The instance fields that Eureka clients send. Only these are served back, in normalized form, because one invalid
+ * field makes a client reject the whole list. Source: com.netflix.appinfo.InstanceInfo.
  */
 export const fieldsSchema = z
   .object({

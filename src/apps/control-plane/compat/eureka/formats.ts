@@ -4,16 +4,16 @@ import { xmlOf } from "./xml.ts";
 /** The texts before and after a value's content. */
 export type Frame = readonly [open: string, close: string];
 
-/** How responses are written, in parts. */
+/** A response encoding (JSON or XML) that can be written in parts. */
 export interface Format {
   readonly contentType: string;
-  /** Between two instances, and between two applications. */
+  /** The text between two instances, or between two applications. */
   readonly separator: string;
-  /** Around a whole response. */
+  /** Returns the text that encloses a whole response. */
   document(name: "instance" | "application" | "applications"): Frame;
   instance(entry: Entry): string;
   application(name: string): Frame;
-  /** @param header small fields that come first */
+  /** @param header the fields that precede the applications */
   applications(header: Readonly<Record<string, string>>): Frame;
 }
 
@@ -38,7 +38,7 @@ export const XML_FORMAT: Format = {
   },
 };
 
-/** Eureka's own default is XML: some clients read nothing else, and do not say so. */
+/** Defaults to XML, as Eureka does, because some XML-only clients do not request it explicitly. */
 export function formatFor(accept: string): Format {
   return accept.includes("json") ? JSON_FORMAT : XML_FORMAT;
 }

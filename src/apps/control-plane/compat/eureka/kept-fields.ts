@@ -7,8 +7,8 @@ import { fromNative } from "./native.ts";
 const keptSchema = z.compile(fieldsSchema);
 
 /**
- * What a client said, and the instance's own fields do not say already; the others are `undefined`. Field by field, because
- * a loop over their names took a sixth of a registration's time.
+ * Returns the client's fields that differ from the derived defaults in `own`; the others are `undefined`. Written field
+ * by field, because a loop over the names costs a sixth of a registration's time.
  */
 export function keptOf(
   said: Fields,
@@ -63,7 +63,7 @@ export function splitMetadata({ metadata, native }: Pick<Endpoint, "metadata" | 
   return { pairs: { ...pairs, ...others }, kept, dirtyMs };
 }
 
-/** Any client of Weir can write such pairs, so they are read like a request. */
+/** Validates the stored fields like a request, because any Weir client can write this metadata. */
 function fieldsIn(text: string): Fields {
   if (text === "") return {};
   try {

@@ -15,14 +15,14 @@ import { type Candidates, serviceFor } from "../named-services.ts";
 import { isOfOtherApplication } from "./native.ts";
 
 /**
- * The service of an application: `ORDERS` is `orders`, and `ORDER_SERVICE` is `order-service`, because Weir's names are
- * also host names.
+ * Converts an application name to a service name, which must be a valid host name: `ORDERS` becomes `orders`, and
+ * `ORDER_SERVICE` becomes `order-service`.
  */
 function serviceNameOf(application: string): string {
   return application.toLowerCase().replace(/[^-a-z0-9]/g, "-");
 }
 
-/** Eureka has no namespaces, so all are in the default one. */
+/** Returns an application's possible service keys, in the default namespace because Eureka has no namespaces. */
 export function candidatesOf(application: string): Candidates {
   const [label, hashed] = [
     serviceNameOf(application),
@@ -31,7 +31,7 @@ export function candidatesOf(application: string): Candidates {
   return isName(label) ? [serviceKey(DEFAULT_NAMESPACE, label), hashed] : [hashed];
 }
 
-/** The service that has this instance of the application, or that gets it. */
+/** Returns the service that contains this instance of the application, or in which to register it. */
 export function serviceOf(
   registry: RegistryService,
   application: string,
@@ -41,7 +41,7 @@ export function serviceOf(
     isOfOtherApplication(instance.native, application);
   const label = serviceNameOf(application);
   const plain = isName(label) ? serviceKey(DEFAULT_NAMESPACE, label) : undefined;
-  // Without the hash, which would cost a heartbeat more than all the rest.
+  // A fast path that avoids hashing the name, which would cost more than the rest of a heartbeat.
   const present = plain && registry.holderOf(plain, id);
   return present && !isOther(present)
     ? present.service.key
@@ -53,7 +53,10 @@ export function applicationOf(service: string): string {
   return service.toUpperCase();
 }
 
-/** Eureka takes any text as an id. One with characters that Weir has no room for gets a hash instead of them. */
+/**
+ * Converts a Eureka id, which can be any text, to a valid instance id. An invalid id is sanitized and gets a hash
+ * suffix.
+ */
 export function instanceIdOf(text: string): InstanceId {
   if (isInstanceId(text)) return text as InstanceId;
   return `${hostPartOfId(text, "instance")}-${hash64(text).toString(36)}` as InstanceId;

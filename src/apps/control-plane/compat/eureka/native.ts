@@ -1,8 +1,8 @@
 import { EUREKA_PREFIX } from "../../../../core/eureka/native.ts";
 
 /**
- * What replicas keep of a registration beside its metadata, as a JSON array: the application, `lastDirtyTimestamp`, and the
- * kept fields if the metadata has no room for them.
+ * Encodes an instance's `native` field as a JSON array: the application, `lastDirtyTimestamp`, and the Eureka fields
+ * that do not fit into the metadata.
  */
 export function toNative(application: string, dirtyMs: number, overflow?: object): string {
   return `${prefixOf(application)}${dirtyMs}${overflow ? `,${JSON.stringify(overflow)}` : ""}]`;

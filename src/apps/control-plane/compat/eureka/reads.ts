@@ -16,7 +16,7 @@ import { type Format, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
 import { splitMetadata } from "./kept-fields.ts";
 import { candidatesOf } from "./names.ts";
 
-/** Clients keep the list that they have; a short one would replace it. */
+/** An error makes clients keep their cached list, which an incomplete list would replace. */
 const NOT_YET: HttpAnswer = {
   status: 503,
   body: "this replica has just started or is cut off from the others, and may not know all instances; ask another one, or again later\n",
@@ -24,7 +24,10 @@ const NOT_YET: HttpAnswer = {
 
 const NOT_FOUND: HttpAnswer = { status: 404, body: "there is no such application or instance\n" };
 
-/** @returns answers GET requests by their path after the prefix; `undefined` for what Eureka does not have */
+/**
+ * @returns a handler for GET requests, which receives the path after the prefix and returns `undefined` for an unknown
+ * path
+ */
 export function readsOf(
   registry: RegistryService,
 ): (
@@ -59,10 +62,10 @@ interface Question {
   readonly id: string | undefined;
 }
 
-/** @returns the body; `undefined` for what does not exist */
+/** @returns the response body, or `undefined` if nothing matches */
 type LookUp = (question: Question) => Promise<Buffer | string | undefined>;
 
-/** Scripts and single clients ask for these. */
+/** Creates the handlers for lookups by application, instance id and virtual address. */
 export function newLookUps(): Readonly<Record<string, LookUp>> {
   const byId = new EndpointIndex((_view, endpoint) => [
     splitMetadata(endpoint).kept.instanceId ?? endpoint.id,
@@ -86,7 +89,10 @@ export function newLookUps(): Readonly<Record<string, LookUp>> {
   };
 }
 
-/** The first of them. @param application only one with this name */
+/**
+ * Encodes the first matching instance.
+ * @param application restricts the match to this application name
+ */
 function instanceDocument(
   listed: readonly Listed[],
   format: Format,
@@ -99,7 +105,7 @@ function instanceDocument(
   return entry && format.document("instance").join(format.instance(entry));
 }
 
-/** An instance may have several virtual addresses, separated by commas. */
+/** Creates a lookup by virtual address. An instance may have several, separated by commas. */
 function byAddress(field: "vipAddress" | "secureVipAddress"): LookUp {
   const index = new EndpointIndex(({ service }, endpoint) =>
     (splitMetadata(endpoint).kept[field] ?? service).split(","),

@@ -36,13 +36,13 @@ import { fromNative, toNative } from "./native.ts";
 
 const bodySchema = z.compile(z.object({ instance: fieldsSchema }));
 
-/** How long Eureka waits for a client that does not say it. */
+/** Eureka's default lease duration. */
 const USUAL_LEASE_S = 90;
 
 /**
- * Reads `{"instance": {...}}`, as clients register.
- * @param application its name in the path, which heartbeats repeat
- * @throws MeshError INVALID_ARGUMENT that names the fields
+ * Parses a registration body of the form `{"instance": {...}}`.
+ * @param application the application name from the path, which heartbeats also use
+ * @throws MeshError INVALID_ARGUMENT that names the invalid fields
  */
 export function registrationOf(
   registry: RegistryService,
@@ -57,7 +57,7 @@ export function registrationOf(
   const { service } = splitServiceKey(key);
   const dirtyMs = fields.lastDirtyTimestamp ?? 0;
   const present = registry.holderOf(key, id)?.instance;
-  // A request that was overtaken counts as a heartbeat, as in Eureka.
+  // As in Eureka, a registration older than the stored one counts only as a heartbeat.
   if (present !== undefined && dirtyMs > 0 && dirtyMs < fromNative(present.native).dirtyMs) {
     return {
       instance: { ...present, registrationId: "", generation: 0 } as ValidInstance,
@@ -81,7 +81,7 @@ export function registrationOf(
     metadata: fits ? joined : withFitting(new Map(), Object.entries(metadata)),
     native: toNative(application, dirtyMs, fits ? undefined : { ...kept, metadata }),
     health: status === "UP" ? "healthy" : "unhealthy",
-    // The registry derives them, as for every client that has none: a restarted process is taken at once.
+    // The registry derives the registration id and generation, so a restarted process is accepted immediately.
     registrationId: "" as RegistrationId,
     generation: 0,
     leaseMs: Math.min(Math.max(leaseMs, MIN_LEASE_MS), MAX_LEASE_MS),
@@ -100,7 +100,7 @@ function fieldsIn(body: string): Fields {
   limitJson(body);
   let sent: unknown;
   try {
-    // Some clients write null for what they leave out. Looking at each value takes as long as all the rest.
+    // Some clients send null for omitted fields. The reviver doubles the cost, so it runs only if needed.
     sent = /null/.test(body)
       ? JSON.parse(body, (_key, value) => value ?? undefined)
       : JSON.parse(body);
@@ -119,7 +119,7 @@ function isIp(text: string): boolean {
   return isIP(text) !== 0;
 }
 
-/** The one that Eureka's clients connect to, which is the host name; some have names that no other machine knows. */
+/** Returns the host name, to which Eureka clients connect, or `ipAddr` if the host name is invalid. */
 function addressOf(hostName: string, ipAddr: string): Address {
   const address: Address = { kind: isIp(hostName) ? "ip" : "hostname", value: hostName };
   if (address.kind === "ip" && hostName === ipAddr) return address;
@@ -138,7 +138,7 @@ function portsOf({ port, securePort }: Fields): Port[] {
   return ports;
 }
 
-/** Spring's clients say their zone in their metadata. */
+/** Converts the `zone` metadata that Spring clients send to a locality. */
 function localityOf(zone = ""): Locality {
   if (zone === "") return NO_LOCALITY;
   const locality = { ...NO_LOCALITY, zone };

@@ -1,7 +1,7 @@
-/** Names that need no change. */
+/** Matches valid XML element names. */
 const NAME = /^[A-Za-z_][-\w.]*$/;
 
-/** XML has no way to write the first kind. Source: XML 1.0, 2.2. */
+/** Matches control characters that XML cannot represent (group 1), and characters to escape. Source: XML 1.0, 2.2. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point.
 const SPECIAL = /([\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff])|[&<>"\r]/g;
 
@@ -24,7 +24,7 @@ export function xmlOf(name: string, value: unknown): string {
   return `<${tag}${attributes}>${content}</${tag}>`;
 }
 
-/** Keys of metadata can be any text, and one bad name would make a whole list unreadable. */
+/** Converts a metadata key to a valid element name, because one invalid name would make the whole list unparsable. */
 function nameOf(key: string): string {
   return `_${key.replace(/[^-\w.]/g, "_")}`;
 }

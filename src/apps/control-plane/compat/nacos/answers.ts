@@ -15,7 +15,7 @@ import {
 } from "./requests.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
-/** A client whose stream is open. */
+/** The server-side state of a Nacos client with an open stream. */
 export interface NacosClient {
   readonly registry: RegistryService;
   readonly caller: Principal;
@@ -24,15 +24,15 @@ export interface NacosClient {
 }
 
 interface Answer {
-  /** Of the answer. */
+  /** The response's message type. */
   readonly type: string;
-  /** Fields that clients need in a refusal, too. */
+  /** The fields that clients require even in an error response. */
   readonly nothing?: object;
   /** @throws MeshError */
   answer(client: NacosClient, body: unknown): object | Promise<object>;
 }
 
-/** By the type of the request. */
+/** The request handlers, by Nacos request type. */
 export const ANSWERS: ReadonlyMap<string, Answer> = new Map<string, Answer>([
   ["HealthCheckRequest", { type: "HealthCheckResponse", answer: () => ({}) }],
   ["InstanceRequest", { type: "InstanceResponse", answer: changeInstance }],
@@ -89,7 +89,7 @@ async function query({ subscriptions }: NacosClient, body: unknown): Promise<obj
   return { serviceInfo: await subscriptions.query(wanted) };
 }
 
-/** One page of a group's names. */
+/** Returns one page of a group's service names. */
 export function serviceNames(
   { registry, caller }: Pick<NacosClient, "registry" | "caller">,
   { namespace, groupName, pageNo, pageSize }: z.output<typeof listRequest>,

@@ -30,14 +30,14 @@ import type { NamedViews } from "../named-services.ts";
 import { fromNative, isOfOtherName, type NacosName, nativePrefixOf, toNative } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
-/** What Nacos calls the cluster of an instance that names none. */
+/** Nacos' default cluster name. */
 const DEFAULT_CLUSTER = "DEFAULT";
 
 export function idOf({ ip, port }: Pick<NacosInstance, "ip" | "port">): InstanceId {
   return instanceIdOf(formatAddress({ kind: "ip", value: ip }, port));
 }
 
-/** What a client said that the mesh has no room for. */
+/** The registered values that a Weir instance cannot represent exactly. */
 interface Overflow {
   readonly weight?: number;
   readonly clusterName?: string;
@@ -59,7 +59,7 @@ export function registrationOf(
 ): RegisterInput {
   const { ip, port, weight, healthy, enabled, clusterName, metadata } = sent;
   const address: Address = { kind: isIP(ip) === 0 ? "hostname" : "ip", value: ip };
-  // Clients of Nacos prefer instances of their own cluster, as agents do those of their zone.
+  // The cluster maps to the zone, because Nacos clients prefer their own cluster as agents prefer their own zone.
   const locality = { ...NO_LOCALITY, zone: clusterName === DEFAULT_CLUSTER ? "" : clusterName };
   const isZone = checkLocality(undefined, "", locality) === undefined;
   const fitting = withFitting(new Map(), metadata);
@@ -88,17 +88,17 @@ export function registrationOf(
   return { instance: instance as ValidInstance, defaults: undefined };
 }
 
-/** Which instances a client wants to know. */
+/** The service and filters of a Nacos query or subscription. */
 export interface Wanted extends NacosName {
-  /** Separated by commas; empty for all. */
+  /** Comma-separated cluster names; empty for all clusters. */
   readonly clusters: string;
   readonly isHealthyOnly?: boolean;
 }
 
 /**
- * Nacos' `ServiceInfo`. Instances that take no requests are left out, as Nacos does with disabled ones.
- * While instances may still be coming back, `hosts` is `null` instead of empty: clients then keep their list.
- * @param nowMs since 1970; clients ignore an answer that is not newer than the last one
+ * Builds Nacos' `ServiceInfo`. Omits instances that receive no requests, as Nacos omits disabled ones. While the
+ * registry is incomplete, `hosts` is `null` instead of empty, so that clients keep their list.
+ * @param nowMs Unix time; clients ignore a response that is not newer than the previous one
  */
 export async function serviceInfoOf(
   wanted: Wanted,

@@ -41,7 +41,7 @@ async function ask(type: string, body: object = {}, caller = CALLER) {
   return { ...fields, type: answer.type, serviceInfo: fields["serviceInfo"] };
 }
 
-/** As nacos-client for Java sends it. */
+/** Returns a registration request for `orders`, as the Java nacos-client sends it. */
 function ofOrders(of: object = {}) {
   const instance = { instanceId: null, ip: "10.0.0.7", port: 5000, weight: 1, healthy: true };
   const rest = { enabled: true, ephemeral: true, clusterName: "DEFAULT", metadata: {}, ...of };
@@ -77,7 +77,7 @@ test.each([
     },
     { metadata: { v: "2", gray: "true" } },
   ],
-])("an instance with %j keeps its meaning, there and back", async (sent, endpoint, host) => {
+])("a Nacos instance with %j is converted to an endpoint and back", async (sent, endpoint, host) => {
   expect(await ask("InstanceRequest", ofOrders(sent))).toMatchObject({ resultCode: 200 });
   expect(endpoints()).toMatchObject([endpoint]);
   expect(await hosts()).toMatchObject(host === undefined ? [] : [host]);
@@ -88,7 +88,7 @@ test.each([
   [{ groupName: "SHOP" }, "shop-orders", "default"],
   [{ namespace: "" }, "orders", "default"],
   [{ namespace: "staging" }, "orders", "staging"],
-])("%j is %s in the namespace %s", async (name, service, namespace) => {
+])("the Nacos name %j maps to the service %s in the namespace %s", async (name, service, namespace) => {
   await ask("InstanceRequest", { ...ofOrders(), ...name });
   expect(endpoints(service, namespace)).toHaveLength(1);
   expect(await hosts(name)).toHaveLength(1);
@@ -115,7 +115,7 @@ test("a client's new set of instances replaces its last one", async () => {
   expect(endpoints()).toEqual([]);
 });
 
-test("instances end when their client leaves, and outlive a broken connection", async () => {
+test("instances are removed when their client closes the stream, but survive a broken connection", async () => {
   await ask("InstanceRequest", ofOrders());
   connection.closed(false);
   expect(endpoints()).toHaveLength(1);
@@ -126,7 +126,7 @@ test("instances end when their client leaves, and outlive a broken connection", 
   await waitUntil(() => expect(endpoints()).toEqual([]));
 });
 
-test("a closed connection ends no instance while its client may have moved to a replica out of reach", async () => {
+test("closing the stream keeps the instances while the client may have moved to an unreachable replica", async () => {
   api = nacosApi(plane.access.registry, clock, { hearsAll: false });
   connection = connect(CALLER);
   await ask("InstanceRequest", ofOrders());
@@ -135,12 +135,12 @@ test("a closed connection ends no instance while its client may have moved to a 
   expect(endpoints()).toHaveLength(1);
 });
 
-test("a server that stops sends its clients away", () => {
+test("a stopping server ends its Nacos streams with DRAINING", () => {
   plane.replica.startDraining(0);
   expect(failures).toMatchObject([{ code: "DRAINING" }]);
 });
 
-test("a client that was silent for too long is back with its next word", async () => {
+test("an expired client's instances are registered again at its next request", async () => {
   for (const id of ["a", "b", "c"]) {
     plane.replica.register(anInput({ service: "orders", id, leaseMs: 300_000 }));
   }
@@ -153,7 +153,7 @@ test("a client that was silent for too long is back with its next word", async (
   expect(isListed()).toBe(true);
 });
 
-test("subscribers hear of each change, in lists that are newer each time", async () => {
+test("subscribers are notified of each change, with increasing timestamps", async () => {
   const wanted = { ...ofOrders(), subscribe: true, clusters: "" };
   expect(await ask("SubscribeServiceRequest", wanted)).toMatchObject({
     serviceInfo: { hosts: [] },
@@ -172,7 +172,7 @@ test("subscribers hear of each change, in lists that are newer each time", async
   expect(pushed).toHaveLength(2);
 });
 
-test("a server that has just started pushes no list before it has heard from all", async () => {
+test("a newly started server pushes no empty list until it is settled", async () => {
   start({ settleAfterMs: 30_000 });
   await ask("SubscribeServiceRequest", { ...ofOrders(), subscribe: true, clusters: "" });
   clock.advance(20_000);
@@ -192,7 +192,7 @@ test("a server that has just started responds without a list, and pushes the fir
   );
 });
 
-test("names with one label, or none, stay apart, and long metadata comes back", async () => {
+test("Nacos names that map to the same label, or to none, stay separate, and long metadata is preserved", async () => {
   const names = [
     { serviceName: "shop-orders" },
     { serviceName: "orders", groupName: "SHOP" },
@@ -211,7 +211,7 @@ test("names with one label, or none, stay apart, and long metadata comes back", 
   });
 });
 
-test("a client of the HTTP API is listed while it sends beats, and a beat brings it back", async () => {
+test("a Nacos HTTP client is listed while it sends heartbeats, and a full heartbeat registers it again", async () => {
   const http = nacosHttpApi(plane.access.registry, clock);
   const send = async (method: string, path: string, more = "") => {
     const query = new URLSearchParams(`serviceName=DEFAULT_GROUP@@orders&${more}`);

@@ -9,19 +9,19 @@ import type { NacosApi, NacosConnection, NacosSink } from "./ports/nacos-api.ts"
 import { Registrations } from "./registrations.ts";
 import { Subscriptions } from "./subscriptions.ts";
 
-/** Clients connect again when they read it. Source: nacos-client 3.2.1, NacosException.UN_REGISTER. */
+/** The error code that makes clients reconnect. Source: nacos-client 3.2.1, NacosException.UN_REGISTER. */
 const NOT_CONNECTED = 301;
 
-/** Source: the same, NacosException.NO_HANDLER. */
+/** Source: nacos-client 3.2.1, NacosException.NO_HANDLER. */
 const NO_HANDLER = 302;
 
-/** The registry of Nacos' gRPC protocol, so that its clients work without a change. */
+/** Implements the naming part of Nacos' gRPC protocol, so that Nacos clients work unchanged. */
 export function nacosApi(
   registry: RegistryService,
   clock: Clock,
   contact: Pick<Contact, "hearsAll"> = ALONE,
 ): NacosApi {
-  /** By their address, which tells to which stream a request belongs. */
+  /** Keyed by peer address, which links a unary request to its client's stream. */
   const clients = new Map<string, NacosClient>();
   return {
     async request(caller, { type, body }) {
@@ -39,7 +39,8 @@ export function nacosApi(
         return { type: known.type, body: { ...OK, ...(await known.answer(client, body)) } };
       } catch (error) {
         if (!(error instanceof MeshError)) throw error;
-        // Of its own type: clients take an ErrorResponse for a fault of the connection, and ask three times.
+        // Uses the request's own response type, because clients treat ErrorResponse as a connection fault and try three
+        // times.
         return { type: known.type, body: { ...failure(500, error.message), ...known.nothing } };
       }
     },
@@ -50,9 +51,9 @@ export function nacosApi(
       return {
         message: connection.message,
         closed(hasLeft) {
-          // The port may have a new owner by now.
+          // A new connection may already have reused the peer address.
           if (clients.get(peer) === client) clients.delete(peer);
-          // A client also closes its connection when it has moved, perhaps to a replica that is not heard.
+          // A client also closes its connection after moving to another replica, which may be unreachable from here.
           connection.closed(hasLeft && contact.hearsAll);
         },
       };
@@ -60,7 +61,7 @@ export function nacosApi(
   };
 }
 
-/** Nacos' clients cannot show a token. */
+/** Marks a caller as connected through a Nacos port, whose clients cannot present a token. */
 export function atNacosPort(caller: Principal): Principal {
   // No spread: `peer` may be a getter.
   const { name, peer, holder, services } = caller;
@@ -86,7 +87,7 @@ function connect(
     message: () => registrations.beat(),
     closed(hasLeft) {
       subscriptions.closed();
-      // What cannot be removed now expires.
+      // Instances that cannot be deregistered here expire later.
       registrations.closed(hasLeft).catch(() => undefined);
     },
   };

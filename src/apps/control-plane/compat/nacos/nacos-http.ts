@@ -15,10 +15,10 @@ import { atNacosPort } from "./nacos-api.ts";
 import { candidatesOf, DEFAULT_GROUP, type NacosName, serviceOf } from "./names.ts";
 import { instanceRequest, listRequest, type NacosInstance, read } from "./requests.ts";
 
-/** A third of the lease, as in Nacos. */
+/** The heartbeat interval: a third of the lease, as in Nacos. */
 const BEAT_MS = 5_000;
 
-/** Nacos pushes changes to these clients by UDP; here they ask this often instead. */
+/** The polling interval for HTTP clients. Polling replaces the UDP pushes that Nacos sends. */
 const POLL_MS = 1_000;
 
 /** Source: alibaba/nacos, NamingResponseCode. */
@@ -84,7 +84,7 @@ async function deregister(call: Call): Promise<HttpAnswer> {
   return OK;
 }
 
-/** A beat may carry its instance, which then comes back by itself. */
+/** Renews a lease. If the heartbeat includes the full instance, a missing instance is registered again. */
 async function beat(call: Call): Promise<HttpAnswer> {
   const whole = jsonIn(call, "beat") as { readonly cluster?: unknown } | undefined;
   const instance = whole ? parsed({ ...whole, clusterName: whole.cluster }) : instanceIn(call);

@@ -9,7 +9,7 @@ import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
 import { type Candidates, serviceFor } from "../named-services.ts";
 
-/** Nacos' own name of a service. */
+/** The full name of a service in Nacos. */
 export interface NacosName {
   /** `public`, or empty, is Weir's default namespace. */
   readonly namespace: string;
@@ -22,10 +22,13 @@ export const DEFAULT_GROUP = "DEFAULT_GROUP";
 /** Nacos' limit. Source: alibaba/nacos, ParamCheckRule. */
 const MAX_NAME_LENGTH = 512;
 
-/** Begins the `native` of an instance of Nacos' clients, a JSON array: namespace, group, name, and what the mesh has no room for. */
+/** The prefix of a Nacos instance's `native` field. A JSON array follows: namespace, group, name and overflow values. */
 const NATIVE_PREFIX = "nacos:";
 
-/** `orders` of the group `SHOP` is Weir's `shop-orders`, and that of the default group is `orders`. */
+/**
+ * Returns a Nacos name's possible service keys. `orders` maps to `shop-orders` in group `SHOP`, and to `orders` in the
+ * default group.
+ */
 export function candidatesOf(name: NacosName): Candidates {
   const { groupName, serviceName } = name;
   if (serviceName === "" || serviceName.length > MAX_NAME_LENGTH) {
@@ -54,7 +57,7 @@ export function namespaceOf(namespace: string): string {
   return isName(label) && !losesLetters(namespace) ? label : hashedNameOf(namespace);
 }
 
-/** What the names of a group's services begin with. */
+/** Returns the prefix of the Weir service names for a Nacos group. */
 export function prefixOf(groupName: string): string {
   return groupName === DEFAULT_GROUP ? "" : `${serviceNameOf(groupName)}-`;
 }
@@ -65,7 +68,10 @@ export function nativePrefixOf({ namespace, groupName, serviceName }: NacosName)
   );
 }
 
-/** Instances that came another way belong to every name with their label. @param prefix of the name that is meant */
+/**
+ * Whether an instance was registered under a different Nacos name. False for instances from other APIs.
+ * @param prefix the `nativePrefixOf` the requested name
+ */
 export function isOfOtherName(native: string | undefined, prefix: string): boolean {
   return native?.startsWith(NATIVE_PREFIX) === true && !native.startsWith(prefix);
 }
@@ -74,7 +80,7 @@ export function toNative(name: NacosName, overflow: object): string {
   return `${nativePrefixOf(name)},${JSON.stringify(overflow)}]`;
 }
 
-/** `undefined` for an instance that came another way. */
+/** Decodes a Nacos instance's `native` field. Returns `undefined` for an instance from another API. */
 export function fromNative(
   native: string | undefined,
 ): (NacosName & { readonly overflow: object }) | undefined {

@@ -9,18 +9,21 @@ import type { NacosInstance } from "./requests.ts";
 
 type Published = Map<InstanceId, RegisterInput>;
 
-/** What one client registered: its leases live while it speaks. */
+/** The instances that one Nacos client registered. Every message from the client renews their leases. */
 export class Registrations {
   readonly #session: AttachSession;
   readonly #published = new Map<ServiceKey, Published>();
-  /** Without a lease of this replica: registered again when the client speaks. */
+  /** The leases that this replica lost. They are registered again at the client's next message. */
   readonly #lost = new Set<LeaseKey>();
 
   constructor(session: AttachSession) {
     this.#session = session;
   }
 
-  /** As in Nacos, a client has one set of instances in a service, which a new one replaces. @throws MeshError */
+  /**
+   * Replaces the client's set of instances in a service, as Nacos does.
+   * @throws MeshError
+   */
   async publish(
     service: ServiceKey,
     name: NacosName,
@@ -50,7 +53,7 @@ export class Registrations {
     );
   }
 
-  /** The client lives. */
+  /** Renews the client's leases, and registers lost instances again. */
   beat(): void {
     this.#session.beat();
     for (const lease of this.#lost) this.#takeBack(lease);
@@ -60,7 +63,7 @@ export class Registrations {
     if (kind !== "evicted") this.#lost.add(lease);
   }
 
-  /** @param hasLeft without it, another connection of the client may take over */
+  /** @param hasLeft deregisters the instances; otherwise they remain for the client's next connection */
   async closed(hasLeft: boolean): Promise<void> {
     try {
       const all = hasLeft ? [...this.#published] : [];
@@ -77,7 +80,7 @@ export class Registrations {
     if (result instanceof MeshError && result.code !== "EVICTED") return;
     this.#lost.delete(lease);
     if (input === undefined || result === undefined || result instanceof MeshError) return;
-    // One that was superseded returns under another id.
+    // A superseded instance gets a new registration id.
     const { registrationId } = result.instance;
     known?.set(lease.instanceId, { ...input, instance: { ...input.instance, registrationId } });
   }

@@ -5,14 +5,14 @@ import type { MeshError } from "../../../../core/model/mesh-error.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { DEFAULT_GROUP } from "./names.ts";
 
-/** Java writes null for what was not set. */
+/** Applies a default for a missing or null field, because Java clients send null for unset fields. */
 function or<Schema extends z.ZodType<unknown>>(schema: Schema, otherwise: z.output<Schema>) {
   return schema.nullish().transform((value) => value ?? otherwise);
 }
 
 const text = or(z.string(), "");
 
-/** Some frameworks add pairs without a value. */
+/** Drops entries with a null value, which some frameworks add. */
 const metadata = or(z.record(z.string(), z.unknown()), {}).transform(
   (pairs) =>
     new Map(
@@ -36,10 +36,10 @@ export type NacosInstance = z.infer<typeof instance>;
 
 const name = { namespace: text, groupName: or(z.string(), DEFAULT_GROUP), serviceName: text };
 
-/** The fields that are used. Source: nacos-client 3.2.1, com.alibaba.nacos.api.naming.remote.request. */
+/** Only the fields that Weir uses. Source: nacos-client 3.2.1, com.alibaba.nacos.api.naming.remote.request. */
 export const instanceRequest = z.object({ ...name, type: z.string(), instance });
 
-/** Counts the entries before it validates them. */
+/** Enforces the batch size limit before the entries are validated. */
 function counted(value: unknown): unknown {
   if (Array.isArray(value)) limitBatch(value.length, "instances");
   return value;
@@ -50,7 +50,7 @@ export const batchRequest = z.object({
   instances: z.preprocess(counted, or(z.array(instance), [])),
 });
 
-/** @param clusters separated by commas; empty for all */
+/** `clusters` is comma-separated, and empty for all clusters. */
 export const subscribeRequest = z.object({ ...name, subscribe: z.boolean(), clusters: text });
 
 export const queryRequest = z.object({

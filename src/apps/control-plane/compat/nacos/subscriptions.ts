@@ -7,10 +7,10 @@ import { serviceInfoOf, type Wanted } from "./instances.ts";
 import { candidatesOf } from "./names.ts";
 import type { NacosSink } from "./ports/nacos-api.ts";
 
-/** A program that calls more services than this should be several. */
+/** The limit per client, far more services than one application should call. */
 const MAX_SUBSCRIPTIONS = 1_000;
 
-/** What one client is told of services. */
+/** One Nacos client's service queries and subscriptions. */
 export class Subscriptions {
   readonly #registry: RegistryService;
   readonly #clock: Clock;
@@ -27,12 +27,12 @@ export class Subscriptions {
     this.#sink = sink;
   }
 
-  /** The instances as they are now. */
+  /** Returns the service's current instances. */
   async query(wanted: Wanted) {
     return this.#infoOf(wanted, await this.#since(wanted, -1, new AbortController().signal));
   }
 
-  /** Pushes the list at once, too: a client that comes back ignores the answer to its request. */
+  /** Subscribes and also pushes the list immediately, because a reconnecting client ignores the response. */
   async subscribe(wanted: Wanted) {
     const key = keyOf(wanted);
     if (this.#open.size >= MAX_SUBSCRIPTIONS && !this.#open.has(key)) {

@@ -19,10 +19,10 @@ import type { PeerEnd } from "../../../../../io/grpc/server/peer-end.ts";
 import type { GrpcService } from "../../../../../io/grpc/server/server.ts";
 import type { NacosApi, NacosConnection, NacosMessage, NacosSink } from "../ports/nacos-api.ts";
 
-/** Room for a full batch of instances, each with all the metadata that it may have. */
+/** The maximum number of JSON values in a request: enough for a full batch of instances with maximal metadata. */
 const MAX_VALUES = 100_000;
 
-/** What Nacos' clients call: one method for their requests, and one for those of the server. */
+/** Nacos' two gRPC services: a unary method for client requests, and a stream for server-initiated requests. */
 export function nacosServices(api: NacosApi): GrpcService[] {
   const requests: RequestServer = {
     request: unary(async (payload, { principal }) =>

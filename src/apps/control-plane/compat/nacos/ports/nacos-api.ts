@@ -1,33 +1,33 @@
 import type { Principal } from "../../../../../ports/authorizer.ts";
 
-/** A request or an answer of Nacos' protocol. */
+/** A request or a response of Nacos' protocol. */
 export interface NacosMessage {
   /** `InstanceRequest`, for example. */
   readonly type: string;
-  /** Its fields, as read from JSON. */
+  /** The parsed JSON body. */
   readonly body: unknown;
 }
 
-/** The stream on which the server speaks to a client. */
+/** The stream on which the server pushes messages to a client. */
 export interface NacosSink {
-  /** Resolves when the client takes more, or is gone. */
+  /** Resolves when the stream can accept more messages, or has closed. */
   send(message: NacosMessage): Promise<void>;
-  /** Clients then connect again, to the next server that they know. */
+  /** Ends the stream with an error. The client then reconnects to its next known server. */
   fail(error: unknown): void;
 }
 
-/** A client whose stream is open. */
+/** The handler for the events of a client's open stream. */
 export interface NacosConnection {
-  /** An answer of the client. */
+  /** Called when the client sends a message on the stream. */
   message(): void;
-  /** @param hasLeft whether the client ended it; one whose connection broke, or that was sent away, comes back */
+  /** @param hasLeft whether the client closed the stream deliberately; after any other close, the client reconnects */
   closed(hasLeft: boolean): void;
 }
 
-/** Nacos' server, as its clients see it. A client's requests and its stream share one connection. */
+/** The server side of Nacos' protocol. A client's requests and its stream share one connection. */
 export interface NacosApi {
-  /** Resolves for what is refused, too. */
+  /** Also resolves for a rejected request, with an error message. */
   request(caller: Principal, message: NacosMessage): Promise<NacosMessage>;
-  /** @throws MeshError when this replica takes no more clients */
+  /** @throws MeshError if this replica accepts no more clients */
   connect(caller: Principal, sink: NacosSink): NacosConnection;
 }
