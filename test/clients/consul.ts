@@ -57,7 +57,7 @@ async function startConsul(stage: Stage): Promise<number> {
   return port;
 }
 
-/** @throws Error when the program fails, or does not end */
+/** Runs a program to completion. @throws Error if it fails or times out */
 async function finish(stage: Stage, name: string, command: readonly string[]): Promise<void> {
   const program = stage.foreign(name, command);
   let exit: number | string | undefined;
@@ -68,7 +68,7 @@ async function finish(stage: Stage, name: string, command: readonly string[]): P
   if (exit !== 0) throw new Error(`${name}: ${await readFile(program.logPath, "utf8")}`);
 }
 
-/** All three import as `consul`, and run the same program. */
+/** The three Python packages all import as `consul`, so they share one test program. */
 function python(packageName: string, version: string): Client {
   return {
     name: `${packageName} ${version}`,
@@ -77,7 +77,7 @@ function python(packageName: string, version: string): Client {
       const packages = [`${packageName}==${version}`, ...REQUESTS];
       const start = await pythonWith(join(FOLDER, packageName), packages, "import consul");
       const port = await startConsul(stage);
-      // As it is but for its ports, which other programs of this machine may have.
+      // Replace the program's fixed ports, which may be in use on this machine.
       const source = await readFile(join(SOURCES, "client.py"), "utf8");
       const path = join(stage.directory, "client.py");
       const ports = { 8500: port, 5000: await freePort() };
@@ -148,6 +148,6 @@ async function runTemplate(stage: Stage): Promise<void> {
   await tell("deregister/web");
   await tell("deregister/b");
   await written("");
-  // It ignores SIGTERM while it has no program of its own.
+  // consul-template ignores SIGTERM unless it runs a child process.
   program.child.kill("SIGINT");
 }

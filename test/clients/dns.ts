@@ -18,7 +18,7 @@ resolveSrv("_orders._tcp.weir").then(async (records) => {
   for (const { name, port } of records) console.log((await resolve4(name)) + ":" + port);
 });`;
 
-/** Programs that ask the machine's resolver, which is Weir here. */
+/** Programs that use the system resolver, which the tests point at Weir. */
 export const DNS_CLIENTS: readonly Client[] = [
   { name: "dig", isSmall: false, run: asking("dig", "+short", "orders.weir") },
   { name: "glibc getaddrinfo", isSmall: false, run: asking("getent", "ahosts", "orders.weir") },
@@ -28,7 +28,7 @@ export const DNS_CLIENTS: readonly Client[] = [
   { name: "HAProxy server-template", isSmall: false, run: haproxy },
 ];
 
-/** A program that prints addresses, with or without ports, and ends. */
+/** Returns a test for a command that prints addresses, with or without ports, and exits. */
 function asking(...command: readonly string[]): Client["run"] {
   return async (stage) => {
     const { api, within } = await aMachine(stage);
@@ -53,7 +53,7 @@ async function prometheus(stage: Stage): Promise<void> {
   const discovery = "    dns_sd_configs: [{ names: [_orders._tcp.weir], refresh_interval: 1s }]\n";
   const targets = await startPrometheus(stage, discovery, within);
   await changeOrders(stage, api, async () => {
-    // It looks the names up when it asks for metrics.
+    // Targets are host names, which Prometheus resolves only when it scrapes. Convert them to addresses.
     return (await targets()).map((target) => target.replace(/\.\d+\.addr\.weir:/, ":"));
   });
 }
@@ -89,10 +89,13 @@ frontend admin
 `;
 }
 
-/** A server, and what to put before a command that shall find it in /etc/resolv.conf, where no port can be given. */
+/**
+ * Starts a DNS server on port 53, because /etc/resolv.conf cannot name a port. `within` is a command prefix that mounts
+ * a resolv.conf pointing at this server.
+ */
 async function aMachine(stage: Stage) {
   if (userInfo().uid !== 0) throw new Error("run it as root: it needs port 53 and a mount");
-  // One of its own for each run.
+  // Each run gets its own loopback address.
   const address = `127.53.${(process.pid >> 8) & 255}.${process.pid & 255}`;
   const api = await aServer(stage, ["--dns", `${address}:53`]);
   const file = join(stage.directory, "resolv.conf");

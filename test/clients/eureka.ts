@@ -14,7 +14,7 @@ import { asService, springClient } from "./service-client.ts";
 
 const SOURCES = fileURLToPath(new URL("eureka", import.meta.url));
 
-/** Keeps what is installed and built for the next run. */
+/** The cache directory for installed and built clients, reused between runs. */
 const FOLDER = join(tmpdir(), `weir-eureka-${userInfo().uid}`);
 
 const PYTHON_PACKAGES = [
@@ -23,7 +23,7 @@ const PYTHON_PACKAGES = [
   "typing-extensions==4.16.0",
 ];
 
-/** Clients of Netflix' Eureka, each with the URL of Weir and nothing else. */
+/** Netflix Eureka clients, each configured only with Weir's URL. */
 export const EUREKA_CLIENTS: readonly Client[] = [
   { name: "py-eureka-client 0.13.3", isSmall: true, run: asService("eureka", pythonClient) },
   { name: "eureka-js-client 4.5.0", isSmall: false, run: asService("eureka", nodeClient) },
@@ -58,7 +58,7 @@ async function nodeClient(): Promise<readonly string[]> {
   return [process.execPath, join(SOURCES, "client.cjs"), installed];
 }
 
-/** Prometheus registers nothing. */
+/** Tests discovery only, because Prometheus does not register itself. */
 async function prometheus(stage: Stage): Promise<void> {
   const address = `127.0.0.1:${await freePort()}`;
   const api = await aServer(stage, ["--eureka", address]);

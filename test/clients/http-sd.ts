@@ -6,7 +6,7 @@ import { startPrometheus } from "./prometheus.ts";
 
 export const HTTP_SD_CLIENT: Client = { name: "Prometheus http_sd_configs", isSmall: false, run };
 
-/** Targets are the instances that say where their metrics are, until they leave. */
+/** Checks that the targets are exactly the registered instances with a `metrics` label. */
 async function run(stage: Stage): Promise<void> {
   const admin = `127.0.0.1:${await freePort()}`;
   const api = await aServer(stage, ["--admin", admin]);

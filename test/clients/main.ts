@@ -1,4 +1,4 @@
-/** `npm run test:clients [-- NAME...] [--small] [--json]`: clients of other registries, as people have them. */
+/** `npm run test:clients [-- NAME...] [--small] [--json]`: tests unmodified clients of other registries. */
 import { parseArgs } from "node:util";
 import { CLIENTS, resultOf } from "./clients.ts";
 
@@ -21,7 +21,7 @@ async function main(): Promise<number> {
   return Object.values(results).every((result) => result === "ok") && wanted.length > 0 ? 0 : 1;
 }
 
-// Through `exit`, whose listeners end what was started.
+// Call `exit`, so that its listeners stop the child processes.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(130));
 
 process.exit(await main());

@@ -13,7 +13,7 @@ import { asService, type ClientRegistry } from "./service-client.ts";
 
 const run = promisify(execFile);
 
-/** The servers that a team leaves, with `weir migrate` between them and a mesh. */
+/** Tests of `weir migrate` between a mesh and real Consul and Eureka servers. */
 export const MIGRATIONS: readonly Client[] = [
   { name: "migrate: Consul 1.7.3", isSmall: false, run: runConsul },
   {
@@ -23,7 +23,7 @@ export const MIGRATIONS: readonly Client[] = [
   },
 ];
 
-/** A program moves from Consul's agent to Weir and back, and each side finds it all the time. */
+/** Moves an instance from Consul to Weir and back, and checks that both registries list it at each step. */
 async function runConsul(stage: Stage): Promise<void> {
   const program = await consulProgram();
   const [old, own] = [await freePort(), await freePort()];
@@ -73,10 +73,10 @@ async function runConsul(stage: Stage): Promise<void> {
   if (exit !== 0 || left !== ",") throw new Error(`--remove left "${left}": ${stderr}`);
 }
 
-/** The client's only server is Eureka's own. */
+/** Starts a real Eureka server for the client, with `weir migrate` between that server and Weir. */
 async function besideEureka(stage: Stage): Promise<ClientRegistry> {
   const url = await startEureka(stage);
-  // The client ignores a delta with the version and hash of its full list. That version is always 1, as is the first delta's.
+  // Advance the delta version. The client ignores a delta with its full list's version (always 1) and hash.
   await fetch(`${url}/apps/delta`);
   const { address } = await startControlPlane(stage, { settleAfter: "0s" });
   const api = connectApi(address);
@@ -85,7 +85,7 @@ async function besideEureka(stage: Stage): Promise<ClientRegistry> {
   return { api, url: `${url}/` };
 }
 
-/** @throws Error that says how to get it */
+/** Returns the `consul` executable. @throws Error with installation instructions */
 async function consulProgram(): Promise<string> {
   const isInstalled = await run("consul", ["version"]).then(
     () => true,
@@ -104,7 +104,7 @@ function consulAt(port: number) {
       const answer = await fetch(`${url}/agent/${path}`, init);
       if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`);
     },
-    /** `port tags` of all instances that may get requests. */
+    /** Returns `port tags` for each passing instance of the service. */
     async find(service: string): Promise<string> {
       type Found = readonly { readonly Service: { Port: number; Tags: readonly string[] } }[];
       const found = (await get(`health/service/${service}?passing`)) as Found;

@@ -10,23 +10,23 @@ import type { Client } from "./client.ts";
 
 const SOURCES = fileURLToPath(new URL("mirror", import.meta.url));
 
-/** Outside of the repository; kept for the next run. */
+/** The build cache, outside the repository and reused between runs. */
 const BUILDS = join(tmpdir(), `weir-mirror-${userInfo().uid}`);
 
-/** Programs that know etcd or ZooKeeper only, beside a mesh. */
+/** Tests of `weir mirror` with programs that support only etcd or ZooKeeper. */
 export const MIRROR_CLIENTS: readonly Client[] = [
   { name: "mirror: grpc-go 1.86 with etcd/client 3.7", isSmall: false, run: runGrpcGo },
   { name: "mirror: curator-x-discovery 5.9.0", isSmall: false, run: runCurator },
 ];
 
-/** A client of etcd's list calls a server of each world, and no call fails while they come and leave. */
+/** Checks that an etcd-based client reaches servers of both registries, and no call fails as they change. */
 async function runGrpcGo(stage: Stage): Promise<void> {
   const program = await buildGo(SOURCES, "mirror-clients");
   const [server, etcd] = [await aControlPlane(stage), await anEtcd(stage)];
   const mirror = ["mirror", "etcd", "--server", server, "--to", etcd, "orders=shop"];
   const first = stage.weir("mirror", mirror);
   const theirs = stage.foreign("theirs", [program, "serve", etcd, "shop"]);
-  // Its own list in etcd has no reader.
+  // This server registers under an unused etcd key, so clients find it only through Weir.
   const ours = stage.foreign("ours", [program, "serve", etcd, "unread"]);
   const [here, there] = await Promise.all([lineOf(ours), lineOf(theirs)]);
   stage.weir("register", ["register", "orders", here, "--id", "ours", "--server", server]);
@@ -45,7 +45,7 @@ async function runGrpcGo(stage: Stage): Promise<void> {
   await become(stage, server, [here]);
 }
 
-/** Each world sees an instance of the other one, and its end. */
+/** Checks that Weir and ZooKeeper each see the other's instance appear and disappear. */
 async function runCurator(stage: Stage): Promise<void> {
   const [, , classPath = ""] = await javaProgram(SOURCES, BUILDS, "Services");
   const java = ["java", "-Dzookeeper.admin.enableServer=false", "-cp", classPath];
@@ -119,10 +119,10 @@ async function lineOf(started: Started): Promise<string> {
   return waitUntil(`${started.name} prints a line`, () => lines()[0]);
 }
 
-/** How many calls in a row must go where they should. */
+/** The number of consecutive calls that must reach the expected addresses. */
 const IN_A_ROW = 20;
 
-/** The calls of a client that prints where each went. */
+/** Observes a client that prints the destination of each call. */
 class Calls {
   readonly #lines: () => string[];
 
@@ -130,7 +130,7 @@ class Calls {
     this.#lines = linesOf(client);
   }
 
-  /** Waits until the last calls went to all of these addresses, and to no others. @throws Error when one failed */
+  /** Waits until the latest calls reached exactly these addresses. @throws Error if any call failed */
   async reach(addresses: readonly string[]): Promise<void> {
     await waitUntil(`calls reach ${addresses.join(" and ")}`, () => {
       const reached = new Set(this.#lines().slice(-IN_A_ROW));

@@ -13,10 +13,10 @@ import { asService, type ClientRegistry } from "./service-client.ts";
 
 const SOURCES = fileURLToPath(new URL("nacos", import.meta.url));
 
-/** Keeps what is installed and built for the next run. */
+/** The cache directory for installed and built clients, reused between runs. */
 const FOLDER = join(tmpdir(), `weir-nacos-${userInfo().uid}`);
 
-/** Clients of Nacos, each with the address of Weir and nothing else. */
+/** Nacos clients, each configured only with Weir's address. */
 export const NACOS_CLIENTS: readonly Client[] = [
   { name: "nacos-sdk-python 3.2.0", isSmall: false, run: asService(weirAsNacos, pythonClient) },
   {
@@ -48,7 +48,7 @@ async function nodeClient(): Promise<readonly string[]> {
   return [process.execPath, join(SOURCES, "client.cjs"), join(folder, "node_modules", "nacos")];
 }
 
-/** A consumer calls providers that come and go. */
+/** Checks that a Dubbo consumer follows providers as they start and stop. */
 async function dubbo(stage: Stage): Promise<void> {
   const program = await javaProgram(join(SOURCES, "dubbo"), FOLDER);
   const { url } = await weirAsNacos(stage);

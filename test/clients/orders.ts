@@ -8,13 +8,13 @@ import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import { anInstance } from "../support/registry/builders.ts";
 
-/** Only ends a wait for what never comes; Spring needs ten seconds to start on a busy machine. */
+/** A generous timeout, because Spring needs ten seconds to start on a busy machine. */
 const WITHIN_MS = 60_000;
 
-/** Of each instance of `orders`: programs that look up addresses by DNS know it. */
+/** The port of every `orders` instance. It is fixed because DNS address lookups return no port. */
 export const ORDERS_PORT = 5000;
 
-/** @param flags what opens the port for the client */
+/** @param flags the server flags that enable the API that the client uses */
 export async function aServer(stage: Stage, flags: readonly string[]): Promise<ControlPlaneApi> {
   const [listen, admin] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
   const own = ["--listen", listen, "--admin", admin, "--settle-after", "0s"];
@@ -26,8 +26,8 @@ export async function aServer(stage: Stage, flags: readonly string[]): Promise<C
 }
 
 /**
- * Lets an instance of `orders` come, be replaced, and drain.
- * @param seen the addresses of `orders` that a client has found
+ * Registers, replaces and drains an instance of `orders`, and checks that the client sees each change.
+ * @param seen returns the addresses of `orders` that the client has discovered
  */
 export async function changeOrders(
   stage: Stage,
@@ -38,7 +38,7 @@ export async function changeOrders(
   await register(api, a);
   await expectSoon("the client's addresses", [`${a}:${ORDERS_PORT}`], seen);
   stage.note("it found an instance");
-  // As many as before: some clients only count them.
+  // Keep the instance count unchanged, because some clients detect changes only by counting.
   await register(api, b);
   await api.registry.deregister({ lease: leaseOf(a) });
   await expectSoon("the client's addresses after a replacement", [`${b}:${ORDERS_PORT}`], seen);

@@ -5,9 +5,9 @@ import { freePort } from "../support/harness/free-port.ts";
 
 /**
  * Starts Prometheus.
- * @param discovery how it finds its targets, as in a `scrape_configs` entry
- * @param within a command that runs it elsewhere
- * @returns tells the addresses of its targets
+ * @param discovery the service discovery part of a `scrape_configs` entry
+ * @param within a command prefix, for example to run in another namespace
+ * @returns a function that lists the addresses of the active targets
  */
 export async function startPrometheus(
   stage: Stage,

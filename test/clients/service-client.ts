@@ -8,7 +8,7 @@ import { freePort } from "../support/harness/free-port.ts";
 import type { Client } from "./client.ts";
 import { aServer, changeOrders, expectSoon } from "./orders.ts";
 
-/** Where the clients of each registry find its API. */
+/** The base path of each registry's API. */
 const PATHS = { eureka: "/eureka/", consul: "/" } as const;
 
 /** A control plane, and the URL of the registry that the client is given. */
@@ -18,10 +18,10 @@ export interface ClientRegistry {
 }
 
 /**
- * Runs a program that registers `greeter`, tells the addresses of `orders` that it would call, and leaves at the end of its
- * stdin.
- * @param registry whose API Weir serves, or how to start another server
- * @param install returns its command, which takes the registry's URL and a port
+ * Returns a test for a client program that registers `greeter`, prints the addresses of `orders`, and deregisters when
+ * its stdin closes.
+ * @param registry the registry API for Weir to serve, or a function that starts another server
+ * @param install returns the program's command, which takes the registry's URL and a port
  */
 export function asService(
   registry: keyof typeof PATHS | ((stage: Stage) => Promise<ClientRegistry>),
@@ -63,9 +63,9 @@ function weirAs(registry: keyof typeof PATHS) {
 }
 
 /**
- * A program with Spring Cloud.
- * @param builds keeps it for the next run
- * @param starter the package that brings the registry's client
+ * Returns a function that builds a Spring Cloud client program.
+ * @param builds the build cache directory
+ * @param starter the Spring Cloud starter that provides the registry's client
  */
 export function springClient(
   builds: string,

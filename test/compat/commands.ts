@@ -2,7 +2,10 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { ROOT } from "./snapshot.ts";
 
-/** Commands, arguments and flags. `weir completion` defines all of them, and the hook prints them instead of running it. */
+/**
+ * Lists all CLI commands, arguments and flags. Runs `weir completion`, which defines them all, with a hook that prints
+ * them instead.
+ */
 export function commandLines(): string[] {
   const hook = new URL("print-commands.ts", import.meta.url).href;
   const args = ["--import", hook, join(ROOT, "src/apps/cli/main.ts"), "completion", "bash"];

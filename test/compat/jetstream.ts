@@ -1,4 +1,4 @@
-/** A JetStream bucket as JSON. NATS' own files depend on its version, and this does not. */
+/** A JetStream bucket as JSON, which unlike NATS' own files is independent of the NATS version. */
 import { headers, type NatsConnection, type StreamConfig } from "nats";
 
 export interface BucketDump {

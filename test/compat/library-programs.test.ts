@@ -1,4 +1,4 @@
-/** Uses of the library as programs of each release wrote them. The type check compiles them, and the tests run them. */
+/** Examples of library use from each release. They must keep passing the type check and these tests. */
 import * as undici from "undici";
 import { expect, test } from "vitest";
 import type { Mesh } from "../../src/apps/library/main.ts";
@@ -6,7 +6,7 @@ import { aMeshOf, echo } from "../support/mesh/mesh-service.ts";
 
 const URL = "http://echo.weir/";
 
-test("mesh.fetch has the types and the classes of undici, as in b3d6cdd", async () => {
+test("mesh.fetch is compatible with undici's types and classes, as in commit b3d6cdd", async () => {
   const mesh = await aMeshOf({ echo });
   const init: undici.RequestInit = {
     method: "POST",
@@ -22,7 +22,7 @@ test("mesh.fetch has the types and the classes of undici, as in b3d6cdd", async 
   expect(await (await send(new undici.Request(URL, init))).json()).toMatchObject({ body: "é" });
 });
 
-test("mesh.fetch has the types and the classes of the platform, as in 97a7109", async () => {
+test("mesh.fetch is compatible with the global fetch types and classes, as in commit 97a7109", async () => {
   const mesh = await aMeshOf({ echo });
   const send: typeof fetch = mesh.fetch;
   expect((await send(new Request(URL))).status).toBe(200);
@@ -35,7 +35,7 @@ test("mesh.fetch has the types and the classes of the platform, as in 97a7109", 
   expect(await same.text()).toBe("stub");
 });
 
-test("other responses keep their one class", () => {
+test("instanceof undici.Response is unchanged for values that do not come from mesh.fetch", () => {
   expect(new Response() instanceof undici.Response).toBe(false);
   expect(new undici.Response() instanceof undici.Response).toBe(true);
   expect(("text" as unknown) instanceof undici.Response).toBe(false);

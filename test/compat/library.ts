@@ -2,15 +2,15 @@ import { join } from "node:path";
 import ts from "typescript";
 import { ROOT } from "./snapshot.ts";
 
-/** `in`: programs pass it to the library. `out`: they get it. */
+/** Whether programs pass a value to the library (`in`) or receive it from the library (`out`). */
 type Direction = "in" | "out";
 
-/** Members that the library's own classes need of each other, and that no page documents. */
+/** Matches undocumented members that only the library's own classes use. */
 const INTERNAL = /\(\)<0>\.(open|load|local|changed)$/;
 
 /**
- * The library's exports, one fact per line, so that a compatible change only adds lines: a further option, a wider
- * parameter, a further member of a result.
+ * Describes the library's exports, one fact per line, so that a compatible change (a new option, a wider parameter, a
+ * new result member) only adds lines.
  */
 export function libraryLines(): string[] {
   const entry = join(ROOT, "src/apps/library/main.ts");
@@ -40,7 +40,7 @@ export function libraryLines(): string[] {
   const walker = new TypeWalker(checker);
   for (const { name, type, value } of exports) {
     if (value !== undefined) walker.walk(value, name, "out");
-    // The other types are described where functions take or return them.
+    // Record only a type's name here. Its members are described where functions take or return it.
     if (type !== undefined) walker.lines.push(`type ${name}`);
   }
   return walker.lines;
@@ -54,7 +54,7 @@ function isOwn(symbol: ts.Symbol | undefined): boolean {
 class TypeWalker {
   readonly lines: string[] = [];
   readonly #checker: ts.TypeChecker;
-  /** The types between the export and here: ends recursion. */
+  /** The types on the path from the export to the current type. Prevents infinite recursion. */
   readonly #open = new Set<ts.Type>();
 
   constructor(checker: ts.TypeChecker) {
@@ -82,7 +82,7 @@ class TypeWalker {
 
   #member(type: ts.Type, path: string, direction: Direction): void {
     const checker = this.#checker;
-    // A branded string is a string.
+    // Record a branded string as a plain string.
     const primitive = type.isIntersection()
       ? type.types.find(({ flags }) => !(flags & ts.TypeFlags.Object))
       : type;
@@ -93,7 +93,7 @@ class TypeWalker {
     const symbol = type.getSymbol();
     const isFunction = type.getCallSignatures().length > 0;
     const isNamed = symbol !== undefined && !symbol.name.startsWith("__") && !isFunction;
-    // Programs pass on the instances that they got, and build none.
+    // Skip class inputs, because programs only pass back instances that the library created.
     if (direction === "in" && type.isClass()) return;
     if (checker.isTupleType(type) || (isNamed && !isOwn(symbol))) {
       this.#foreign(type, path, direction);
@@ -109,7 +109,7 @@ class TypeWalker {
     }
   }
 
-  /** A type of the language or of a package: its name and its arguments count, and its members do not. */
+  /** Records a built-in or third-party type by its name and type arguments, without its members. */
   #foreign(type: ts.Type, path: string, direction: Direction): void {
     const name = type.getSymbol()?.name.replace("ReadonlyArray", "Array") ?? "tuple";
     this.lines.push(`${path}: ${name}`);
@@ -139,7 +139,7 @@ class TypeWalker {
   #properties(type: ts.Type, path: string, direction: Direction): void {
     const own = type.getProperties().filter((one) => isOwn(one) && !one.name.startsWith("#"));
     if (direction === "in" && own.length > 0) {
-      // One line for all: a further mandatory option breaks existing programs, too.
+      // List all required options on one line, so that adding one shows as a breaking change.
       const needed = own
         .filter(({ flags }) => !(flags & ts.SymbolFlags.Optional))
         .map(({ name }) => name);

@@ -1,4 +1,4 @@
-/** Loaded before the command `weir`: see commands.ts. */
+/** A preload hook that makes `weir` print its command definitions instead of running. See commands.ts. */
 import { type Argument, Command, type Option } from "commander";
 
 function* linesOf(command: Command, path: string): Generator<string> {
@@ -8,7 +8,7 @@ function* linesOf(command: Command, path: string): Generator<string> {
   for (const [i, argument] of all.entries())
     yield* argumentLines(argument, `${path} argument ${i + 1}`);
   for (const option of options) yield* optionLines(option, `${path} ${option.long}`);
-  // One line for all: a further mandatory argument or flag breaks existing scripts, too.
+  // List all required arguments and flags on one line, so that adding one shows as a breaking change.
   const mandatory = [
     `${all.filter(({ required }) => required).length} arguments`,
     ...options.filter(({ mandatory }) => mandatory).map(({ long }) => long),

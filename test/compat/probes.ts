@@ -1,16 +1,16 @@
-/** Asks a running mesh for everything that programs parse. A new command or page gets a row here. */
+/** Queries a running mesh for all machine-readable output. Add an entry here for each new command or page. */
 import type { PortName, SampleMesh } from "./sample-mesh.ts";
 import { sourceLiterals } from "./source-literals.ts";
 
 export interface Probe {
-  /** Begins each of its lines, followed by ` | `. */
+  /** The prefix of each of the probe's snapshot lines, followed by ` | `. */
   readonly name: string;
   readonly snapshot: "json" | "metrics";
-  /** Can be repeated. @throws Error with the output, when there is none of the expected kind */
+  /** Safe to call repeatedly. @throws Error with the output, if it is not of the expected kind */
   read(mesh: SampleMesh): Promise<Iterable<string>>;
 }
 
-/** Without `/findings`, which contacts default ports of the machine; `weir check` prints the same findings. */
+/** Omits `/findings`, which contacts the machine's default ports. `weir check` prints the same findings. */
 const SERVER_PAGES = [
   ...["/version", "/status", "/services", "/members", "/agents", "/events", "/alarms"],
   ...["/traffic", "/trends", "/gateways", "/prometheus/targets"],
@@ -30,7 +30,10 @@ const DESKS = "apply -f desks.yaml --wait";
 const ROLLOUT = "rollout start orders --to version=next";
 const CARTS = "policy apply -f carts.yaml";
 
-/** The last command of a row is the probe; those before it prepare it. Words in capitals are addresses of the mesh, but for `NEW`, a new folder. */
+/**
+ * In each row, the last command is probed and earlier ones are setup. Capitalized words stand for mesh addresses,
+ * except `NEW`, which is a new folder.
+ */
 const COMMANDS: readonly (readonly string[])[] = [
   ["version"],
   ["config server"],
@@ -84,7 +87,7 @@ const CHANGES: readonly (readonly [string, object])[] = [
   ["/policy", { service: "tills", balancing: "random" }],
 ];
 
-/** Programs compare these fields' values, which are therefore recorded, too. */
+/** Matches the fields whose values are recorded too, because programs compare them. */
 const ENUMERATED = /\.(apiVersion|outcome|protocol|role|type)$/;
 
 /** Each path in a document, with its type. */

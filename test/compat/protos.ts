@@ -4,7 +4,7 @@ import { ROOT } from "./snapshot.ts";
 
 const IMAGE = "test/compat/surface/protos.binpb";
 
-/** @returns what it printed when it failed, else `""` */
+/** Runs `buf`. @returns its output if it failed, or else `""` */
 function buf(...args: string[]): string {
   const program = join(ROOT, "node_modules/.bin/buf");
   const { status, stdout, stderr, error } = spawnSync(program, args, {
@@ -14,12 +14,12 @@ function buf(...args: string[]): string {
   return status === 0 ? "" : `buf ${args[0]} failed: ${error ?? ""}${stdout}${stderr}`;
 }
 
-/** What breaks users of the committed image, by the rules in buf.yaml; `""` when nothing does. */
+/** Returns the breaking changes against the committed proto image, by the rules in buf.yaml; `""` for none. */
 export function brokenProtos(): string {
   return buf("breaking", "--against", IMAGE);
 }
 
-/** Replaces the image, unless that would drop something. @returns the problem, or `""` */
+/** Rebuilds the committed proto image, unless there are breaking changes. @returns the error, or `""` */
 export function recordProtos(): string {
   return (
     brokenProtos() || buf("build", "--path", "proto/weir", "--exclude-source-info", "-o", IMAGE)

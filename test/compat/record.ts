@@ -1,4 +1,4 @@
-/** `npm run compat:record` adds what is new in the public surface to the snapshots. It never drops an entry. */
+/** `npm run compat:record` adds new public API entries to the snapshots. It never removes an entry. */
 import { setTimeout as delay } from "node:timers/promises";
 import { commandLines } from "./commands.ts";
 import { libraryLines } from "./library.ts";
@@ -8,10 +8,10 @@ import { sampleMesh } from "./sample-mesh.ts";
 import { settingLines } from "./settings.ts";
 import { broken, record, type SnapshotName } from "./snapshot.ts";
 
-/** Until a leader is elected, traffic is reported and the alarm is raised. */
+/** The time for the mesh to elect a leader, report traffic and raise the alarm. */
 const WARM_UP_MS = 15_000;
 
-/** Some fields appear only after later probes have changed the mesh, or after an alarm was raised. */
+/** Probes repeat because some fields appear only after other probes change the mesh, or after an alarm. */
 const ROUNDS = 45;
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -41,7 +41,7 @@ async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
   }
 }
 
-/** @param stable those of the present lines that may be recorded */
+/** @param stable the subset of `present` that may be recorded */
 function update(name: SnapshotName, present: Iterable<string>, stable = present): void {
   for (const line of record(name, stable)) say(`${name}: + ${line}`);
   for (const line of broken(name, present)) {
@@ -58,7 +58,7 @@ if (problem !== "") {
 update("commands", commandLines());
 update("settings", settingLines());
 update("library", libraryLines());
-// Only what two meshes both show is recorded: a field of a passing state would make the test unsteady.
+// Record only lines that both meshes produce, because a transient field would make the test flaky.
 const [first, second] = await Promise.all([observe(), observe()]);
 for (const name of ["json", "metrics"] as const) {
   const both = [...first[name]].filter((line) => second[name].has(line));

@@ -10,8 +10,8 @@ import { WeirProcess } from "../support/programs/weir-process.ts";
 const REQUEST_EVERY_MS = 100;
 
 /**
- * `grpc`, `admin`, `consul` and `dns` are the first replica's, `agent` and `listen` the agent's, `monitor` is NATS'.
- * Nothing listens at `closed`.
+ * The sample mesh's ports. `grpc`, `admin`, `consul` and `dns` belong to the first replica, `agent` and `listen` to the
+ * agent, and `monitor` to NATS. Nothing listens on `closed`.
  */
 const PORTS = [
   "grpc",
@@ -27,9 +27,9 @@ const PORTS = [
 
 export type PortName = (typeof PORTS)[number];
 
-/** Two replicas, an agent with traffic, a policy and an alarm: something to show for every command and page. */
+/** Two replicas, an agent with traffic, a policy and an alarm, so that every command and page has output. */
 export interface SampleMesh {
-  /** Each as `host:port`. */
+  /** The `host:port` address of each port. */
   readonly at: Readonly<Record<PortName, string>>;
   /** Starts `weir ARGS` in the mesh's folder, with the first replica as its server. */
   weir(args: readonly string[]): WeirProcess;
@@ -98,7 +98,7 @@ export async function sampleMesh(): Promise<SampleMesh> {
       "--dns",
       at.dns,
     );
-    // It advertises no address, so that the agent stays at the first.
+    // The second replica advertises no address, so that the agent stays connected to the first.
     replica("two", await address(), await address());
     weir(["agent", "--config", "agent.yaml"]);
     await waitUntil("both replicas are settled and requests pass", async () => {
@@ -141,7 +141,7 @@ function writeFiles(folder: string, at: SampleMesh["at"]): void {
       ],
     },
     "alarms.yaml": {
-      // The replica refuses it, which the pages of channels then show.
+      // This URL returns an error, so that the alarm channel pages show a delivery failure.
       webhook: { url: `http://${at.admin}/no-such-page` },
       groupWait: "0s",
       rules: { "service-without-endpoints": { for: "0s" } },

@@ -8,10 +8,10 @@ import { controllerSchema } from "../../src/apps/kubernetes/config.ts";
 import { schema as policySchema } from "../../src/config/policy-document.ts";
 import { sourceLiterals } from "./source-literals.ts";
 
-/** Its default is the machine's name. */
+/** Matches the `replicaId` default, which is not recorded because it is the machine's host name. */
 const REPLICA_ID = /replicaId: default/;
 
-/** An instance, a route, a TCP port and a service's settings. */
+/** Minimal valid list entries: an instance, a route, a TCP port and a service's settings. */
 const SMALLEST_ENTRIES = [
   { service: "a", id: "a" },
   { service: "a", pathPrefix: "/" },
@@ -53,7 +53,7 @@ function* linesOf(schema: z.core.$ZodType, path: string): Generator<string> {
   for (const inner of wrappedBy(schema)) yield* linesOf(inner, path);
 }
 
-/** What an entry of a list gets for the fields that it leaves out, also where a transformation decides that. */
+/** Yields the defaults of a list entry's omitted fields, including defaults set by a schema transform. */
 function* entryDefaults(schema: z.core.$ZodType, path: string): Generator<string> {
   for (const given of SMALLEST_ENTRIES) {
     for (const [name, value] of Object.entries(z.safeParse(schema, given).data ?? {})) {
@@ -65,7 +65,7 @@ function* entryDefaults(schema: z.core.$ZodType, path: string): Generator<string
 
 function* fieldLines(shape: z.ZodRawShape, path: string): Generator<string> {
   const fields = Object.entries(shape);
-  // One line for all: a further mandatory setting breaks existing files, too.
+  // List all required settings on one line, so that adding one shows as a breaking change.
   const needed = fields.filter(([, field]) => !z.safeParse(field, undefined).success);
   yield `${path}: needs ${
     needed

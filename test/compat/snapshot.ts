@@ -1,4 +1,4 @@
-/** A snapshot is a sorted list of lines, each a promise to users. Lines are only ever added. */
+/** A snapshot is a sorted list of lines, each a compatibility guarantee. Lines are never removed. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -22,7 +22,7 @@ export function broken(name: SnapshotName, present: Iterable<string>): string[] 
   return recorded(name).filter((line) => !lines.has(line));
 }
 
-/** @returns the lines that were new */
+/** Adds the lines to the snapshot. @returns the lines that were new */
 export function record(name: SnapshotName, present: Iterable<string>): string[] {
   const before = new Set(existsSync(pathOf(name)) ? recorded(name) : []);
   const added = [...new Set(present)].filter((line) => !before.has(line));

@@ -2,7 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./snapshot.ts";
 
-/** Whole string literals of the shipped sources. For names that a running mesh shows only in rare states. */
+/** Finds matching string literals in the product's source, for names that a running mesh rarely outputs. */
 export function sourceLiterals(pattern: RegExp): string[] {
   const literal = new RegExp(`(?<=")${pattern.source}(?=")`, "g");
   return globSync("src/**/*.ts", { cwd: ROOT, exclude: ["src/gen/**", "**/*.test.ts"] }).flatMap(

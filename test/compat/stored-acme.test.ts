@@ -15,7 +15,7 @@ import { fixture } from "./state-folder.ts";
 test.each([
   ["1bd9ccdb", { key: ACME_ACCOUNT_KEY }, ACME_HOST],
   ["23d9cbef", ACME_ACCOUNT, ACME_HOST_IN_PROGRESS],
-])("a gateway's account and hosts of %s open whole", (commit, account, saved) => {
+])("a gateway's ACME account and hosts written by commit %s load completely", (commit, account, saved) => {
   const stateDir = scratchFolder();
   cpSync(fixture(commit), join(stateDir, "acme"), { recursive: true });
   const store = new AcmeFolder(stateDir, quietLog);

@@ -68,9 +68,9 @@ async function get(address: string, path: string): Promise<unknown> {
   return (await fetch(`http://${address}${path}`)).json();
 }
 
-describe("what an earlier commit stored opens whole:", () => {
+describe("files written by earlier commits", () => {
   test.each(Object.entries(contents.REGISTRIES))(
-    "snapshot and journal of %s",
+    "the snapshot and journal written by commit %s load completely",
     async (commit, { records, ends, journal }) => {
       const store = openRegistryStore(stateFolder(`${commit}/snapshot`, `${commit}/${JOURNAL}`));
       const header = { ...contents.HEADER, tombstones: ends };
@@ -82,7 +82,7 @@ describe("what an earlier commit stored opens whole:", () => {
   test.each([
     ["83cab3b", []],
     ["a1fd651", contents.POSITIONS],
-  ])("an agent's endpoints of %s", (commit, positions) => {
+  ])("an agent's endpoint cache written by commit %s loads completely", (commit, positions) => {
     const path = join(stateFolder(`${commit}/last-known-good`), "last-known-good");
     expect(lastKnownGoodFile(path, clock, fail).load()).toMatchObject({
       services: contents.SERVICES,
@@ -91,7 +91,7 @@ describe("what an earlier commit stored opens whole:", () => {
     });
   });
 
-  test("policies with their history", async () => {
+  test("an old policy file loads with its history", async () => {
     const store = openFileStore(join(stateFolder("a461264/policies"), "policies"), clock);
     expect(store.state.problem).toBe("");
     expect(store.history.list().map(asPolicy)).toMatchObject([REVISIONS[2]]);
@@ -105,29 +105,29 @@ describe("what an earlier commit stored opens whole:", () => {
     ]);
   });
 
-  test("resources of several kinds", () => {
+  test("an old file with resources of several kinds loads completely", () => {
     const store = openFileStore(join(stateFolder("02634e7/policies"), "policies"), clock);
     expect(store.content().revisions).toMatchObject(contents.RESOURCE_CHANGES);
   });
 
-  test("the last good copy of a cluster's policies", () => {
+  test("an old last good copy of a cluster's policies loads completely", () => {
     const path = join(stateFolder("70f3af6/policies-last-good"), "policies-last-good");
     const revisions = lastGoodFile(path, fail).load()?.revisions.map(asPolicy) ?? [];
     expect(revisions.toSorted((a, b) => a.revision - b.revision)).toMatchObject(REVISIONS);
   });
 
-  test("the alarms that were sent", () => {
+  test("an old file of sent alarms loads completely", () => {
     const body = new StateFiles(stateFolder("1b26b0f/alarms"), quietLog)
       .document("alarms", ALARMS_FILE)
       .load();
     expect(body && decodeAlarms(body)).toMatchObject(contents.ALARMS);
   });
 
-  test("a lease token", () => {
+  test("an old lease token decodes completely", () => {
     expect(decodeLeaseToken(readFileSync(fixture("a4c7eae/lease-token")))).toEqual(contents.LEASE);
   });
 
-  test("a server's state directory", async () => {
+  test("a server starts from an old state directory and serves its contents", async () => {
     const { admin } = await serving(...SERVER_FILES);
     const orders = "?namespace=shop&service=orders";
     expect(await get(admin, "/status")).toMatchObject({ degraded: [] });
@@ -140,7 +140,7 @@ describe("what an earlier commit stored opens whole:", () => {
   });
 
   test.each([["4259898/consul", "4259898/snapshot"], ["cce5ef6/journal-00000001.log"]])(
-    "the services of Consul's clients in %s",
+    "a server restores Consul services and checks from %s",
     async (...files) => {
       const { consul } = await serving(...files);
       const checks = await waitUntil("its check and its maintenance are restored", async () => {
@@ -160,11 +160,11 @@ describe("what an earlier commit stored opens whole:", () => {
   );
 });
 
-describe("a file of a later version is refused and left untouched:", () => {
+describe("files with a newer format version", () => {
   const REFUSAL =
     /was written by a later release of Weir \(format 99; this release reads up to \d\)/;
 
-  /** A state folder in which `later` has the version 99 and a body that means nothing today. */
+  /** Creates a state folder in which the file `later` has format version 99 and an unparseable body. */
   function withLater(later: string, others: readonly string[] = []) {
     const folder = stateFolder(later, ...others);
     const path = join(folder, basename(later));
@@ -172,14 +172,14 @@ describe("a file of a later version is refused and left untouched:", () => {
     return { folder, path, before: contentOf(folder) };
   }
 
-  test.each([...SERVER_FILES, "70f3af6/policies-last-good"])("%s", (later) => {
+  test.each([...SERVER_FILES, "70f3af6/policies-last-good"])("the store rejects %s with a newer format version, and changes no file", (later) => {
     const { folder, path, before } = withLater(later, SERVER_FILES);
     expect(() => openRegistryStore(folder)).toThrow(REFUSAL);
     expect(() => openRegistryStore(folder)).toThrow(path);
     expect(contentOf(folder)).toEqual(before);
   });
 
-  test("weir server ends with the message", async () => {
+  test("weir server exits with an error if a state file has a newer format version", async () => {
     const { folder, before } = withLater("4259898/consul", SERVER_FILES);
     const process = server(folder, "--admin", "127.0.0.1:0");
     expect(await process.exited).toBe(1);
@@ -187,11 +187,11 @@ describe("a file of a later version is refused and left untouched:", () => {
     expect(contentOf(folder)).toEqual(before);
   });
 
-  test("policies to import", () => {
+  test("importing a policy file with a newer format version fails", () => {
     expect(() => readResourceFile(withLater("a461264/policies").path)).toThrow(REFUSAL);
   });
 
-  test("an agent runs without its endpoints, and does not save over them", async () => {
+  test("an agent neither loads nor overwrites an endpoint cache with a newer format version", async () => {
     const { folder, path, before } = withLater("a1fd651/last-known-good");
     const problems: string[] = [];
     const file = lastKnownGoodFile(path, clock, (problem) => problems.push(problem));
@@ -202,8 +202,8 @@ describe("a file of a later version is refused and left untouched:", () => {
   });
 });
 
-// 0.1 takes any other version for damage. A new version needs a feature in use, and a test of its own.
-test("state that uses no newer feature is written in the versions that 0.1 reads", async () => {
+// Release 0.1 treats other versions as corrupt. Write a new version only if its feature is used, and test it.
+test("state that uses no newer feature is written in the format versions that release 0.1 reads", async () => {
   const folder = stateFolder(...SERVER_FILES, "83cab3b/last-known-good");
   const store = openRegistryStore(folder);
   const { header, records, journal } = store.load();
@@ -249,7 +249,7 @@ test("resources are written in version 3 or 4 only while a Route needs that vers
   expect(heads).toEqual(["2", "3", "4", "2"]);
 });
 
-test("a Route with guards of 44ace9bc opens whole", () => {
+test("a Route with guards written by commit 44ace9bc loads completely", () => {
   const store = openFileStore(join(stateFolder("44ace9bc/policies"), "policies"), clock);
   const { spec = "" } = store.history.get(resourceKey("Route", serviceKey("shop", "edge"))) ?? {};
   expect(routeSchema.parse(JSON.parse(spec))).toEqual(contents.GUARDED_ROUTE);

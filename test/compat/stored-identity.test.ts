@@ -8,10 +8,10 @@ import { LocalAuthority } from "../../src/apps/control-plane/identity/io/state/l
 import { identityIn } from "../../src/io/identity/peer-identity.ts";
 import { readIdentity } from "../../src/io/member/identity-folder.ts";
 
-/** Of `weir init` and `weir ca rotate --state-dir`. Its keys protect nothing. */
+/** The output of `weir init` and `weir ca rotate --state-dir`. Its keys are for tests only. */
 const FOLDER = fileURLToPath(new URL("fixtures/e864216", import.meta.url));
 
-test("authority 1 opens with its roots and their sealed key", () => {
+test("a version 1 authority file loads with its roots and their sealed key", () => {
   const { authority, secrets } = new LocalAuthority(FOLDER).read() ?? expect.unreachable();
   expect(authority).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
   expect(authority.roots.map(({ state }) => state)).toEqual(["trusted", "active"]);
@@ -20,7 +20,7 @@ test("authority 1 opens with its roots and their sealed key", () => {
   expect(Object.keys(secrets.busKeys)).toEqual(authority.roots.map(({ pin }) => pin));
 });
 
-test("identity 1 opens with its key, certificate and trust", () => {
+test("a version 1 identity file loads with its key, certificate and trust", () => {
   const { key, certificates, trust } = readIdentity(FOLDER) ?? expect.unreachable();
   const leaf = new X509Certificate(certificates[0] ?? "");
   expect(identityIn(leaf)?.id).toBe("spiffe://example.test/operator/admin");
@@ -28,7 +28,7 @@ test("identity 1 opens with its key, certificate and trust", () => {
   expect(trust).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
 });
 
-test("their additions open: holders, deleted tokens, the receipt and the joined address", () => {
+test("stored holders, deleted tokens, the receipt and the join address load from authority and identity files", () => {
   const folder = fileURLToPath(new URL("fixtures/1176d9c0", import.meta.url));
   const { authority } = new LocalAuthority(folder).read() ?? expect.unreachable();
   const { trust, joinedAt } = readIdentity(folder) ?? expect.unreachable();
@@ -39,7 +39,7 @@ test("their additions open: holders, deleted tokens, the receipt and the joined 
   expect(refusals).toMatchObject({ revoked, deleted, strictSinceMs });
 });
 
-test("a cluster's seat opens, and its key still has the pin that the others admit", () => {
+test("a replica's stored NATS membership loads, and its key still matches the recorded pin", () => {
   const folder = fileURLToPath(new URL("fixtures/2179472a", import.meta.url));
   const { authority } = new LocalAuthority(folder).read() ?? expect.unreachable();
   const pin = natsPinOf(readFileSync(`${folder}/replica-key.pem`, "utf8"));

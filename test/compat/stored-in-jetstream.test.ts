@@ -52,8 +52,8 @@ async function leader() {
   return { ...nats, cell };
 }
 
-describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
-  test("policies of 70f3af6 open whole; new values add a version to the same fields", async () => {
+describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () => {
+  test("policies written by commit 70f3af6 load, and new writes only add a version field", async () => {
     const { store, write, kv } = await policies();
     const [first, second, third, fourth] = POLICY_CHANGES;
     expect(policiesIn(store, orders)).toMatchObject([third, first]);
@@ -66,7 +66,7 @@ describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
     });
   });
 
-  test("a policy of a later version is reported and never replaced, until it is purged", async () => {
+  test("a policy with a newer format version is reported, and cannot be overwritten until it is purged", async () => {
     const { store, write, kv, connection } = await policies();
     const later = { ...(await kv.get("shop.orders"))?.json<object>(), version: 99, policy: null };
     await kv.put("shop.orders", JSON.stringify(later));
@@ -82,7 +82,7 @@ describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
     await waitUntil("the problem ends", () => store.state.problem === "");
   });
 
-  test("the leader's cell of f609d6c opens; its version is a header, so 0.1 reads the same value", async () => {
+  test("the leader lease of commit f609d6c loads, and new writes put the version in a header that 0.1 ignores", async () => {
     const { cell, kv, connection } = await leader();
     expect(await cell.read()).toEqual({ revision: 1, value: LEADER });
     expect(await cell.write("two", 1)).toBe(2);
@@ -92,7 +92,7 @@ describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
     ]);
   });
 
-  test("a leader's cell of a later version is refused, until it is purged", async () => {
+  test("a leader lease with a newer format version is rejected until it is purged", async () => {
     const { cell, kv, connection } = await leader();
     await publish(connection, {
       subject: `$KV.${LEADERS}.policies`,

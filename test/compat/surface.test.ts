@@ -12,7 +12,7 @@ import { broken, recorded } from "./snapshot.ts";
 const ADVICE =
   "users rely on these entries: restore them, and add beside them (test/compat/README.md)";
 
-/** Some fields appear only once traffic was reported or an alarm raised. Only a real break waits this long. */
+/** Retries, because some fields appear only after traffic or an alarm. Only a failing test uses all rounds. */
 const ROUNDS = 45;
 
 function expectKept(name: Parameters<typeof recorded>[0], present: typeof commandLines): void {
@@ -20,20 +20,20 @@ function expectKept(name: Parameters<typeof recorded>[0], present: typeof comman
   expect(broken(name, present()), ADVICE).toEqual([]);
 }
 
-describe("nothing that was recorded is removed or changed:", () => {
-  test("protos", () => {
+describe("the recorded public API", () => {
+  test("the protos have no breaking changes", () => {
     expect(brokenProtos()).toBe("");
   });
 
   test.each([
     ["commands", commandLines],
     ["settings", settingLines],
-  ] as const)("%s", expectKept);
+  ] as const)("no recorded %s are removed or changed", expectKept);
 
-  test("library [full]", () => expectKept("library", libraryLines));
+  test("no recorded library export is removed or changed [full]", () => expectKept("library", libraryLines));
 
   test.skipIf(findNatsServer() === undefined)(
-    "JSON of commands and admin pages, and metrics [full]",
+    "no recorded JSON field or metric is removed or changed [full]",
     { timeout: 300_000 },
     async () => {
       const mesh = await sampleMesh();

@@ -70,7 +70,7 @@ export const RIGHTS = `
     rootWrite: write("/opt/weir/dist/written"), stateWrite: write("/var/lib/weir/written"),
   }));`;
 
-/** Prints the records of this container's replica, one a line. All replicas must have the same. */
+/** Prints the instance records of this container's replica, which must be the same at all replicas. */
 export const RECORDS = `
   const services = process.argv.slice(1);
   const of = async (service) => {
@@ -81,7 +81,7 @@ export const RECORDS = `
   };
   Promise.all(services.map(of)).then((lists) => console.log(JSON.stringify(lists.flat().sort())));`;
 
-/** Prints the endpoints that this container's agent picks from, and the policy of each service. */
+/** Prints the endpoints that this container's agent balances over, and the policy of each service. */
 export const PICKS = `
   fetch("http://127.0.0.1:15000/endpoints").then((answer) => answer.json()).then(({ services }) => {
     const picked = services.flatMap(({ service, endpoints }) => endpoints

@@ -1,4 +1,4 @@
-/** Causes faults in docker-compose.yml one after the other, and checks the mesh during and after each. */
+/** Injects faults into the docker-compose.yml stack one at a time, and checks the mesh during and after each. */
 import { AGENTS, NATS, REPLICAS, SERVICES } from "./project.mjs";
 
 /** Downtime of a killed container, long enough for all streams to move elsewhere. */
@@ -8,12 +8,12 @@ const KILLED_MS = 6_000;
 const SILENT_MS = 20_000;
 
 /**
- * Shorter than the 15 s that a request may take, so that requests to a frozen server are answered late and do
- * not fail if they were sent before probes noticed the fault.
+ * Shorter than the 15 s request timeout, so that requests sent to a frozen service before probes detect the fault are
+ * delayed but do not fail.
  */
 const FROZEN_SERVICE_MS = 8_000;
 
-/** Includes the start of a container, two probes, and the replication of its records. */
+/** The convergence timeout. Covers a container's start, two probes, and the replication of its records. */
 const AGREED_WITHIN_MS = 60_000;
 
 const INSTANCES = SERVICES.length * AGENTS.length;
@@ -25,7 +25,7 @@ const unpause = (project, victim) => project.unpause(victim);
 const disconnect = (project, victim) => project.disconnect(victim);
 const connect = (project, victim) => project.connect(victim);
 
-/** `through` lists agents whose requests must all succeed. An agent that is cut off itself is left out. */
+/** The faults to inject. `through` lists the agents whose requests must all succeed (default: all agents). */
 export const FAULTS = [
   { what: "a NATS server is killed", victim: "nats-1", hurt: kill, heal: start, ms: KILLED_MS },
   { what: "a NATS server freezes", victim: "nats-2", hurt: pause, heal: unpause, ms: SILENT_MS },
@@ -115,7 +115,10 @@ export async function runFaults(project, report) {
   return figures;
 }
 
-/** Replicas agree without JetStream, so the next fault could otherwise hit a cluster that is still degraded. */
+/**
+ * Waits for JetStream to recover. Replicas converge without it, so the next fault could otherwise hit a degraded
+ * cluster.
+ */
 async function natsRecovers(project, report, what) {
   const problems = await retried(async () => {
     const found = await project.natsProblems();
@@ -125,10 +128,9 @@ async function natsRecovers(project, report, what) {
 }
 
 /**
- * Waits until all replicas serve the same records, with every instance and none draining, and both agents pick
- * from exactly those.
- *
- * @returns `""`, or the remaining difference after the time limit.
+ * Waits until all replicas have the same records, all instances are serving, and both agents balance over exactly these
+ * instances.
+ * @returns `""`, or the remaining difference at the timeout
  */
 export async function agreement(project) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
@@ -189,8 +191,8 @@ function sumOf(seen) {
 }
 
 /**
- * Applies policies while one NATS server is down, which must work, and without a majority of the NATS servers,
- * when changes must fail and requests continue.
+ * Checks that policy changes succeed with one NATS server down, and that without a NATS majority they fail while
+ * requests continue.
  */
 export async function runPolicies(project, report) {
   const apply = (replica, balancing) =>

@@ -1,9 +1,9 @@
-/** Runs docker-compose.yml under its own project name, causes faults in it, and queries its containers. */
+/** Runs docker-compose.yml under a unique project name, injects faults, and queries its containers. */
 import { spawn, spawnSync } from "node:child_process";
 import { root } from "../../scripts/run-step.mjs";
 import { LOAD, NATS_PROBLEMS, PICKS, RECORDS, REQUEST, RIGHTS } from "./asks.mjs";
 
-/** Includes pulling four images and installing packages. */
+/** Includes the time to pull four images and install packages. */
 const UP_TIMEOUT_S = 300;
 
 export const SERVICES = ["hello", "files", "echo"];
@@ -63,7 +63,7 @@ export class ComposeProject {
     return this.#engine.name;
   }
 
-  /** @param services with those that they depend on. Default: all that have no profile. */
+  /** @param services the services to start, with their dependencies. Default: all services without a profile. */
   up(...services) {
     const wait = ["--wait", "--wait-timeout", String(UP_TIMEOUT_S)];
     const profile = services.length === 0 ? [] : ["--profile", "secure"];
@@ -115,7 +115,7 @@ export class ComposeProject {
     await this.#engineDo("network", "connect", "--alias", service, network, container);
   }
 
-  /** Runs the command line at a replica, with `input` as its standard input. */
+  /** Runs the `weir` CLI in a replica's container, with `input` as its standard input. */
   weir(replica, args, input = "") {
     const { child, ended } = this.#compose(["exec", "-T", replica, "weir", ...args]);
     child.stdin.end(input);
@@ -126,7 +126,7 @@ export class ComposeProject {
     return JSON.parse(await this.#node(agent, REQUEST, service));
   }
 
-  /** Sends GETs through `agent` until `stop`. Resolves after the first answer. */
+  /** Sends GETs through `agent` until `stop` is called. Resolves after the first response. */
   async load(agent) {
     const { child, ended } = this.#compose(this.#nodeArgs(agent, LOAD, ...SERVICES));
     await Promise.race([new Promise((resolve) => child.stdout.once("data", resolve)), ended]);
@@ -152,7 +152,7 @@ export class ComposeProject {
     return JSON.parse(await this.#node(replica, RECORDS, ...SERVICES));
   }
 
-  /** The cluster as a replica reports it. */
+  /** Returns the cluster membership that a replica reports. */
   async membersAt(replica) {
     return JSON.parse(await this.weir(replica, ["members", "-o", "json"]));
   }

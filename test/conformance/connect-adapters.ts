@@ -1,6 +1,6 @@
 /**
- * Connect's runner talks to the program under test in protobuf messages with a length prefix. These adapters pass them to its own
- * reference programs, and replace the server's port by that of an agent.
+ * Connect's runner exchanges length-prefixed protobuf messages with the program under test. These adapters forward the
+ * messages to Connect's reference programs, and replace the server's port with an agent's port.
  */
 import type { Duplex, Readable } from "node:stream";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
@@ -16,7 +16,7 @@ const PREFIX_BYTES = 4;
 
 /**
  * Acts as the server under test: the reference server behind an agent.
- * @param isCrossed the server speaks the other version of HTTP than the client
+ * @param isCrossed whether the server uses a different HTTP version than the client
  */
 export async function actAsServer(
   mesh: Mesh,

@@ -10,13 +10,12 @@ import { type Mesh, runToEnd, type SuiteResult, suiteProgram } from "./suite.ts"
 const COMMANDS = "connectrpc.com/conformance/cmd";
 const PIPE = fileURLToPath(new URL("stdio-pipe.ts", import.meta.url));
 
-/** Only ends a hang. */
 const TIMEOUT_MS = 900_000;
 
-/** The suite's defaults, but no TLS, which the agent does not speak to instances. */
+/** The suite's default features without TLS, which the agent does not use towards instances. */
 const FEATURES = { supportsTls: false, supportsHalfDuplexBidiOverHttp1: true };
 
-/** What both versions of HTTP can carry: gRPC and full duplex need HTTP/2 on both sides. */
+/** The features that work across HTTP versions. gRPC and full duplex need HTTP/2 on both sides. */
 const CROSSED_FEATURES = {
   ...FEATURES,
   protocols: ["PROTOCOL_CONNECT", "PROTOCOL_GRPC_WEB"],
@@ -25,14 +24,14 @@ const CROSSED_FEATURES = {
   ),
 };
 
-/** The cases for servers, with unusual requests. The clients are connect-go and grpc-go. */
+/** Runs the suite's server cases, which send unusual requests from connect-go and grpc-go clients. */
 export async function connectServer(mesh: Mesh): Promise<SuiteResult> {
   const server = await suiteProgram(`${COMMANDS}/referenceserver`);
   const act = (runner: Socket) => actAsServer(mesh, runner, server, false);
   return runCases(mesh, { name: "connect-server", mode: "server", features: FEATURES, act });
 }
 
-/** The same from HTTP/1.1 to HTTP/2 and the reverse. A case's name has the client's version. */
+/** Runs the server cases from HTTP/1.1 to HTTP/2 and the reverse. Case names show the client's version. */
 export async function connectCrossed(mesh: Mesh): Promise<SuiteResult> {
   const server = await suiteProgram(`${COMMANDS}/referenceserver`);
   const act = (runner: Socket) => actAsServer(mesh, runner, server, true);
@@ -40,7 +39,7 @@ export async function connectCrossed(mesh: Mesh): Promise<SuiteResult> {
   return runCases(mesh, { name: "connect-crossed", mode: "server", features, act });
 }
 
-/** The cases for clients, with unusual responses and cancellation. The servers are connect-go and grpc-go. */
+/** Runs the suite's client cases (unusual responses, cancellation) against connect-go and grpc-go servers. */
 export async function connectClient(mesh: Mesh): Promise<SuiteResult> {
   const client = await suiteProgram(`${COMMANDS}/referenceclient`);
   const act = (runner: Socket) => actAsClient(mesh, runner, client);
@@ -49,7 +48,7 @@ export async function connectClient(mesh: Mesh): Promise<SuiteResult> {
 
 interface Cases {
   readonly name: string;
-  /** What the runner believes that it tests. */
+  /** The runner's `--mode`: the role of the program under test. */
   readonly mode: "client" | "server";
   readonly features: object;
   /** Called each time that the runner starts the program under test. */

@@ -16,13 +16,13 @@ import {
   suiteProgram,
 } from "./suite.ts";
 
-/** A failing case takes 2 s; this only ends a hang. */
+/** A generous limit for the whole run. A failing case takes 2 s. */
 const TIMEOUT_MS = 600_000;
 
 /** h2spec skips cases of flow control if the response has fewer than five bytes. */
 const BODY = "a response of some length\n";
 
-/** A case passes if it does so with both kinds of instance, which the agent relays to in different ways. */
+/** Runs h2spec. A case must pass with both HTTP/1.1 and HTTP/2 instances, which the agent proxies differently. */
 export async function h2spec(mesh: Mesh): Promise<SuiteResult> {
   const program = await suiteProgram("github.com/summerwind/h2spec/cmd/h2spec");
   const results = await Promise.all([
@@ -66,7 +66,7 @@ function respond(request: Readable, response: { end(body: string): unknown }): v
   request.once("end", () => response.end(BODY)).resume();
 }
 
-/** Reads h2spec's JUnit report. A skipped case has not passed. */
+/** Parses h2spec's JUnit report. A skipped case counts as failed. */
 function readReport(report: string, instance: string): SuiteResult {
   const failures: FailedCase[] = [];
   const numbers = new Map<string, number>();
@@ -81,14 +81,14 @@ function readReport(report: string, instance: string): SuiteResult {
       .replace(/<\/?(failure|error)>/g, "")
       .replace(/<skipped>.*/s, "skipped")
       .trim();
-    // h2spec takes the first word of this name as an argument, to run the case alone.
+    // Pass the first word of this name to h2spec to run only this case.
     const name = `${section}/${number} ${title.replaceAll("&#34;", '"').replaceAll("&#39;", "'")}`;
     failures.push({ name, message: `${instance}: ${describe(text)}` });
   }
   return { total: cases.length, failures };
 }
 
-/** The report has a line for each result that would pass, and then one for the actual result. */
+/** Formats an h2spec failure, whose lines are the acceptable results followed by the actual result. */
 function describe(text: string): string {
   const lines = text.split("\n");
   const actual = lines.pop();

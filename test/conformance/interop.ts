@@ -13,7 +13,7 @@ import {
   suiteProgram,
 } from "./suite.ts";
 
-/** All that grpc-go's `interop_test.sh` runs; the others need Google's credentials or several servers. */
+/** The cases that grpc-go's `interop_test.sh` runs. The others need Google credentials or several servers. */
 const CASES = [
   "empty_unary",
   "large_unary",
@@ -38,7 +38,6 @@ const CASES = [
 /** The ORCA cases read load reports through this balancer of the client. */
 const SERVICE_CONFIG = { loadBalancingConfig: [{ test_backend_metrics_load_balancer: {} }] };
 
-/** Only ends a hang. */
 const TIMEOUT_MS = 60_000;
 
 export async function interop(mesh: Mesh): Promise<SuiteResult> {

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Stage } from "../../e2e/harness/stage.ts";
 
-/** One probe, and what each server responded, without what may differ between two runs of one server. */
+/** One probe with the responses of the real server and of Weir, without fields that vary between runs. */
 export interface Comparison {
-  /** `consul/filter/not-in`. docs/reference/registry-differences.md names probes so. */
+  /** The probe's name as used in docs/reference/registry-differences.md, such as `consul/filter/not-in`. */
   readonly probe: string;
   readonly real: unknown;
   readonly weir: unknown;
@@ -12,7 +12,7 @@ export interface Comparison {
 /** Starts a real server and Weir, and sends both the same requests. */
 export type Differential = (stage: Stage) => Promise<Comparison[]>;
 
-/** The first place at which they differ; `undefined` when they are equal. */
+/** Describes the first difference between two values, or returns `undefined` if they are equal. */
 export function differenceIn(real: unknown, weir: unknown, path = ""): string | undefined {
   if (isDeepStrictEqual(real, weir)) return undefined;
   if (isFilled(real) && isFilled(weir)) {

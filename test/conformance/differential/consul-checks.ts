@@ -20,7 +20,7 @@ function statusFor({ url = "", method, headers }: IncomingMessage): number {
   return holds[kind ?? ""] ? 200 : 500;
 }
 
-/** Checks that the server runs, against one program with many paths. */
+/** Compares the health checks that the registries run, against one test server with a path per case. */
 export async function checkProbes({ write, read, prepare }: Prober): Promise<void> {
   const server = createServer((request, response) => {
     const location = request.url === "/loop" ? "/loop" : (request.url ?? "").replace("/to", "");

@@ -78,7 +78,7 @@ export async function commandProbes({ read, write }: Prober): Promise<void> {
     for (const query of READS)
       await read(`command/${line}/${query}`, async (side) => {
         const { failed, out } = await side.command(...query.split(" "));
-        // Weir's agent has the name of its replica.
+        // Remove the agent name, which differs because Weir uses its replica's name.
         return { failed, out: out.replace(/Name: .*/, "") };
       });
   }

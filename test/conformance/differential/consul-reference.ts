@@ -7,7 +7,7 @@ const PASSING = { ...TTL, Status: "passing" };
 const pairs = (count: number, length: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`key${at}`, "v".repeat(length)]));
 
-/** Each is registered, and then read back in three ways. */
+/** The test services. Each is registered, and then read back through three APIs. */
 const SERVICES: Readonly<
   Record<string, { readonly Name?: string; readonly [field: string]: unknown }>
 > = {
@@ -38,7 +38,7 @@ const SERVICES: Readonly<
   "three-checks": { Check: PASSING, Checks: [TTL, { ...TTL, Status: "warning" }] },
 };
 
-/** Only the response to the registration is compared. */
+/** Edge-case registrations, for which only the registration response is compared. */
 const EDGES: Readonly<Record<string, object>> = {
   "no-name": { Name: undefined },
   "port-as-text": { Port: "80" },
@@ -235,7 +235,7 @@ export async function queryProbes({ read, write, prepare }: Prober): Promise<voi
   );
 }
 
-/** @returns how the index and the list of a blocking query differ from those before */
+/** Runs a blocking query. @returns the list lengths before and after, and the direction of the index change */
 async function blocked(
   side: Side,
   wait: string,

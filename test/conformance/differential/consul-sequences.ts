@@ -5,7 +5,7 @@ const SEEDS = [1, 2, 3, 4];
 const STEPS = 40;
 const NAMES = ["web", "db"];
 
-/** Seeded random changes. A probe is one change with all lists after it. */
+/** Applies seeded random changes, and compares all listings after each change. */
 export async function sequenceProbes({ read, prepare }: Prober): Promise<void> {
   for (const seed of SEEDS) {
     const next = changes(seededRandom(seed));
@@ -14,9 +14,9 @@ export async function sequenceProbes({ read, prepare }: Prober): Promise<void> {
       const responses = new Map<Side, string>();
       await prepare(async (side) => responses.set(side, await side.put(`agent/${path}`, body)));
       await read(`sequence/${seed}/${step} ${path}`, async (side) => ({
-        // The table has the response to an unknown ID.
+        // Deregistering an unknown ID is a documented difference, so ignore that response.
         response: path.includes("deregister") || responses.get(side),
-        // The table has the tags in checks too.
+        // `ServiceTags` in checks is also a documented difference.
         checks: await side.get("agent/checks", "ServiceTags"),
         names: await side.get("catalog/services"),
         health: await Promise.all(

@@ -6,15 +6,15 @@ import { type Answer, decode, encode, type RecordType } from "dns-packet";
 type Ask = (side: Side) => Promise<unknown>;
 
 export interface Prober {
-  /** Asks both servers once. */
+  /** Sends the request to both servers once, and records the responses. */
   write(name: string, ask: Ask): Promise<void>;
-  /** Asks until they agree, or have had the time to. */
+  /** Repeats the request until both servers' responses are equal or a timeout passes, and records them. */
   read(name: string, ask: Ask): Promise<void>;
-  /** Compares nothing. */
+  /** Sends a setup request to both servers without comparing the responses. */
   prepare(ask: Ask): Promise<void>;
 }
 
-/** Raft's counters, the identity of the real node, and empty parts for Connect. */
+/** The fields to ignore: Raft counters, the real node's identity, and empty Consul Connect fields. */
 const IGNORED = new Set([
   ...["CreateIndex", "ModifyIndex", "ContentHash", "Definition", "consul-network-segment"],
   ...["Proxy", "ServiceProxy", "Connect", "ServiceConnect", "lan_ipv4", "wan_ipv4"],
@@ -22,7 +22,7 @@ const IGNORED = new Set([
 
 const UUID = /^[0-9a-f]{8}-[0-9a-f-]{27}$/;
 
-/** One of the two servers. */
+/** A client for one of the two compared servers: real Consul or Weir. */
 export class Side {
   readonly #origin: string;
   readonly #dnsPort: number;
@@ -38,7 +38,7 @@ export class Side {
     return fetch(`${this.#origin}/v1/${path}`, init);
   }
 
-  /** The texts of errors are not compared. @param without fields that are left out too */
+  /** Returns the status and the normalized JSON body, without error text. @param without more fields to omit */
   async get(path: string, ...without: string[]): Promise<{ status: number; body: unknown }> {
     const response = await this.fetch(path);
     const text = await response.text();
@@ -46,7 +46,7 @@ export class Side {
     return { status: response.status, body: isJson ? plain(JSON.parse(text), without) : undefined };
   }
 
-  /** Version 1.7 responds with 500 to many a bad request, so only success is compared. */
+  /** Returns only whether the request succeeded, because Consul 1.7 responds with 500 to many bad requests. */
   async put(path: string, body: unknown = ""): Promise<"accepted" | "refused"> {
     const response = await this.fetch(path, {
       method: "PUT",
@@ -67,7 +67,7 @@ export class Side {
       await this.put(`agent/service/deregister/${encodeURIComponent(id)}`);
   }
 
-  /** The code and the records, without the names of SRV targets, which clients only look up. */
+  /** Returns a DNS query's response code and records. Omits SRV target names, which are opaque to clients. */
   async dig(name: string, type: RecordType): Promise<unknown> {
     const socket = createSocket("udp4");
     const additionals = [{ type: "OPT", name: ".", udpPayloadSize: 1_400 }] as Answer[];
@@ -86,7 +86,7 @@ export class Side {
     return { code: flags & 15, records: texts.sort() };
   }
 
-  /** Runs the `consul` command against it. */
+  /** Runs the `consul` CLI against this server. */
   command(...args: string[]): Promise<{ failed: boolean; out: string }> {
     const env = { CONSUL_HTTP_ADDR: this.#origin, CHECKPOINT_DISABLE: "1" };
     return new Promise((resolve) => {
@@ -97,7 +97,7 @@ export class Side {
   }
 }
 
-/** Go's clients read an absent field, `null` and an empty one alike, and Consul promises no order of entries. */
+/** Drops empty fields, which Go clients treat as absent, and sorts entries, whose order Consul does not define. */
 function plain(value: unknown, without: readonly string[], key = ""): unknown {
   if (typeof value === "string") return UUID.test(value) ? "" : value;
   if (typeof value !== "object" || value === null) return value;

@@ -11,7 +11,7 @@ import { catalogProbes, queryProbes, registrationProbes } from "./consul-referen
 import { sequenceProbes } from "./consul-sequences.ts";
 import { type Prober, Side } from "./consul-side.ts";
 
-/** A real agent writes to its catalog a moment after it has responded. */
+/** The time to wait for a real Consul agent, which updates its catalog shortly after responding. */
 const SYNC_MS = 1_500;
 
 export async function consulDifferential(stage: Stage): Promise<Comparison[]> {
@@ -53,7 +53,7 @@ export async function consulDifferential(stage: Stage): Promise<Comparison[]> {
   return all;
 }
 
-/** Weir names a node by its address, so the real one gets that name too. */
+/** Starts Consul with its address as its node name, because Weir names nodes by address. */
 async function startConsul(stage: Stage, program: string): Promise<Side> {
   const [http, dns] = [await freePort(), await freePort()];
   const ports = {

@@ -15,7 +15,7 @@ const TABLE = new URL("../../../docs/reference/registry-differences.md", import.
 const MIN_PROBES = 300;
 const MAX_DOCUMENTED_SHARE = 0.05;
 
-/** Compares Weir with real servers. @param only one system */
+/** Compares Weir with real registry servers. @param only restricts the run to `consul` or `eureka` */
 export function differential(only: string | undefined, say: (line: string) => void): Promise<Run> {
   const systems = Object.entries(SYSTEMS).filter(([name]) => (only ?? name) === name);
   if (systems.length === 0) throw new Error(`--only takes ${Object.keys(SYSTEMS).join(" or ")}`);
@@ -49,7 +49,7 @@ export function differential(only: string | undefined, say: (line: string) => vo
   });
 }
 
-/** The last column of the table. */
+/** Returns the probe names in the last column of the table in registry-differences.md. */
 function documentedProbes(): string[] {
   return readFileSync(TABLE, "utf8")
     .split("\n")

@@ -9,7 +9,7 @@ import type { Comparison } from "./comparison.ts";
 /** `METHOD path`, and the fields of an instance for a registration. */
 type Request = readonly [line: string, fields?: object];
 
-/** Sends the requests in order. A probe is all their responses. */
+/** Sends the requests in order to both servers, and records all responses as one comparison. */
 type Probe = (name: string, ...requests: Request[]) => Promise<void>;
 
 const DIRTY_MS = 1_700_000_000_000;
@@ -20,7 +20,7 @@ const AMAZON = {
   metadata: { "instance-id": "i-0abc" },
 };
 
-/** As Spring's clients send it. */
+/** A typical instance registration, as Spring clients send it. */
 const USUAL = {
   ...{
     instanceId: "a",
@@ -42,7 +42,7 @@ const USUAL = {
   },
 };
 
-/** Each is registered, read, renewed and removed. */
+/** The test instances. Each is registered, read, renewed and removed. */
 const INSTANCES: Readonly<
   Record<
     string,
@@ -221,10 +221,13 @@ async function send(url: string, [line, fields]: Request): Promise<unknown> {
   return response.ok && text !== "" ? JSON.parse(text, plain) : response.status;
 }
 
-/** Times and counters of the server; and the ID, which clients derive when it is absent, and which the paths test. */
+/**
+ * The fields to ignore: server timestamps and counters, and the instance ID, which the request paths test and which
+ * clients derive if it is absent.
+ */
 const IGNORED = /^(versions__delta|actionType|instanceId|(?!lastDirty).*Timestamp)$/;
 
-/** Clients read both spellings of the override. */
+/** A JSON reviver that drops ignored fields, sorts, and unifies the two spellings of `overriddenStatus`. */
 function plain(key: string, value: unknown): unknown {
   if (IGNORED.test(key)) return undefined;
   if (Array.isArray(value))

@@ -2,14 +2,14 @@ import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { Agent, request } from "undici";
 
-/** How long after a failure a list or a write is tried again. */
+/** The delay before a failed list or write request is retried. */
 export const RETRY_MS = 250;
 
-/** What an administrator needs to call the API server. */
+/** An administrator's connection settings for the Kubernetes API server. */
 export interface ApiAccess {
   readonly url: string;
   readonly token: string;
-  /** PEM. */
+  /** The CA certificate as PEM. */
   readonly ca: string;
 }
 
@@ -35,7 +35,7 @@ export class ApiError extends Error {
   }
 }
 
-/** The harness's client. It shares no code with the product's, so that it can judge that one. */
+/** The harness's Kubernetes API client. It shares no code with Weir's client, so it is an independent check. */
 export class Api {
   readonly #access: ApiAccess;
   readonly #dispatcher: Agent;
