@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { errorCode } from "../../../src/io/file/storage-error.ts";
 import type { Stage } from "../harness/stage.ts";
 
-/** More than a replica's NATS server may use. A tmpfs takes only the memory that its files need. */
+/** Larger than the storage limit of a replica's NATS server. A tmpfs uses only the memory that its files need. */
 const SIZE_BYTES = 2 ** 30;
 
-/** A tmpfs cannot shrink below its content, which may grow before the remount. */
+/** Headroom when shrinking the tmpfs: it cannot be smaller than its content, which may grow before the remount. */
 const SLACK_BYTES = 2 ** 22;
 
-/** A file system for one replica, which can run out of space. */
+/** A tmpfs for one replica, which a test can fill to simulate a full disk. */
 export class Disk {
   readonly path: string;
 

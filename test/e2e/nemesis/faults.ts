@@ -9,13 +9,13 @@ import type { Backups } from "./security/backups.ts";
 import type { Probes } from "./security/probes.ts";
 import type { Zone } from "./zones.ts";
 
-/** Far beyond every lease, and within the life of a certificate. */
+/** A forward clock skew that exceeds every lease, but not a certificate's lifetime. */
 const AHEAD_SECONDS = 3_600;
 
-/** Certificates are valid from ten minutes before they were made. */
+/** A backward clock skew within the ten minutes by which certificates are backdated. */
 const BEHIND_SECONDS = 480;
 
-/** Beyond the life of every certificate and token, and the 30 days in which a member may still renew. */
+/** A clock skew that exceeds the lifetime of every certificate and token, plus the 30-day renewal grace period. */
 const MONTHS_SECONDS = 75 * 86_400;
 
 interface FaultContext {
@@ -28,16 +28,16 @@ interface FaultContext {
 interface Target extends FaultContext {
   readonly zone: Zone;
   readonly others: readonly Zone[];
-  /** Resolves when the fault is to be repaired. */
+  /** Resolves when the fault's planned duration has elapsed. */
   readonly hold: () => Promise<void>;
 }
 
-/** Causes a fault, holds it, and repairs it. @returns whom it concerned */
+/** Injects a fault, holds it, and repairs it. @returns the affected callers and replicas */
 type Fault = (
   target: Target,
 ) => Promise<Omit<FaultRecord, "name" | "startMs" | "endMs"> | undefined>;
 
-/** What the first ones send does not reach the second ones. */
+/** A one-way network block: packets from the machines in `from` do not reach those in `to`. */
 type Cut = readonly [from: readonly Pick<Machine, "ip">[], to: readonly Machine[]];
 
 const control = ({ replica, spareMachine }: Zone) => [replica.machine, spareMachine];
@@ -143,7 +143,7 @@ const FAULTS: Readonly<Record<FaultKind, Fault>> = {
     await replica.process.end("SIGKILL");
     await replica.wipe();
     await backups.restore(backup);
-    // At once, so that it starts within the fault of the network.
+    // Starts the replica immediately, so that it starts during the network fault.
     await Promise.all([replica.process.start(), hold()]);
     return { wipes: replica.name };
   },
@@ -197,7 +197,7 @@ export async function inflict(
       await recorder.recovery("redundancy", () => context.mesh.redundant());
       startMs = recorder.nowMs() - planned.atMs;
     }
-    // The repairs of an earlier episode may take longer than planned, and concern the same process.
+    // Waits for overdue repairs of earlier faults that affect the same kind of process.
     const isOver = ({ atMs, forMs }: PlannedFault) => atMs + forMs < planned.atMs;
     const rivals = running.filter(
       (one) => isOver(one.planned) && victimOf(one.planned) === victimOf(planned),

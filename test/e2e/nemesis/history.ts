@@ -1,30 +1,29 @@
-/** What a run did and saw. Times are milliseconds since its start, by one monotonic clock. */
+/** The recorded history of a nemesis run. Times are monotonic milliseconds since the run's start. */
 
-/** From when to when something took place. */
 export interface Span {
   readonly startMs: number;
   readonly endMs: number;
 }
 
-/** How an instance registers. */
+/** The mechanism by which an instance registers. */
 export type Way = "agent" | "consul-ttl" | "consul-http" | "eureka" | "nacos";
 
-/** A fault, from before its first step until after its repair. */
+/** A fault. The span covers its injection, duration and repair. */
 export interface FaultRecord extends Span {
   readonly name: string;
-  /** Callers that it keeps from the replicas of other zones. */
+  /** The callers that the fault cuts off from most replicas. */
   readonly cutsOff?: readonly string[];
-  /** Callers that do not run. */
+  /** The callers that the fault stops. */
   readonly stops?: readonly string[];
-  /** Replicas that lose their memory. */
+  /** The replicas that the fault restarts, which lose their in-memory state. */
   readonly restarts?: readonly string[];
   /** The replica that loses its disk. */
   readonly wipes?: string;
-  /** All replicas lose their memory: an instance is then on the disk of its owner alone. */
+  /** Whether all replicas restart. An instance's registration then survives only on its owner's disk. */
   readonly isTotal?: boolean;
 }
 
-/** The run does not see which replica an agent talks to. */
+/** A placeholder replica name for calls by agents, because the test cannot see which replica an agent uses. */
 export const ANY_REPLICA = "any";
 
 /** A call that a replica confirmed. */
@@ -32,42 +31,42 @@ export interface Confirmation extends Span {
   readonly replica: string;
 }
 
-/** One process of an instance; the run fills it in as things happen. */
+/** The record of one process of an instance, which is updated during the run. */
 export interface ProcessRecord {
   readonly service: string;
   readonly id: string;
-  /** No two processes of a run have the same, so it tells them apart in every registry. */
+  /** Unique within a run, so it identifies the process in every registry. */
   readonly port: number;
   readonly way: Way;
   readonly startedMs: number;
-  /** Set if its client must report within that time. */
+  /** The lease duration, if the client must send heartbeats. */
   readonly leaseMs?: number;
-  /** Its agent's `/serving`, or its first confirmed registration. */
+  /** When the agent's `/serving` first succeeded, or the first registration was confirmed. */
   readyMs?: number;
-  /** Registrations and heartbeats. Those of an agent are not visible. */
+  /** The confirmed registrations and heartbeats. Empty for agents, whose calls are not observable. */
   readonly reports: Confirmation[];
-  /** When it began to leave, or crashed. */
+  /** When the process began to shut down, or crashed. */
   stoppedMs?: number;
-  /** Not set while a registration without an answer may still take effect. */
+  /** The confirmed deregistration. Not set if an unanswered registration may still take effect. */
   deregistered?: Confirmation;
 }
 
-/** What a replica or a caller said of a service. */
+/** One reading of a service's instance list from a replica or a caller. */
 export interface ViewRecord extends Span {
   readonly viewer: string;
   readonly registry: string;
   readonly service: string;
-  /** Set for an error, or no answer. */
+  /** The error message, if the read failed or got no response. */
   readonly refusal?: string;
-  /** The viewer says that instances may be missing. */
+  /** Whether the response was marked as incomplete. */
   readonly isPartial?: boolean;
-  /** Ports. */
+  /** The ports of the instances that are listed as able to serve. */
   readonly serving: readonly number[];
-  /** Ports that are listed, but get no requests. */
+  /** The ports of the instances that are listed but receive no requests. */
   readonly failing: readonly number[];
 }
 
-/** A replica told a client that it does not know its instance. */
+/** A replica's "unknown instance" response to a client's heartbeat. */
 export interface DenialRecord extends Confirmation {
   readonly port: number;
 }
@@ -77,64 +76,64 @@ export interface RequestRecord extends Span {
   readonly caller: string;
   readonly service: string;
   readonly failure?: string;
-  /** What the service's Route added to the response; 0 without a Route. */
+  /** The version stamp that the service's Route added to the response, or 0 without a Route. */
   readonly stamp?: number;
 }
 
-/** A change of a service's Route. One that is not confirmed may take effect at any later time. */
+/** A change of a service's Route. An unconfirmed change may take effect at any later time. */
 export interface ChangeRecord extends Span {
   readonly service: string;
-  /** 0 deletes the Route. */
+  /** The Route's version stamp, or 0 for a deletion. */
   readonly stamp: number;
   readonly failure?: string;
 }
 
-/** The stamp of a service's Route at a replica. */
+/** The version stamp of a service's Route, as read from one replica. */
 export interface StampRecord extends Span {
   readonly viewer: string;
   readonly service: string;
   readonly stamp?: number;
 }
 
-/** What an operator did at one replica. One that is not confirmed may take effect at any later time. */
+/** An operator's credential or CA change at one replica. An unconfirmed change may take effect at any later time. */
 export interface TrustChangeRecord extends Confirmation {
-  /** A token that expires does so at the end of the span. */
+  /** For `expire`, the token expires at the end of the span. */
   readonly action: "issue" | "delete" | "revoke" | "expire" | "rotate";
-  /** Ids of tokens, and holders. */
+  /** The ids of the affected tokens and certificate holders. */
   readonly subjects: readonly string[];
-  /** The least that the CA has after a rotation. */
+  /** The minimum CA generation after a rotation. */
   readonly generation?: number;
   readonly failure?: string;
 }
 
-/** The credential of a caller that shows none. */
+/** The credential name that is recorded for a caller without a credential. */
 export const NO_IDENTITY = "a caller without an identity";
 
-/** A credential that was shown at a port of a replica or an agent. */
+/** The outcome of presenting a credential at one port of a replica or an agent. */
 export interface ProbeRecord extends Span {
   readonly viewer: string;
   readonly door: string;
-  /** The id of a token, or a holder. */
+  /** The id of a token or of a certificate holder. */
   readonly credential: string;
   readonly outcome: "allowed" | "refused" | "unanswered";
   readonly detail?: string;
 }
 
-/** The active root, as a replica or a member knows it. */
+/** The active root CA, as seen by a replica or a member. */
 export interface RootRecord extends Span {
   readonly viewer: string;
   readonly pin: string;
 }
 
-/** The trust that a member has saved. */
+/** The trust bundle that a member has saved to disk. */
 export interface TrustRecord extends RootRecord {
   readonly generation: number;
   readonly revoked: readonly string[];
-  /** Its certificate is of that generation. */
+  /** Whether the member's certificate was issued by the current CA generation. */
   readonly isRenewed: boolean;
 }
 
-/** A program that ended although the run did not end it. */
+/** An unexpected exit of a program. */
 export interface ExitRecord {
   readonly atMs: number;
   readonly program: string;
@@ -147,7 +146,7 @@ interface RecoveryRecord extends Span {
   readonly failure?: string;
 }
 
-/** All that the checker gets. */
+/** Everything that a run records, as input for the checker. */
 export interface History {
   readonly faults: FaultRecord[];
   readonly processes: ProcessRecord[];
@@ -160,19 +159,18 @@ export interface History {
   readonly trusts: TrustRecord[];
   readonly recoveries: RecoveryRecord[];
   readonly exits: ExitRecord[];
-  /** When the run itself, and so every instance, got no time of a busy machine. */
+  /** The periods in which the test process, which hosts all instances, was starved of CPU. */
   readonly stalls: Span[];
-  /** What everybody says once all is repaired. */
+  /** The final readings, taken after all faults are repaired. */
   last: { readonly views: readonly ViewRecord[]; readonly stamps: readonly StampRecord[] };
   lastTrust: {
-    /** Of the operator, one at each replica. */
+    /** The operator's final attempts to create a token, one per replica. */
     readonly attempts: readonly TrustChangeRecord[];
     readonly roots: readonly RootRecord[];
     readonly members: readonly TrustRecord[];
   };
 }
 
-/** Nothing has happened yet. */
 export function emptyHistory(): History {
   return {
     ...{ faults: [], processes: [], views: [], denials: [], requests: [], changes: [], exits: [] },

@@ -1,20 +1,20 @@
 import { Agent as PlainAgent, request as plainRequest } from "node:http";
 import { type Agent, request as secureRequest } from "node:https";
 
-/** As registries' clients are usually set: a replica that takes longer is left for another one. */
+/** A typical timeout of registry clients, after which they try another replica. */
 const TIMEOUT_MS = 3_000;
 
 /** Failures before the first byte was sent. */
 const UNSENT = ["ECONNREFUSED", "EHOSTUNREACH"];
 
-/** Unused connections end here first, so that no request meets the server's own end of one. */
+/** The client closes idle connections before the server does, so that no request races the server's close. */
 export const KEEP_ALIVE = { keepAlive: true, timeout: 3_000 };
 
 const PLAIN = new PlainAgent(KEEP_ALIVE);
 
-/** A response, or why there is none. */
+/** An HTTP response, or the error of a request that got no response. */
 export interface Answer {
-  /** 0 without a response. */
+  /** The HTTP status, or 0 if no response arrived. */
   readonly status: number;
   /** The body, or the error. */
   readonly text: string;
@@ -23,17 +23,17 @@ export interface Answer {
   readonly isInDoubt: boolean;
 }
 
-/** A request; GET by default. */
+/** The options of an HTTP request. The method defaults to GET. */
 export interface Call {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly json?: object;
   readonly timeoutMs?: number;
-  /** For TLS. */
+  /** The agent for HTTPS requests. */
   readonly agent?: Agent;
 }
 
-/** One request. Never rejects. */
+/** Sends one HTTP request. Never rejects. */
 export function httpCall(url: string, call: Call = {}): Promise<Answer> {
   const { method = "GET", json, timeoutMs = TIMEOUT_MS, agent = PLAIN } = call;
   const request = call.agent ? secureRequest : plainRequest;
@@ -54,7 +54,7 @@ export function httpCall(url: string, call: Call = {}): Promise<Answer> {
   });
 }
 
-/** For the history. */
+/** Formats a response or error as one short line for the history. */
 export function describe({ status, text }: Answer): string {
   return `${status || "no response:"} ${text.trim().slice(0, 200)}`;
 }

@@ -26,16 +26,16 @@ export interface Placement extends Pick<Registrant, "zone" | "isPinned"> {
   readonly id: string;
 }
 
-/** A program that responds with the name of its service, and what registers it. */
+/** A server that responds with the name of its service, together with its registrar. */
 export interface Instance {
   readonly record: ProcessRecord;
   readonly registrar: Registrar;
-  /** @returns whether it became ready before the run ended */
+  /** @returns whether the instance became ready before the run ended */
   ready(): Promise<boolean>;
   stop(how: "leave" | "crash"): Promise<void>;
 }
 
-/** Starts one on the run's own machine, which every zone reaches. */
+/** Starts an instance in the test process, which every zone can reach. */
 export async function startInstance(
   mesh: Mesh,
   { service, id, ...where }: Placement,

@@ -23,17 +23,16 @@ export const SERVICES: Readonly<Record<string, Way>> = {
   stock: "nacos",
 };
 
-/** Their names. */
 export const SERVICE_NAMES = Object.keys(SERVICES);
 
-/** A strict cluster in three zones, and what its operator has. */
+/** A strict-mode cluster in three zones, with the operator's tokens and commands. */
 export class Mesh {
   readonly stage: Stage;
   readonly recorder: Recorder;
   readonly network: Network;
   readonly zones: readonly Zone[];
   readonly replicas: readonly ZoneReplica[];
-  /** Made beforehand, since no token can be made without NATS. */
+  /** Tokens that are created in advance, because creating a token needs NATS. */
   readonly tokens = { replica: "", bearer: "", services: "", callers: "" };
   #nextPort = 10_000;
   #tls = new Agent();
@@ -46,7 +45,7 @@ export class Mesh {
     this.replicas = zones.map(({ replica }) => replica);
   }
 
-  /** As docs/tasks/security.md describes it. */
+  /** Sets up the cluster as described in docs/tasks/security.md. */
   static async start(
     stage: Stage,
     recorder: Recorder,
@@ -66,17 +65,17 @@ export class Mesh {
     return mesh;
   }
 
-  /** Of all replicas, beginning with that zone's. */
+  /** The gRPC addresses of all replicas, starting with the replica of `zone`. */
   addresses(zone = 0): string[] {
     return ZONES.map((at) => this.replica(zone + at).address("grpc"));
   }
 
-  /** @param zone counts on in a circle */
+  /** @param zone wraps around at the number of zones */
   replica(zone: number): ZoneReplica {
     return this.replicas[zone % ZONES.length] as ZoneReplica;
   }
 
-  /** On the address of the bridge, which only this run has. */
+  /** Allocates a port on the network bridge's address, which no other run uses. */
   newPort(): number {
     return this.#nextPort++;
   }
@@ -86,14 +85,14 @@ export class Mesh {
     return this.stage.command([...args, "--server", servers.join()]);
   }
 
-  /** As `command`. @returns its output. @throws Error with its message */
+  /** Runs a command as the operator. @returns its stdout @throws Error with its stderr if it fails */
   async demand(args: readonly string[], servers = this.addresses()): Promise<string> {
     const { exit, stdout, stderr } = await this.command(args, servers);
     if (exit !== 0) throw new Error(stderr.trim());
     return stdout.trim();
   }
 
-  /** Calls a replica as clients of the other registries do: by TLS, with a token. */
+  /** Calls a replica over TLS with a token, as Consul and Eureka clients do. */
   call(
     replica: ZoneReplica,
     port: "admin" | "consul" | "eureka",
@@ -111,14 +110,14 @@ export class Mesh {
     });
   }
 
-  /** Writes JSON, which is YAML. @returns its path */
+  /** Writes `content` to a YAML file in JSON syntax. @returns the file's path */
   async file(name: string, content: object): Promise<string> {
     const path = join(this.stage.directory, `${name}.yaml`);
     await writeFile(path, JSON.stringify(content, undefined, 2));
     return path;
   }
 
-  /** Waits until all replicas say that their answers are complete. */
+  /** Waits until all replicas report that they are settled. */
   async settled(): Promise<void> {
     for (const replica of this.replicas) {
       await waitUntil(
@@ -206,7 +205,7 @@ export class Mesh {
     await this.#insist(["apply", "-f", await this.file("resources", resources)]);
   }
 
-  /** JetStream refuses changes until it has elected its leaders. */
+  /** Retries a command until it succeeds, because JetStream rejects changes until it has elected its leaders. */
   #insist(args: readonly string[], servers = this.addresses()): Promise<string> {
     return waitUntil(
       `weir ${args.join(" ")}`,

@@ -1,4 +1,4 @@
-/** `npm run e2e -- nemesis --seed N`: real processes under the faults of a seed, judged by their history. */
+/** `npm run e2e -- nemesis --seed N`: injects seeded faults into real processes, and checks the recorded history. */
 
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ import { Probes } from "./security/probes.ts";
 import { observeTrust, readRoots, readTrust } from "./security/trust-readings.ts";
 import { lookAtAll, observe, type View, viewsOf } from "./views.ts";
 
-/** Between two deploys of a service, and two of the operator's steps of each kind, on average. */
+/** The mean intervals between a service's deploys, and between operator actions of each kind. */
 const PAUSES_MS = {
   deploy: 16_000,
   change: 8_000,
@@ -36,30 +36,29 @@ const PAUSES_MS = {
   backup: 60_000,
 };
 
-/** After the last repair, for an instance whose replica died to be probed and removed. */
+/** The time allowed to converge after the last repair, including removing the instances of a dead replica. */
 const END_TIMEOUT_MS = 90_000;
 
-/** Ends the wait for a look without a stall. */
+/** How long to wait for a final reading that no CPU stall disturbs. */
 const BUSY_TIMEOUT_MS = 300_000;
 
-/** The first instances are ready in seconds. */
+/** The timeout for the initial instances to become ready, which normally takes seconds. */
 const START_TIMEOUT_MS = 120_000;
 
-/** @returns why this machine cannot run it, in words; `undefined` when it can */
+/** @returns the reason why this machine cannot run the nemesis test, or `undefined` if it can */
 export function whyNoNemesis(): string | undefined {
   return findLibfaketime() === undefined
     ? "wrong clocks need the package faketime"
     : Network.whyNot();
 }
 
-/** The run. */
 export function nemesis(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const { seed, hasOwnNats = false } = scale.nemesis;
     if (!Number.isSafeInteger(seed) || seed < 0) throw new Error("--seed must be a whole number");
     const whyNot = whyNoNemesis();
     if (whyNot !== undefined) throw new Error(whyNot);
-    // A run starts some 200 commands and agents.
+    // Enables the compile cache, because a run starts about 200 commands and agents.
     process.env["NODE_COMPILE_CACHE"] ??= COMPILE_CACHE;
     const recorder = new Recorder(stage);
     try {
@@ -79,7 +78,7 @@ async function exercise(
   { seed, isSmall, hasOwnNats }: Scale["nemesis"],
 ): Promise<void> {
   const { stage, recorder } = mesh;
-  // Each activity has its own sequence, which the timing of the others does not change.
+  // Each activity has its own random sequence, so the timing of other activities cannot affect it.
   const randomOf = (activity: number) => seededRandom(seed * 100 + activity);
   const deployments = SERVICE_NAMES.map(
     (service, at) => new Deployment(mesh, service, randomOf(at)),
@@ -95,7 +94,7 @@ async function exercise(
   for (const replica of mesh.replicas) probes.atReplica(replica);
   for (const caller of callers) probes.atCaller(caller);
   observeTrust(mesh, callers);
-  // All that was done so far is due before the first fault.
+  // Lets all setup changes propagate before the first fault.
   await delay(SPREAD_MS + Math.max(0, lastChangeMs(recorder.history) - recorder.nowMs()) + 500);
   stage.note(`the mesh runs; time 0 was ${recorder.startedAt.toISOString()}`);
   const views = viewsOf(mesh, callers);
@@ -147,7 +146,7 @@ async function lookLast(
   };
 }
 
-/** Looks until all is as it must be, or the time for that is over. A look during a stall does not count. */
+/** Polls the final state until it is correct or the time is up. A reading during a CPU stall is repeated. */
 async function awaitEnd(
   mesh: Mesh,
   work: Promise<unknown>,

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { ProgramSignal } from "../harness/stage.ts";
 import type { Supervised } from "./supervised.ts";
 
-/** The NATS server that a replica runs, as faults reach it. The replica starts it again by itself. */
+/** Injects faults into the NATS server that a replica manages. The replica restarts the server by itself. */
 export class SupervisedNats {
   readonly #replica: { readonly process: Supervised; readonly stateDir: string };
 
@@ -18,7 +18,7 @@ export class SupervisedNats {
       const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g);
       for (const child of children?.filter(isServer) ?? []) process.kill(Number(child), signal);
     } catch {
-      // Another fault has ended the replica, and with it the server.
+      // Another fault has stopped the replica and its NATS server.
     }
   }
 
@@ -28,7 +28,7 @@ export class SupervisedNats {
 
   async start(): Promise<void> {}
 
-  /** The replica is frozen meanwhile, or it would start the server on half a store. */
+  /** Deletes the NATS store. The replica is suspended meanwhile, or it would restart NATS on a partial store. */
   async wipe(): Promise<void> {
     const { process: replica, stateDir } = this.#replica;
     replica.signal("SIGSTOP");
@@ -42,14 +42,14 @@ export class SupervisedNats {
           maxRetries: 5,
         });
     } catch {
-      // Another fault has taken the whole disk.
+      // Another fault has wiped the whole disk.
     } finally {
       replica.signal("SIGCONT");
     }
   }
 }
 
-/** A replica that is starting has other children, such as `nats-server --version`. */
+/** Whether the process is the NATS server, and not another child such as `nats-server --version`. */
 function isServer(pid: string): boolean {
   return readFileSync(`/proc/${pid}/cmdline`, "utf8").endsWith(".conf\0");
 }

@@ -2,13 +2,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Stage } from "../harness/stage.ts";
 import { emptyHistory, type Span } from "./history.ts";
 
-/** A shorter delay exceeds no timeout of a client or a check. */
+/** The threshold for recording a stall. A shorter delay exceeds no client or health check timeout. */
 const STALL_MS = 1_500;
 
 /** The clock and the history of a run, and the loops that fill it. */
 export class Recorder {
   readonly history = emptyHistory();
-  /** The wall clock at time 0, to find a moment in the logs. */
+  /** The wall-clock time at time 0, for correlating the history with the logs. */
   readonly startedAt = new Date();
   readonly #startedMs = performance.now();
   readonly #end = new AbortController();
@@ -33,7 +33,7 @@ export class Recorder {
     return Math.round(performance.now() - this.#startedMs);
   }
 
-  /** @returns what `action` does, with the time that it took */
+  /** @returns the result of `action`, with its start and end times */
   async timed<T extends object>(action: () => Promise<T>): Promise<T & Span> {
     const startMs = this.nowMs();
     const result = await action();
@@ -51,7 +51,7 @@ export class Recorder {
     this.history.recoveries.push({ name, ...outcome });
   }
 
-  /** Runs `step` again and again, with a pause between, until the run ends or `step` returns `false`. */
+  /** Repeats `step` with a pause in between, until the run ends or `step` returns `false`. */
   repeat(pauseMs: number, step: () => Promise<unknown> | undefined): void {
     const loop = async () => {
       while (!this.isOver && (await step()) !== false) await delay(pauseMs);
@@ -59,12 +59,12 @@ export class Recorder {
     this.background(loop());
   }
 
-  /** An error of that work fails the run at its end. */
+  /** Tracks a background task. If the task rejects, the run fails at its end. */
   background(work: Promise<unknown>): void {
     work.catch((error: unknown) => this.#errors.push(error));
   }
 
-  /** @throws the first error of a loop: a run that stopped looking proves nothing */
+  /** @throws the first error of a background task, because the history is then incomplete */
   assertSound(): void {
     if (this.#errors.length > 0) throw this.#errors[0];
   }

@@ -3,7 +3,7 @@ import { FAULT_KINDS, scheduleOf } from "./schedule.ts";
 
 const inBothModes = (seed: number) => [...scheduleOf(seed), ...scheduleOf(seed, true)];
 
-test("the seeds 1 to 5 have every kind of fault, and one that lasts beyond five minutes", () => {
+test("the schedules of seeds 1 to 5 include every fault kind, and a fault longer than five minutes", () => {
   const faults = [1, 2, 3, 4, 5].flatMap(inBothModes);
   expect(new Set(faults.map(({ kind }) => kind))).toEqual(new Set(FAULT_KINDS));
   expect(faults.some(({ forMs }) => forMs > 360_000)).toBe(true);
@@ -14,7 +14,7 @@ test("the faults of every seed end within seven minutes", () => {
   expect(faults.filter(({ atMs, forMs }) => atMs + forMs > 420_000)).toEqual([]);
 });
 
-test("a self-managed cluster regains its redundancy between any two lost disks", () => {
+test("a schedule lets a self-managed cluster regain its redundancy between any two disk losses", () => {
   for (let seed = 0; seed < 500; seed++) {
     let losses = 0;
     for (const { kind, awaitsRedundancy } of scheduleOf(seed, true)) {

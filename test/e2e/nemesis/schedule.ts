@@ -2,7 +2,7 @@ import type { Random } from "../../../src/core/model/random.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { RECOVERY_MS, SPREAD_MS } from "./checker/timeline.ts";
 
-/** Each has a replica, a NATS server and a caller, on three machines. */
+/** The zone indexes. Each zone has a replica, a NATS server and a caller, on three machines. */
 export const ZONES = [0, 1, 2] as const;
 
 const NETWORK_FAULTS = [
@@ -41,10 +41,10 @@ const OTHER_FAULTS = [
   "clock-months-behind",
 ] as const;
 
-/** Those in which a minority still has NATS, and so takes the others for dead in the end. */
+/** Partitions in which the minority still has NATS, and so eventually declares the other replicas dead. */
 const LONG_FAULTS = ["split-nats-with-replica", "split-zone", "drop-out-of-zone"] as const;
 
-/** What can be done to the mesh; `faults.ts` does it. */
+/** All faults that can be injected. `faults.ts` implements them. */
 export const FAULT_KINDS = [
   ...NETWORK_FAULTS,
   ...REPLICA_FAULTS,
@@ -52,30 +52,28 @@ export const FAULT_KINDS = [
   "rebuild-cluster" as const,
 ];
 
-/** One of them. */
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** One fault of a run. */
 export interface PlannedFault {
   readonly kind: FaultKind;
   readonly zone: number;
-  /** Since the start of the first one. */
+  /** The start time, relative to the start of the first fault. */
   readonly atMs: number;
   readonly forMs: number;
-  /** A self-managed cluster must first have recovered from all earlier faults. */
+  /** Whether the fault waits until a self-managed cluster has recovered from all earlier faults. */
   readonly awaitsRedundancy?: boolean;
 }
 
-/** Shorter than a lease; longer; until a replica counts as dead; until Consul deregisters what is critical. */
+/** Fault durations that span the thresholds: lease expiry, replica death, and Consul's critical deregistration. */
 const DURATIONS_MS = [6_000, 20_000, 20_000, 50_000, 100_000];
 
-/** Five minutes until a minority takes the others for dead, and then as long as Consul needs to deregister. */
+/** Five minutes for a minority to declare its peers dead, plus the time for Consul's deregistration. */
 const LONG_MS = 400_000;
 
-/** After it, all that came before is owed. */
+/** A gap between faults after which all earlier changes must have propagated. */
 const CALM_MS = RECOVERY_MS + SPREAD_MS + 2_000;
 
-/** The next fault meets the recovery from the last one. */
+/** A short gap, so that the next fault overlaps the recovery from the previous fault. */
 const HASTY_MS = 4_000;
 
 const GAPS_MS = [CALM_MS, CALM_MS, HASTY_MS, HASTY_MS];
@@ -108,7 +106,7 @@ const KEPT_SCHEDULES: Readonly<Record<number, readonly PlannedFault[]>> = {
   ],
 };
 
-/** Faults that cost a self-managed cluster one NATS server until it has recovered, with their milder substitutes. */
+/** Maps each fault that costs a self-managed cluster a NATS server to a milder substitute. */
 const MEMBER_LOSSES: Partial<Record<FaultKind, FaultKind>> = {
   "wipe-nats": "kill-nats",
   "wipe-replica": "kill-replica",
@@ -121,8 +119,8 @@ const MEMBER_LOSSES: Partial<Record<FaultKind, FaultKind>> = {
 const REBUILD_MS = 50_000;
 
 /**
- * The faults of a seed. Every third one, from 2 on, has a partition that outlasts every timeout. With self-managed
- * NATS, every multiple of three begins with a rebuild of the cluster.
+ * Generates the faults of a seed. If `seed % 3` is 2, they include a partition that outlasts every timeout. If it is 0
+ * and NATS is self-managed, they begin with a rebuild of the cluster.
  */
 export function scheduleOf(seed: number, hasOwnNats = false): readonly PlannedFault[] {
   const kept = KEPT_SCHEDULES[seed];
@@ -142,8 +140,8 @@ function afterRebuild(random: Random, seed: number): PlannedFault[] {
 }
 
 /**
- * Three NATS servers survive the loss of one at a time, so a calm period must separate two losses. Only one replica
- * moves, because join tokens and the callers' settings hold the original addresses.
+ * Substitutes milder faults to keep the schedule survivable. A calm period must separate two NATS server losses. Only
+ * one replica moves, because join tokens and the callers' settings hold the original addresses.
  */
 function survivable(faults: readonly PlannedFault[], hasOwnNats: boolean): PlannedFault[] {
   let isDegraded = false;
@@ -165,12 +163,12 @@ function survivable(faults: readonly PlannedFault[], hasOwnNats: boolean): Plann
   });
 }
 
-/** One of them, by chance. */
+/** Returns a random element. */
 export function pick<T>(random: Random, choices: readonly T[]): T {
   return choices[Math.floor(random() * choices.length)] as T;
 }
 
-/** In each, the network fails; within that a replica does, and something else. */
+/** Generates episodes. Each is a network fault with a replica fault and one other fault nested inside. */
 function episodes(random: Random, seed: number, durationsMs = DURATIONS_MS): PlannedFault[] {
   const formerSeeds = seed - Math.floor(seed / 3);
   const gapsMs = shuffled(random, GAPS_MS);
@@ -187,14 +185,14 @@ function episodes(random: Random, seed: number, durationsMs = DURATIONS_MS): Pla
     return [
       outer,
       ...[dealt(REPLICA_FAULTS, turn), dealt(OTHER_FAULTS, turn)]
-        // Two faults of one NATS server would repair each other.
+        // With two overlapping faults on one NATS server, the repair of one would also end the other.
         .filter((kind) => outer.kind !== "kill-all-nats" || !kind.endsWith("-nats"))
         .map((kind) => within(random, outer, kind)),
     ];
   });
 }
 
-/** As from a deck that is shuffled whenever it is used up: a few seeds in a row have every kind. */
+/** Draws from a deck that is reshuffled when exhausted, so that a few consecutive seeds cover every item. */
 function dealt<T>(deck: readonly T[], turn: number): T {
   return shuffled(seededRandom(Math.floor(turn / deck.length)), deck)[turn % deck.length] as T;
 }
@@ -211,7 +209,7 @@ function longPartition(random: Random): PlannedFault[] {
     atMs: 0,
     forMs: LONG_MS,
   };
-  // Early, and in the majority: a restart of the minority would start its five minutes anew.
+  // The replica fault is early and in the majority: restarting the minority would reset its five-minute timer.
   const early = { ...outer, forMs: 50_000 };
   const zone = (outer.zone + pick(random, [1, 2])) % ZONES.length;
   const ofReplica = ["kill-replica", "pause-replica", "restore-replica"] as const;

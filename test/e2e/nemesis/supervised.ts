@@ -4,20 +4,20 @@ import type { Program, ProgramSignal } from "../harness/stage.ts";
 import { httpCall } from "./http-call.ts";
 import type { Recorder } from "./recorder.ts";
 
-/** It only ends a hang: a replica that must join may wait for three partitions in a row. */
+/** Generous, because a joining replica may have to wait for three partitions in a row. */
 const START_TIMEOUT_MS = 300_000;
 
-/** As systemd's RestartSec. */
+/** The delay before a restart, like systemd's RestartSec. */
 const RESTART_MS = 2_000;
 
-/** A program that is started again when it ends by itself, as a service manager does it. */
+/** A program that is restarted when it exits unexpectedly, as under a service manager. */
 export class Supervised {
   readonly #recorder: Recorder;
   readonly #launch: () => Program;
   readonly #probeUrl: () => string;
   #program: Program | undefined;
 
-  /** @param probeUrl responds with 200 once it has started */
+  /** @param probeUrl a URL that returns 200 once the program has started */
   constructor(recorder: Recorder, probeUrl: string | (() => string), launch: () => Program) {
     this.#recorder = recorder;
     this.#probeUrl = typeof probeUrl === "string" ? () => probeUrl : probeUrl;
@@ -28,7 +28,7 @@ export class Supervised {
     return this.#program?.pid;
   }
 
-  /** @param mayFail whether it may end before it has started, as one does that cannot join yet */
+  /** @param mayFail whether exits during startup are expected, as for a replica that cannot join yet */
   async start(mayFail = false): Promise<void> {
     let hasStarted = false;
     this.#run(() => hasStarted || !mayFail);
@@ -43,7 +43,7 @@ export class Supervised {
     hasStarted = true;
   }
 
-  /** Waits for its end. */
+  /** Sends the signal and waits for the program to exit, without restarting it. */
   async end(signal: ProgramSignal): Promise<void> {
     const program = this.#program;
     this.#program = undefined;

@@ -8,7 +8,7 @@ import type { ZoneReplica } from "./zones.ts";
 /** Each view of each service is read every four seconds. */
 const PAUSE_MS = 650;
 
-/** A busy machine is no refusal. */
+/** Generous, so that a slow response on a busy machine is not recorded as a failure. */
 const READ_TIMEOUT_MS = 8_000;
 
 type Listing = Pick<ViewRecord, "serving" | "failing" | "refusal" | "isPartial">;
@@ -34,7 +34,7 @@ interface EurekaList {
   readonly application: { readonly instance: readonly { status: string; port: { $: number } }[] };
 }
 
-/** Every registry of every replica, and the lists of the agents. */
+/** Returns a view for every registry API of every replica, and for each agent's endpoint list. */
 export function viewsOf(mesh: Mesh, callers: readonly Caller[]): View[] {
   const agents = callers
     .filter(({ name }) => name !== "gateway")
@@ -51,7 +51,7 @@ export function viewsOf(mesh: Mesh, callers: readonly Caller[]): View[] {
   return [...mesh.replicas.flatMap((replica) => registriesOf(mesh, replica)), ...agents];
 }
 
-/** Reads one service after the other into the history, until the run ends. */
+/** Polls the services in turn and records the results in the history, until the run ends. */
 export function observe(mesh: Mesh, view: View): void {
   const { recorder } = mesh;
   let turn = 0;
@@ -61,7 +61,7 @@ export function observe(mesh: Mesh, view: View): void {
   });
 }
 
-/** Every service in every view. */
+/** Reads every service through every view. */
 export async function lookAtAll(mesh: Mesh, views: readonly View[]): Promise<ViewRecord[]> {
   const records: ViewRecord[] = [];
   for (const service of SERVICE_NAMES)
@@ -112,7 +112,7 @@ function nacosReader({ stage }: Mesh, replica: ZoneReplica): View["read"] {
   stage.onClose(() => connection?.close() as undefined);
   return async (serviceName) => {
     let answer: Awaited<ReturnType<NacosConnection["ask"]>> | undefined;
-    // Its clients ask three times, and connect again when they must.
+    // Like Nacos clients, tries three times and reconnects when necessary.
     for (let attempt = 0; attempt < 3 && answer?.resultCode !== 200; attempt++) {
       if (connection === undefined || connection.isBroken) {
         connection?.close();

@@ -10,16 +10,16 @@ import type { Recorder } from "./recorder.ts";
 import { ZONES } from "./schedule.ts";
 import { Supervised } from "./supervised.ts";
 
-/** Each program has a machine of its own, and so its usual ports. */
+/** The standard ports, which cannot conflict because each program has its own machine. */
 export const PORTS = {
   ...{ grpc: 7400, admin: 7401, consul: 8500, eureka: 8761, nacos: 9848 },
   ...{ nats: 4222, routes: 6222, proxy: 15001, agentAdmin: 15000, inbound: 18080, program: 8000 },
 };
 
-/** A replica's, a NATS server's and a caller's. */
+/** One machine each for the replica, the NATS server and the caller. */
 export const MACHINES_PER_ZONE = 3;
 
-/** NATS finds an idle dead route by its own pings; its default takes minutes. */
+/** Short ping intervals, because with its defaults NATS takes minutes to detect a dead idle route. */
 const NATS_PINGS = 'ping_interval: "2s"\nping_max: 2';
 
 /** A replica on its machine, with a clock and a disk of its own. */
@@ -31,7 +31,7 @@ export class ZoneReplica {
   /** Starts the replica once, without supervision. */
   readonly launch: () => Program;
   readonly disk: Disk;
-  /** For its next start. A replica with self-managed NATS takes its id from its first host name. */
+  /** The host name for the next start. With self-managed NATS, the first host name becomes the replica's id. */
   hostName: string;
   #joinToken: string | undefined;
   readonly stateDir: string;
@@ -55,7 +55,7 @@ export class ZoneReplica {
     this.launch = () => {
       const named = ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', this.hostName];
       const within = [...machine.within, ...named, ...this.clock.command];
-      // Clients of Nacos speak plaintext.
+      // `--insecure` is needed because Nacos clients use plaintext.
       return stage.weir(name, ["server", "--insecure", ...more, ...this.#flags()], within);
     };
     this.process = new Supervised(
@@ -76,7 +76,7 @@ export class ZoneReplica {
     return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
   }
 
-  /** Starts the replica with a join token, as often as it takes to join. */
+  /** Starts the replica with a join token, and restarts it until it has joined. */
   async join(token: string): Promise<void> {
     this.#joinToken = token;
     await this.process.start(true);
@@ -92,15 +92,15 @@ export class ZoneReplica {
     return rm(this.stateDir, { recursive: true, force: true });
   }
 
-  /** A replica with a copy of its disk, as a snapshot of a running machine gives it. It is not started. */
+  /** Creates an unstarted replica from a copy of this replica's disk, like a snapshot of a running machine. */
   async copy(name: string, machine: Machine): Promise<ZoneReplica> {
     const copy = this.#sibling(name, machine);
     this.process.signal("SIGSTOP");
     try {
-      // On another machine, the process that the lock names would not run.
+      // Omits the lock file, because its process would not exist on another machine.
       const filter = (path: string) => basename(path) !== "lock";
       const whole = () => cp(this.stateDir, copy.stateDir, { recursive: true, filter });
-      // A write that had begun may still rename its file.
+      // Retries once, because a write in progress may still rename its file.
       await whole().catch(() => copy.wipe().then(whole));
     } finally {
       this.process.signal("SIGCONT");
@@ -109,17 +109,17 @@ export class ZoneReplica {
   }
 }
 
-/** What fails together when a network splits. */
+/** A failure domain: the machines that stay together in a network split. */
 export interface Zone {
   readonly replica: ZoneReplica;
   readonly nats: Pick<NatsServerProcess, "kill" | "start" | "wipe" | "signal">;
   readonly natsMachine: Machine;
-  /** Has a replica's ports free, and is on its side of most partitions. */
+  /** A machine on which the replica's ports are free, and which is on the replica's side of most partitions. */
   readonly spareMachine: Machine;
   readonly callerMachine: Machine;
 }
 
-/** Starts the NATS servers; the replicas wait for their identities. */
+/** Creates the zones and starts their NATS servers. The replicas start later, once they have identities. */
 export function startZones(
   stage: Stage,
   recorder: Recorder,

@@ -3,14 +3,14 @@ import { type Dispatcher, Pool, request } from "undici";
 import { MeshError } from "../../../src/core/model/mesh-error.ts";
 import type { Behaviour, Cell } from "./situations.ts";
 
-/** Longer than the timeout of the Route that has one. Only for requests that hang: a busy machine delays others too. */
+/** The client timeout for hanging requests, longer than the 1 s Route timeout. Other requests get 60 s. */
 const PATIENCE_MS = 2_500;
 
 function patienceFor(behaviour: Behaviour): number {
   return behaviour === "Hang" ? PATIENCE_MS : 60_000;
 }
 
-/** By what only the mesh, or only the instances, respond in this run. */
+/** Maps each HTTP status to an outcome. In this run, a status comes from either the mesh or the instances. */
 const BY_STATUS: Readonly<Record<number, string>> = {
   ...{ 200: "success", 404: "client_error", 500: "server_error", 403: "refused", 429: "refused" },
   ...{ 502: "no_response", 503: "no_response", 504: "no_response" },
@@ -27,7 +27,7 @@ const BY_CODE: Readonly<Record<number, string>> = {
 };
 
 export interface Listeners {
-  /** `HOST:PORT`. */
+  /** The agent's address, as `HOST:PORT`. */
   readonly agent: string;
   readonly gateway: string;
   readonly dispatcher: Dispatcher;
@@ -35,7 +35,7 @@ export interface Listeners {
 
 let lastId = 0;
 
-/** Sends the requests of one cell, and counts what it gets: the truth. */
+/** Sends the requests of one test case, and counts their outcomes as the ground truth. */
 export class CountingClient {
   readonly cell: Cell;
   counts: Record<string, number> = {};

@@ -18,15 +18,15 @@ const RETENTION = "20s";
 export interface OutcomeMesh {
   readonly listeners: Listeners;
   readonly admin: string;
-  /** Of a reader. */
+  /** A bearer token with the reader role. */
   readonly token: string;
-  /** Has the instances of the services that are to be gone. */
+  /** The agent that registers the instances that stop before the measurement. */
   readonly leaving: Agent;
   /** Runs a command as the operator. @returns its output */
   weir(...args: string[]): Promise<string>;
 }
 
-/** A strict mesh with the cells' services, and the three ways to them. */
+/** Starts a strict mesh with the test cases' services, and an agent, a gateway and the library as callers. */
 export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<OutcomeMesh> {
   const address = async () => `127.0.0.1:${await freePort()}`;
   const [controlPlane, admin, edge] = [await address(), await address(), await address()];

@@ -10,18 +10,18 @@ import { cellsOf, WAYS } from "./situations.ts";
 
 const MAX_ERROR = 0.02;
 
-/** Beside other tests, stalls make the requests of one window differ from those of the run. */
+/** A larger tolerance, because stalls beside other tests make one window's requests differ from the whole run's. */
 const MAX_ERROR_WHEN_SMALL = 0.15;
 
-/** Of each cell. With fewer, the ends of `weir stat`'s window would be off by more than the allowed error. */
+/** The rate per test case. At a lower rate, the edges of `weir stat`'s window would exceed the allowed error. */
 const REQUESTS_PER_SECOND = 10;
 
 const MEASURE_MS = 40_000;
 
-/** From a request's end to the metrics in Prometheus. */
+/** The delay from the end of a request until it appears in Prometheus. */
 const REPORT_MS = 6_000;
 
-/** By outcome, the field of `weir stat`. */
+/** Maps each outcome to its field in the output of `weir stat`. */
 const SHARES = {
   success: "successShare",
   client_error: "clientErrorShare",
@@ -33,14 +33,17 @@ const SHARES = {
 
 type Counts = Readonly<Record<string, number>>;
 
-/** What Weir shows while the requests go on, by service. */
+/** The statistics and alerts that Weir reports during the load, by service. */
 interface Shown {
   readonly stat: ReadonlyMap<string, Counts | null>;
   readonly worstOperations: ReadonlyMap<string, string>;
   readonly alerts: readonly { readonly service: string; readonly name: string }[];
 }
 
-/** Counting clients meet each situation at once, and `weir stat`, the metrics, the alerts and the alarms must agree with them. */
+/**
+ * Runs all failure situations concurrently, and checks that `weir stat`, the metrics, the alerts and the alarms agree
+ * with the outcomes that the clients count.
+ */
 export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const cells = cellsOf(scale.isSmall ? ["agent"] : WAYS);
@@ -84,7 +87,7 @@ export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run
   });
 }
 
-/** Sends by the clock. @param atEnd runs after `forMs`, while the requests go on */
+/** Sends an open-loop load. @param atEnd runs after `forMs`, while the load continues */
 async function load<Result>(
   clients: readonly CountingClient[],
   forMs: number,
@@ -165,7 +168,7 @@ function faultsOf(
   return faults.map((fault) => `${service}: ${fault}`);
 }
 
-/** Of Prometheus and of Weir. No situation is near a threshold. */
+/** The expected Prometheus alerts and Weir alarms. No test case is near a threshold. */
 function alertsFor(counts: Counts, isGone = false): string[] {
   const has = (...outcomes: string[]): boolean =>
     outcomes.some((outcome) => (counts[outcome] ?? 0) > 0.15 * sumOf(counts));

@@ -1,14 +1,14 @@
-/** What the callers of `e2e outcomes` meet. */
+/** The failure situations that `e2e outcomes` tests. */
 
-/** What a request asks of its instance. `Flaky` fails the first attempt of each request. */
+/** The behaviour that a request selects at the instance. `Flaky` fails the first attempt of each request. */
 export type Behaviour = "Ok" | "Fail" | "Missing" | "Hang" | "Flaky";
 
 export interface Situation {
   readonly name: string;
-  /** Callers send these in turn. */
+  /** The behaviours that callers request, in a cycle. */
   readonly pattern: readonly Behaviour[];
   readonly resource?: { readonly kind: string; readonly spec: object };
-  /** Its instances stop before the measurement. */
+  /** Whether the service's instances stop before the measurement. */
   readonly isGone?: boolean;
 }
 
@@ -43,7 +43,7 @@ export const SITUATIONS: readonly Situation[] = [
 
 export const WAYS = ["agent", "gateway", "library"] as const;
 
-/** One situation in one protocol by one way, with a service of its own. */
+/** A test case with its own service: one combination of situation, protocol and kind of caller. */
 export interface Cell {
   readonly service: string;
   readonly situation: Situation;

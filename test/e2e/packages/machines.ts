@@ -6,13 +6,13 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { type Machine, Network } from "../cluster/network.ts";
 import type { Stage, Started } from "../harness/stage.ts";
 
-/** The unprivileged user that every Linux has. */
+/** The uid of `nobody`, which exists on every Linux system. */
 const USER = 65_534;
 
-/** All that a machine has beside the package. */
+/** The only programs on a test machine's PATH, apart from Weir's package. */
 const TOOLS = ["sh", "bash", "cat", "mkdir", "readlink", "seq", "sleep", "curl", "python3"];
 
-/** A machine with Weir's .deb and no Node, as an unprivileged user sees it. */
+/** A simulated machine with Weir's .deb and without Node. Commands run as an unprivileged user. */
 export class PackagedMachine {
   readonly name: string;
   readonly home: string;
@@ -42,13 +42,13 @@ export class PackagedMachine {
     return this.#stage.foreign(log, [...this.#prefix, ...command]);
   }
 
-  /** @returns its output. Rejects when it fails. */
+  /** Runs a command. @returns its stdout. Rejects if the command fails. */
   async run(...command: string[]): Promise<string> {
     const [program = "", ...args] = [...this.#prefix, ...command];
     return (await promisify(execFile)(program, args)).stdout.trim();
   }
 
-  /** As a loss of power: no peer is told. @returns brings its network back */
+  /** Simulates a power loss, without notifying peers. @returns a function that restores the network */
   lose(): () => void {
     const others = this.#network.machines.filter((one) => one !== this.machine);
     const repairs = [
@@ -67,7 +67,7 @@ export class PackagedMachine {
       try {
         process.kill(Number(pid), "SIGKILL");
       } catch {
-        // It ended with its parent.
+        // The process has already exited with its parent.
       }
     }
   }

@@ -7,13 +7,13 @@ import { type Run, runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type PackagedMachine, packagedMachines } from "./machines.ts";
 
-/** Only ends a wait for what never comes. */
+/** A generous timeout that only detects hangs. */
 const LIMIT_MS = 150_000;
 
 const MAX_COMMANDS = 5;
 const REQUEST_PAUSE_MS = 50;
 
-/** The three replicas, one that replaces a lost one, and the application with its operator. */
+/** The machines: three replicas, a replacement replica, and `app` for the application and the operator. */
 const NAMES = ["a", "b", "c", "d", "app"] as const;
 
 class Site {
@@ -32,7 +32,7 @@ class Site {
     this.replicas = [this.machines.a];
   }
 
-  /** As the operator, at the replicas that run, until it succeeds with an output that matches. */
+  /** Runs a command as the operator against the running replicas, and retries until its output matches `wanted`. */
   ask(args: readonly string[], wanted = /^/): Promise<string> {
     const { a, app } = this.machines;
     const identity = `--identity=${a.home}/.weir/identity`;
@@ -177,7 +177,7 @@ async function loseEach(site: Site): Promise<void> {
     site.replicas.push(machine === a ? d : machine);
     await site.redundant();
   }
-  // Only now does a change prove that the new machine counts.
+  // With `b` lost as well, a confirmed change proves that the new machine is part of the quorum.
   b.lose();
   site.replicas = [c, d];
   await site.apply();

@@ -7,16 +7,19 @@ import { type Run, runOf } from "../harness/scale.ts";
 import { Stage, type Started } from "../harness/stage.ts";
 import { packagedMachines } from "./machines.ts";
 
-/** Only ends a wait for what never comes. */
+/** A generous timeout that only detects hangs. */
 const LIMIT_MS = 150_000;
 
 const NAMES = ["a", "b", "c"] as const;
 
-/** `<!-- on: b c -->` before a block; with `, until: PATTERN` it is repeated until its output matches. Or `<!-- lose: c -->`. */
+/**
+ * Matches a tutorial step: `<!-- lose: c -->`, or `<!-- on: b c -->` before a shell block. With `, until: PATTERN`, the
+ * block is repeated until its output matches.
+ */
 const STEP =
   /^<!-- (?:lose: (\w)|on: ([\w ]+)(?:, until: (.+))?) -->\n(?:```sh\n([\s\S]*?)^```$)?/gm;
 
-/** @param install see `packagedMachines` */
+/** @param install creates a directory that contains `usr/bin/weir` */
 export function tutorial(
   say: (line: string) => void,
   install?: (root: string) => void,
@@ -55,7 +58,7 @@ function repeated(type: () => Promise<string>, wanted: RegExp): Promise<string> 
   );
 }
 
-/** @returns what it printed. Rejects when one of its commands fails. */
+/** Runs `code` in an open shell. @returns the output. Rejects if any command fails. */
 async function typeInto({ child, logPath }: Started, code: string): Promise<string> {
   const mark = crypto.randomUUID();
   child.stdin?.write(

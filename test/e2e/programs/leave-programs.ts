@@ -11,30 +11,27 @@ const run = promisify(execFile);
 
 const SOURCES = fileURLToPath(new URL("leave", import.meta.url));
 
-/** Exact versions, so that a run tells of Weir and not of what was published today. */
+/** Pinned versions, so that new releases cannot affect the results. */
 const PYTHON_PACKAGES = [
   ...["flask==3.1.3", "werkzeug==3.1.9", "jinja2==3.1.6", "markupsafe==3.0.4"],
   ...["itsdangerous==2.2.0", "blinker==1.9.0", "click==8.5.1"],
   ...["gunicorn==27.0.1", "uvicorn==0.58.0", "h11==0.16.0"],
 ];
 
-/**
- * Longer than the run: a request that meets the end of an idle connection is lost without retries, which has nothing to
- * do with leaving.
- */
+/** Longer than the run. Without retries, a request that races an idle close fails, regardless of any shutdown. */
 const KEEP_ALIVE_SECONDS = "600";
 
-/** Kept for the next run, which then downloads nothing. */
+/** Caches downloads between runs. */
 const FOLDER = join(tmpdir(), `weir-leave-${userInfo().uid}`);
 
-/** A web server that we did not write, and how people start it. */
+/** A third-party web server and its usual start command. */
 export interface WebProgram {
   readonly kind: string;
-  /** It finds its NAME and PORT in the environment. */
+  /** The start command. The server reads NAME and PORT from the environment. */
   command(port: number): readonly string[];
 }
 
-/** With nothing but Python, Node and a shell. */
+/** The servers that need only Python, Node and a shell. */
 export const PLAIN_PROGRAMS: readonly WebProgram[] = [
   {
     kind: "python-in-a-shell",
@@ -43,12 +40,12 @@ export const PLAIN_PROGRAMS: readonly WebProgram[] = [
   { kind: "node", command: () => [process.execPath, join(SOURCES, "server.cjs")] },
 ];
 
-/** @throws Error when a tool is missing, or packages cannot be had. */
+/** @throws Error if a tool is missing or packages cannot be downloaded. */
 export async function webPrograms(): Promise<readonly WebProgram[]> {
   return [...(await pythonPrograms()), ...(await nodePrograms()), await goProgram()];
 }
 
-/** It finds its NAME in the environment. */
+/** The command that starts gunicorn. The application reads NAME from the environment. */
 export async function gunicornCommand(port: number): Promise<readonly string[]> {
   return (await pythonPrograms()).find(({ kind }) => kind === "gunicorn")?.command(port) ?? [];
 }

@@ -6,7 +6,7 @@ import { leave } from "./leave.ts";
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
 test.skipIf(!hasPython)(
-  "a rolling deploy by SIGTERM alone, without retries, fails no request and leaves nothing behind",
+  "a rolling deploy by SIGTERM alone, without retries, fails no request and leaves no process running",
   async () => {
     const { result, shortfalls } = await leave(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

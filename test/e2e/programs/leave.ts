@@ -24,7 +24,7 @@ import { waitUntilServed } from "../harness/served.ts";
 import { type Program, Stage } from "../harness/stage.ts";
 import { PLAIN_PROGRAMS, type WebProgram, webPrograms } from "./leave-programs.ts";
 
-/** Development servers are among them: what is too much for these tells nothing of leaving. */
+/** The request rate limit. Low, because some of the tested programs are slow development servers. */
 const MAX_RATE = 100;
 
 interface Running {
@@ -41,8 +41,8 @@ interface Setting {
 }
 
 /**
- * Replaces programs of several kinds under load, without retries, and by nothing but SIGTERM to
- * `weir agent -- COMMAND`. No request may fail, and none of their ports may stay in use.
+ * Replaces several kinds of programs under load, without retries, using only SIGTERM to `weir agent -- COMMAND`. No
+ * request may fail, and no program's port may stay in use.
  */
 export function leave(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {

@@ -1,4 +1,4 @@
-/** One try of a credential at one port, and what the answer means. */
+/** Presents a credential at one port, and classifies the response. */
 import { Agent } from "node:https";
 import { CONTROL_PLANE_NAME } from "../../../../src/core/identity/trust.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
@@ -9,17 +9,17 @@ import type { ProbeRecord } from "../history.ts";
 import { describe, httpCall, KEEP_ALIVE } from "../http-call.ts";
 import type { Credential } from "./credentials.ts";
 
-/** What a port made of a credential. */
+/** Whether a port accepted a credential, rejected it, or did not respond. */
 export type Verdict = Pick<ProbeRecord, "outcome" | "detail">;
 
-/** A service may not read a replica's status, but this refusal shows that its identity was accepted. */
+/** Matches an authorization error, which proves that the caller's identity was authenticated. */
 const RECOGNISED = /spiffe:\S+ lacks the right/;
 
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 
 const agents = new WeakMap<Credential, Agent>();
 
-/** A GET, on a connection that is new or was opened within the last seconds. */
+/** Sends a GET with the credential, on a new connection or one that was used in the last few seconds. */
 export async function request(url: string, credential: Credential): Promise<Verdict> {
   const answer = await httpCall(url, {
     ...(url.startsWith("https:") && { agent: agentOf(credential) }),
@@ -30,7 +30,7 @@ export async function request(url: string, credential: Credential): Promise<Verd
   return { outcome: isRefusal ? "refused" : "unanswered", detail: describe(answer) };
 }
 
-/** Asks for a certificate: a join token joins, and a holder renews. */
+/** Requests a certificate: joins with a join token, or renews with an identity. */
 export async function enrol(address: string, credential: Credential): Promise<Verdict> {
   const enrolling = { addresses: [address], clock, log: SILENT };
   const token = "token" in credential ? credentialOf({ join: credential.token }) : undefined;
@@ -52,7 +52,7 @@ function agentOf(credential: Credential): Agent {
     agents.get(credential) ??
     new Agent({
       ...{ ...KEEP_ALIVE, servername: CONTROL_PLANE_NAME },
-      // A replica with a wrong clock has a certificate that is not valid, and must be asked all the same.
+      // A replica with a skewed clock has an invalid certificate, but must still be probed.
       rejectUnauthorized: false,
       ...(identity && { key: identity.key, cert: identity.certificates[0] }),
     });

@@ -15,7 +15,7 @@ export interface Backup {
   readonly startMs: number;
 }
 
-/** The backups of a run, and the runbook of docs/tasks/security.md for a restore. */
+/** Creates a run's backups, and restores them following the runbook in docs/tasks/security.md. */
 export class Backups {
   readonly #mesh: Mesh;
   readonly #all: Backup[] = [];
@@ -25,7 +25,7 @@ export class Backups {
     this.#mesh = mesh;
   }
 
-  /** Of the replicas that answer. */
+  /** Backs up all replicas that respond. */
   async make(): Promise<void> {
     const { stage, replicas, recorder } = this.#mesh;
     const folder = join(stage.directory, `backup-${++this.#count}`);
@@ -37,7 +37,7 @@ export class Backups {
     );
   }
 
-  /** The one that revives most. A replica that has joined again has another key, which opens no earlier backup. */
+  /** Returns the oldest backup that matches the replica's current key. A replica gets a new key when it rejoins. */
   async oldestOf(replica: ZoneReplica): Promise<Backup> {
     while (!this.#mesh.recorder.isOver) {
       const key = keyOf(replica);
@@ -48,7 +48,7 @@ export class Backups {
     throw new Error(`there is no backup of ${replica.name}`);
   }
 
-  /** Into the empty state directory of its replica. */
+  /** Restores a backup into the empty state directory of its replica. */
   async restore({ folder, replica, key }: Backup): Promise<void> {
     const { stateDir, name } = replica;
     const restore = ["restore", folder, "--state-dir", stateDir, "--replica-id", name];
@@ -58,7 +58,7 @@ export class Backups {
   }
 }
 
-/** @returns `""` while its disk is empty */
+/** @returns the replica's key, or `""` while its disk is empty */
 function keyOf({ stateDir }: ZoneReplica): string {
   try {
     return readFileSync(join(stateDir, KEY_FILE), "utf8");

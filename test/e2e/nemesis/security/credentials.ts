@@ -7,20 +7,19 @@ import {
 import { NO_IDENTITY } from "../history.ts";
 import type { Mesh } from "../mesh.ts";
 
-/** What a caller shows. Its `name` is the id of a token, or a holder. */
+/** A credential that a probe presents. `name` is the id of a token or of a certificate holder. */
 export type Credential = { readonly name: string } & (
   | { readonly kind: "none" }
   | { readonly kind: "bearer" | "join-token"; readonly token: string }
   | { readonly kind: "reader" | "service"; readonly identity: SavedIdentity }
 );
 
-/** What an operator hands out. */
+/** The kinds of credentials that the operator issues. */
 export const GRANTS = ["bearer", "reader", "service"] as const;
 
-/** One of them. */
 export type Grant = (typeof GRANTS)[number];
 
-/** A caller that shows nothing. */
+/** The empty credential of an anonymous caller. */
 export const STRANGER: Credential = { kind: "none", name: NO_IDENTITY };
 
 const OPTIONS: Readonly<Record<Grant, readonly string[]>> = {
@@ -29,7 +28,10 @@ const OPTIONS: Readonly<Record<Grant, readonly string[]>> = {
   service: ["--service=guest", "--uses=100"],
 };
 
-/** @returns a bearer token, or a join token with uses left and the holder that joined with it. @throws Error with what `weir` said */
+/**
+ * @returns a bearer token, or a reusable join token and an identity that joined with it
+ * @throws Error with the stderr of `weir`
+ */
 export async function issue(
   mesh: Mesh,
   grant: Grant,

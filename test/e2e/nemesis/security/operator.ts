@@ -7,14 +7,17 @@ import { Backups } from "./backups.ts";
 import { type Credential, GRANTS, type Grant, issue, STRANGER } from "./credentials.ts";
 import { generationOfOperator } from "./trust-readings.ts";
 
-/** Of the token that ends by itself, before the first fault. */
+/** The lifetime of a token that expires before the first fault. */
 const SHORT_LIFE_MS = 5_000;
 
 type Outcome = Pick<TrustChangeRecord, "action" | "subjects" | "generation">;
 
-/** Hands out credentials, takes them back, and rotates the CA. Each command goes to one replica, so that the history knows who confirmed it. */
+/**
+ * Issues and revokes credentials, and rotates the CA. Each command goes to one replica, so that the history records
+ * which replica confirmed it.
+ */
 export class Operator {
-  /** All that is worth trying. A join token is that only once it is deleted, since each success would be a holder. */
+  /** The credentials to probe. A join token is added only after its deletion, because each use creates a holder. */
   readonly tried: Credential[] = [STRANGER];
   readonly backups: Backups;
   readonly #mesh: Mesh;
@@ -29,7 +32,7 @@ export class Operator {
     this.#generation = generationOfOperator(mesh);
   }
 
-  /** Leaves a backup that accepts one credential of each kind that the mesh refuses, and one that it still accepts. */
+  /** Issues two credentials of each kind, takes a backup, and then revokes one of each kind. */
   async prepare(): Promise<void> {
     const { recorder } = this.#mesh;
     const replica = this.#mesh.replica(0);
@@ -49,7 +52,7 @@ export class Operator {
     for (const credential of doomed) await this.#withdraw(replica, credential);
   }
 
-  /** Hands out or takes back one. */
+  /** Issues or revokes one random credential. */
   async changeCredentials(): Promise<void> {
     const replica = pick(this.#random, this.#mesh.replicas);
     const [grant, isIssue] = [pick(this.#random, GRANTS), this.#random() < 0.35];
@@ -58,7 +61,7 @@ export class Operator {
     await (credential ? this.#withdraw(replica, credential) : this.#issue(replica, grant));
   }
 
-  /** The root once, and then the issuers: the former root stays trusted for a day. */
+  /** Rotates the root the first time, and later only the issuers, because the old root stays trusted for a day. */
   async rotate(): Promise<void> {
     const replica = pick(this.#random, this.#mesh.replicas);
     await this.#record(replica, { action: "rotate", subjects: [] }, async (server) => {
@@ -70,7 +73,7 @@ export class Operator {
     });
   }
 
-  /** Makes a token at each replica. Unlike other changes, these are not part of the history until the end. */
+  /** Tries to create a token at each replica. The attempts are returned, and not recorded in `trustChanges`. */
   tryEverywhere(): Promise<TrustChangeRecord[]> {
     const attempts = this.#mesh.replicas.map((replica) =>
       this.#attempt(replica, { action: "issue", subjects: [] }, async (server) => {
@@ -105,7 +108,7 @@ export class Operator {
     change: (server: string) => Promise<Partial<Outcome>>,
   ): Promise<void> {
     const { recorder } = this.#mesh;
-    // The run may end during a command, which has taken effect all the same.
+    // Records the change in advance, because the run may end during a command that still takes effect.
     const now = { startMs: recorder.nowMs(), endMs: recorder.nowMs() };
     const running = { ...intent, ...now, replica: replica.name, failure: "it has not ended" };
     const at = recorder.history.trustChanges.push(running) - 1;

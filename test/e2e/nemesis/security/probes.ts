@@ -10,25 +10,25 @@ import type { Credential } from "./credentials.ts";
 interface ProbeTarget {
   readonly door: string;
   readonly kinds: readonly Credential["kind"][];
-  /** Most attempts cost a handshake. */
+  /** The pause between attempts, most of which cost a TLS handshake. */
   readonly pauseMs: number;
   readonly attempt: (credential: Credential) => Promise<Verdict>;
 }
 
-/** Keeps trying credentials, valid or not, and records the answers. */
+/** Continuously presents valid and invalid credentials, and records the outcomes. */
 export class Probes {
   readonly #mesh: Mesh;
   readonly #credentials: readonly Credential[];
   readonly #random: Random;
 
-  /** @param credentials may grow */
+  /** @param credentials a live list, to which the operator appends */
   constructor(mesh: Mesh, credentials: readonly Credential[], random: Random) {
     this.#mesh = mesh;
     this.#credentials = credentials;
     this.#random = random;
   }
 
-  /** @returns stops that before the run ends */
+  /** Starts probing a replica's ports. @returns a function that stops the probes */
   atReplica(replica: ZoneReplica): () => void {
     const paths = { admin: "/status", consul: "/v1/catalog/services", eureka: "/eureka/apps" };
     const get = (scheme: string, port: keyof typeof paths) => (credential: Credential) =>
@@ -54,7 +54,7 @@ export class Probes {
     ]);
   }
 
-  /** At the inbound port of its instance, if it has one. */
+  /** Starts probing the caller's inbound port, if it has one. */
   atCaller({ name, inbound }: Caller): void {
     if (inbound === undefined) return;
     this.#keepTrying(name, [

@@ -6,12 +6,12 @@ import type { Mesh } from "../mesh.ts";
 
 const PAUSE_MS = 2_000;
 
-/** Of the CA when `weir init` made it. */
+/** The CA generation in the operator's identity, which `weir init` created. */
 export function generationOfOperator({ stage }: Mesh): number {
   return readIdentity(join(stage.directory, ".weir/identity"))?.generation ?? 0;
 }
 
-/** What each caller has saved, and so would start with. */
+/** Reads the trust bundle that each caller has saved and would use after a restart. */
 export function readTrust({ stage, recorder }: Mesh, callers: readonly Caller[]): TrustRecord[] {
   return callers.map(({ name }) => {
     const startMs = recorder.nowMs();
@@ -23,7 +23,7 @@ export function readTrust({ stage, recorder }: Mesh, callers: readonly Caller[])
   });
 }
 
-/** Reads that into the history, until the run ends. */
+/** Periodically records the callers' saved trust bundles in the history, until the run ends. */
 export function observeTrust(mesh: Mesh, callers: readonly Caller[]): void {
   mesh.recorder.repeat(PAUSE_MS, () => {
     mesh.recorder.history.trusts.push(...readTrust(mesh, callers));
