@@ -160,7 +160,7 @@ test("docs/reference/metrics.md lists every metric", async () => {
   }
   await expect(page).toMatchFileSnapshot("../../../docs/reference/metrics.md");
 
-  // What running programs have shown proves that the sources were read correctly.
+  // Verify the source scan against the metrics recorded from running programs.
   const read = Object.entries(programs).flatMap(([program, metrics]) =>
     metrics.flatMap(({ name, type, labels }) => [
       `source | ${name}`,

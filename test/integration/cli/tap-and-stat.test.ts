@@ -13,7 +13,7 @@ function weir(...args: string[]): WeirProcess {
   return running;
 }
 
-test("tap prints requests on both sides of the mesh, and stat shows their figures", async () => {
+test("weir tap prints outbound and inbound requests, and weir stat shows their statistics", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const { port } = await aServer((request, response) => {
     response.writeHead(request.url?.startsWith("/bad") ? 500 : 200).end();
@@ -75,7 +75,7 @@ test("tap and top cover all agents through the control plane, from an agent's fi
   await tap.line(/^\S+ out GET \/first o-1 500 [\d.]+ms \(server error\) via batch$/m);
   expect(await tap.end("SIGINT")).toBe(130);
 
-  // Each agent holds one request.
+  // Each agent gets one request that stays in flight.
   mesh.statuses.push(0, 0);
   const stopped = new AbortController();
   onTestFinished(() => stopped.abort());
@@ -96,7 +96,7 @@ test("tap and top cover all agents through the control plane, from an agent's fi
   ]);
 });
 
-test("a reader taps only the services of a grant [full]", async () => {
+test("a reader can tap only the services that a grant covers [full]", async () => {
   const cluster = await secureCluster();
   const { taps } = apiAt(cluster.address, { member: await cluster.member("reader", "ci") });
   const query = { tapId: "t", agentId: "", service: "", onlyFailed: false, counts: true };

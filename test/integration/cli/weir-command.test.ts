@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { runIn } from "../../support/programs/npm.ts";
 
-/** What `npx weir` runs in a checkout: a small one, whose program says where it comes from. */
+/** Tests which program `npx weir` runs, using a minimal checkout whose program prints "sources" or "built". */
 const SOURCE = "src/apps/cli/main.ts";
 const BUILT = "dist/apps/cli/main.js";
 
@@ -35,7 +35,7 @@ function build(): void {
   changed(BUILT, 60);
 }
 
-/** @param inSeconds from now. */
+/** Sets the file's modification time to `inSeconds` from now. */
 function changed(path: string, inSeconds: number): void {
   const at = Date.now() / 1_000 + inSeconds;
   utimesSync(join(checkout, path), at, at);
@@ -45,11 +45,11 @@ async function run(): Promise<string> {
   return (await runIn(checkout, process.execPath, ["scripts/weir.mjs"])).trim();
 }
 
-test("the sources, where nothing was built", async () => {
+test("npx weir runs the sources if there is no build", async () => {
   expect(await run()).toBe("sources");
 });
 
-test("what was built, as long as it is newer than the sources", async () => {
+test("npx weir runs the build while it is newer than the sources", async () => {
   build();
   expect(await run()).toBe("built");
 });
@@ -58,13 +58,13 @@ test.each([
   { change: "a source was saved since", path: SOURCE },
   { change: "a source left since", path: "src/apps/cli" },
   { change: "packages changed since", path: "package-lock.json" },
-])("the sources, when $change", async ({ path }) => {
+])("npx weir runs the sources instead of the build if $change", async ({ path }) => {
   build();
   changed(path, 120);
   expect(await run()).toBe("sources");
 });
 
-test("what was built, in a folder that was only installed from: its sources lack their packages", async () => {
+test("npx weir runs an outdated build if the packages that the sources need are not installed", async () => {
   build();
   changed(SOURCE, 120);
   rmSync(join(checkout, "node_modules/rolldown"), { recursive: true });

@@ -23,7 +23,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** A control plane in a process of its own, that can be killed and come back to its address. */
+/** A control plane process that can be killed and restarted at the same address. */
 async function aServerProcess(replicaId: string) {
   const address = `127.0.0.1:${await freePort()}`;
   const admin = `127.0.0.1:${await freePort()}`;
@@ -72,7 +72,7 @@ const shown = (listings: readonly InstanceListing[]) =>
     generation,
   }));
 
-test("a registration moves with its process id and the next generation when its replica is killed, and does not flap when that one returns", async () => {
+test("a registration fails over with the same id and the next generation, and stays when the killed replica returns", async () => {
   const planes = [await aServerProcess("r1"), await aServerProcess("r2")];
   const processes = await Promise.all(planes.map(({ start }) => start()));
   const addresses = planes.map(({ address }) => address);
@@ -92,18 +92,18 @@ test("a registration moves with its process id and the next generation when its 
   expect(shown(await instancesAt(other))).toEqual(moved);
 
   await planes[first]?.start();
-  // Whatever comes next goes where the session is.
+  // New registrations use the replica that holds the session.
   await mesh.register({ service: "orders", id: "next", port: 8_081 });
   expect(shown(await instancesAt(other))).toMatchObject([...moved, { id: "next", generation: 1 }]);
   expect(await instancesAt(addresses[first] ?? "")).toEqual([]);
 });
 
-test("a replica that is frozen while an agent connects costs 5 s, and the next one answers [full]", async () => {
+test("an agent connects to the next replica after 5 s if the first replica is frozen [full]", async () => {
   const [frozen, live] = [await aServerProcess("r1"), await aServerProcess("r2")];
   const [stopped] = await Promise.all([frozen.start(), live.start()]);
   stopped.child.kill("SIGSTOP");
   const clock = new FakeClock();
-  // In the order in which they are named.
+  // Makes the agent try the replicas in the listed order.
   const random = () => 0;
   const watch = new EndpointWatch({
     source: grpcWatchSource(),
@@ -125,7 +125,7 @@ test("a replica that is frozen while an agent connects costs 5 s, and the next o
   expect(watch.state).toMatchObject({ address: live.address, replicaId: "r2" });
 });
 
-test("a mesh over two control planes goes on with the other one, and loses no request [full]", async () => {
+test("the library fails over to a second control plane without losing a request [full]", async () => {
   const { port } = await aServer((_request, response) => response.end("served"));
   const servers = [
     await aControlPlaneServer({ replicaId: "r1" }),
@@ -147,7 +147,7 @@ test("a mesh over two control planes goes on with the other one, and loses no re
   expect(new Set(await Promise.all(answers))).toEqual(new Set([200]));
 });
 
-test("a replica that only a server told of is enough when that server is gone [full]", async () => {
+test("the library fails over to a replica whose address it learned only from the stopped server [full]", async () => {
   const told = `127.0.0.1:${await freePort()}`;
   const second = await aControlPlaneServer({ listen: told, replicaId: "r2" });
   const first = await aControlPlaneServer({ replicaId: "r1", advertise: told });
@@ -158,7 +158,7 @@ test("a replica that only a server told of is enough when that server is gone [f
   await second.stop();
 });
 
-test("a replica that joins gets the streams that are sent elsewhere, though it is not configured [full]", async () => {
+test("a rebalance moves streams to a new replica that is not in the client's configuration [full]", async () => {
   const clock = new FakeClock();
   const peers: ReplicaAddress[] = [];
   const plane = aControlPlane(clock, { peers: () => peers });
@@ -189,7 +189,7 @@ test("a replica that joins gets the streams that are sent elsewhere, though it i
   expect(shown(await instancesAt(second.address))).toMatchObject([{ id: "mine", generation: 2 }]);
 });
 
-/** The addresses of the servers that have an agent. */
+/** Returns the addresses of the servers that have a connected agent. */
 async function watcherOf(addresses: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (const address of addresses) {
@@ -198,7 +198,7 @@ async function watcherOf(addresses: readonly string[]): Promise<string[]> {
       const { agents } = await api.admin.listAgents({});
       if (agents.some(({ state }) => state !== "disconnected")) found.push(address);
     } catch {
-      // Gone.
+      // The server has stopped.
     } finally {
       api.close();
     }

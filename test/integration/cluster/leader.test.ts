@@ -10,7 +10,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** Just what a replica needs of the bucket of its leader, beside all of the others. */
+/** The minimal NATS permissions that a replica needs, including those for the leader bucket. */
 const PERMISSIONS = `authorization { users: [ { user: weir, password: secret, permissions: {
   subscribe: { allow: ["weir.test.>"] }
   publish: { allow: [
@@ -31,7 +31,7 @@ beforeEach(() => {
   });
 });
 
-/** With a user of few rights in its URL. */
+/** Starts NATS with restricted permissions. @returns a URL that includes the user's credentials */
 async function strictNats(): Promise<string> {
   const { port } = await natsServer({ hasJetStream: true, config: PERMISSIONS });
   return `nats://weir:secret@127.0.0.1:${port}`;
@@ -40,7 +40,7 @@ async function strictNats(): Promise<string> {
 interface Replica {
   readonly server: RunningServer;
   readonly api: ControlPlaneApi;
-  /** Who leads, as it sees it. */
+  /** Returns the leader's id as this replica sees it. */
   leader(): Promise<string>;
 }
 
@@ -59,7 +59,7 @@ async function isLeaderByStats({ server }: Replica): Promise<boolean> {
   return (await response.text()).includes("weir_cluster_leader 1\n");
 }
 
-/** What the cell holds, seen by somebody who wants nothing of it. */
+/** Opens the leader lease cell as an observer that does not compete for the lease. */
 function cellOf(nats: string): LeaseCell {
   const cell = natsLeaseCell({
     servers: [nats],
@@ -76,7 +76,7 @@ function cellOf(nats: string): LeaseCell {
 }
 
 describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () => {
-  test("agree who leads; whoever stops gives it up", async () => {
+  test("replicas agree on a leader, and a stopping leader releases the lease", async () => {
     const nats = await strictNats();
     const one = await aReplica("one", nats);
     const two = await aReplica("two", nats);
@@ -97,7 +97,7 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     expect(await isLeaderByStats(other)).toBe(true);
   });
 
-  test("go on without one while JetStream is off [full]", async () => {
+  test("replicas keep running without a leader while JetStream is disabled [full]", async () => {
     const { url }: NatsServerProcess = await natsServer();
     const one = await aReplica("one", url);
     const two = await aReplica("two", url);

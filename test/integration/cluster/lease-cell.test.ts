@@ -9,7 +9,7 @@ import { INBOX_PREFIX, natsServer } from "../../support/nats/nats-bus.ts";
 import { natsCluster } from "../../support/nats/nats-cluster.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** Only ends a wait for what never comes. */
+/** A generous timeout that only ends a hung wait. */
 const LIMIT_MS = 20_000;
 
 function cellAt(server: NatsServerProcess, replicas: 1 | 3 = 1): NatsLeaseCell {
@@ -28,7 +28,7 @@ function cellAt(server: NatsServerProcess, replicas: 1 | 3 = 1): NatsLeaseCell {
 }
 
 describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
-  test("is taken by one of many, and changes only from what was seen", async () => {
+  test("exactly one of several writers acquires a lease, and a write with a wrong revision fails", async () => {
     const server = await natsServer({ hasJetStream: true });
     const cells = [cellAt(server), cellAt(server), cellAt(server)];
     const [first] = cells;
@@ -47,7 +47,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
     expect(await first.write("again", (revision ?? 0) + 1)).toBeUndefined();
   });
 
-  test("lacks a quorum on a server that is left alone, and not on one without JetStream [full]", async () => {
+  test("a lease cell lacks a quorum on the last surviving server, but not on a server without JetStream [full]", async () => {
     const [first, ...others] = await natsCluster();
     if (first === undefined) throw new Error("no server");
     const [cell, plain] = [cellAt(first, 3), cellAt(await natsServer())];
@@ -65,7 +65,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
     });
   });
 
-  test("is not written without storage, which each replica knows until one can write again", async () => {
+  test("lease writes fail while storage is full, and each replica reports it until a write succeeds", async () => {
     const { server, fill, free } = await smallJetStream();
     const [one, two] = [cellAt(server), cellAt(server)];
     const revision = await waitUntil("the cell answers", () => one.write("one", 0));
@@ -80,7 +80,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
     expect([one.storageTrouble(), two.storageTrouble()]).toEqual([undefined, undefined]);
   });
 
-  test("moves when NATS comes back after the leader fell silent", async () => {
+  test("another replica acquires the lease when NATS returns after the leader has stopped", async () => {
     const server = await natsServer({ hasJetStream: true });
     const leases = ["a", "b"].map((replicaId) => {
       const options = { replicaId, clock: systemClock, log: quietLog, ttlMs: 600 };

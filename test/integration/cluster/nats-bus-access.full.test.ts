@@ -14,7 +14,7 @@ import { natsBus, natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-/** Only ends a wait for what never comes. */
+/** A generous timeout that only ends a hung wait. */
 const LIMIT_MS = 20_000;
 
 const bytes = (content: string): Uint8Array => Buffer.from(content);
@@ -25,7 +25,7 @@ function fileOf(content: string): string {
   return path;
 }
 
-/** One user, `us`, who may do all but what `forbidden` says, and `root`. */
+/** Returns NATS configuration for two users: `us`, restricted by the permissions in `forbidden`, and `root`. */
 function users(forbidden: string): string {
   return `authorization { users: [
     { user: "us", password: "pw", permissions: { ${forbidden} } }
@@ -35,8 +35,8 @@ function users(forbidden: string): string {
 
 const NOTHING_FORBIDDEN = `publish: { allow: [">"] }`;
 
-describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", () => {
-  test("a wrong password is told without it, and a repaired file is used without a restart", async () => {
+describe.skipIf(findNatsServer() === undefined)("NATS bus authentication and permissions", () => {
+  test("a wrong password is reported without revealing it, and a corrected file is used without a restart", async () => {
     const server = await natsServer({ config: users(NOTHING_FORBIDDEN) });
     const passwordFile = fileOf("w0rd-of-secrecy\n");
     const { bus, log, changes, problem, connected } = natsBus({
@@ -51,7 +51,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     expect(JSON.stringify([changes, log.lines, bus.state])).not.toContain("w0rd-of-secrecy");
   });
 
-  test("user and password may stand in the URL, and are nowhere to be seen", async () => {
+  test("credentials in the NATS URL are accepted, and never appear in logs or state", async () => {
     const server = await natsServer({
       config: `authorization { user: "us", password: "s3cret/&" }`,
     });
@@ -64,7 +64,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     expect(JSON.stringify([changes, log.lines, bus.state])).not.toMatch(/s3cret|us:/);
   });
 
-  test("a token from a file, or in the URL", async () => {
+  test("the bus authenticates with a token from a file or from the URL", async () => {
     const server = await natsServer({ config: `authorization { token: "t0ken" }` });
     const byFile = natsBus({ servers: [server.url], tokenFile: fileOf("t0ken\n") });
     const byUrl = natsBus({ servers: [`nats://t0ken@127.0.0.1:${server.port}`] });
@@ -72,7 +72,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     expect(byUrl.bus.state.server).toBe(server.url);
   });
 
-  test("an nkey from a file; one that is none is told", async () => {
+  test("the bus authenticates with an nkey file, and reports an invalid seed", async () => {
     const key = nkeys.createUser();
     const server = await natsServer({
       config: `authorization { users: [ { nkey: "${key.getPublicKey()}" } ] }`,
@@ -84,18 +84,18 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     await connected();
   });
 
-  test("a missing file of secrets is told", async () => {
+  test("the bus reports a missing credentials file", async () => {
     const { problem } = natsBus({ servers: ["127.0.0.1:1"], credsFile: "/nowhere/weir.creds" });
     const change = await problem(/cannot read \/nowhere\/weir.creds \(ENOENT\): check the path/);
     expect(change).toMatchObject({ problem: { kind: "auth" } });
   });
 
-  test("a subject that may not be published is told with the fix, and tried again", async () => {
+  test("a denied publish is reported with its fix, and works again once it is permitted", async () => {
     const server = await natsServer({ config: users(`publish: { deny: ["weir.test.secret.>"] }`) });
     const auth = { user: "us", passwordFile: fileOf("pw") };
     const { bus, problem, connected } = natsBus({ servers: [server.url], ...auth });
     await connected();
-    // It cannot be known before the server says so.
+    // The publish succeeds locally, because the server has not reported the denial yet.
     expect(bus.publish("weir.test.secret.x", bytes("1"))).toBe(true);
     const change = await problem(/forbids publishing to weir\.test\.secret\.x: add it to/);
     expect(change).toMatchObject({ kind: "problem", problem: { kind: "permission" } });
@@ -117,7 +117,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     expect(bus.publish("weir.test.secret.x", bytes("4"))).toBe(true);
   });
 
-  test("a pattern that may not be listened to is told, and subscribed to once it may", async () => {
+  test("a denied subscription is reported, and restored once it is permitted", async () => {
     const server = await natsServer({ config: users(`subscribe: { deny: ["weir.test.v1.>"] }`) });
     const passwordFile = fileOf("pw");
     const us = natsBus({ servers: [server.url], user: "us", passwordFile });
@@ -138,7 +138,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     await waitUntil("nothing is denied", () => us.bus.state.denied.length === 0);
   });
 
-  test("requests fail at once when replies may not be received", async () => {
+  test("bus requests fail immediately if the subscription for replies is denied", async () => {
     const server = await natsServer({
       config: users(`subscribe: { deny: ["weir.test.inbox.>"] }`),
     });
@@ -167,7 +167,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
     return { certificates: new ClientCertificateFiles(paths, systemClock, new FakeLog()) };
   }
 
-  test("a server that is named by address is compared with that address", async () => {
+  test("the certificate of a NATS server given by IP address is verified against that address", async () => {
     const authority = ca();
     const server = await natsServer({ config: tls(authority.issue({ names: "IP:127.0.0.1" })) });
     const { connected } = natsBus({
@@ -177,7 +177,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
     await connected();
   });
 
-  test("a certificate of another name, an unknown CA and an expired one are told apart", async () => {
+  test("the bus reports a wrong host name, an unknown CA and an expired certificate as distinct problems", async () => {
     const authority = ca();
     const options = certificates({ ca: authority.path });
     const named = await natsServer({ config: tls(authority.issue({ names: "DNS:localhost" })) });
@@ -199,7 +199,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
     expect(late.bus.state).toMatchObject({ isConnected: false, reconnectCount: 0 });
   });
 
-  test("a server that wants a certificate gets ours, and says so when there is none", async () => {
+  test("the bus presents a client certificate when the server requires one, and reports a missing certificate", async () => {
     const authority = ca();
     const config = tls(authority.issue(), `ca_file: "${authority.path}", verify: true`);
     const server = await natsServer({ config });
@@ -215,7 +215,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
     await shown.connected();
   });
 
-  /** What `handshake_first` does, in front of a server of any release. @returns its port */
+  /** Emulates `handshake_first` with a TLS proxy in front of a NATS server of any version. @returns the proxy's port */
   async function tlsFirst(files: { cert: string; key: string }): Promise<number> {
     const server = await natsServer();
     const keys = { cert: readFileSync(files.cert), key: readFileSync(files.key) };
@@ -233,7 +233,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
     return (front.address() as AddressInfo).port;
   }
 
-  test("a server that wants TLS before its greeting is connected, and its certificate is checked", async () => {
+  test("the bus connects to a server that requires TLS before its greeting, and verifies its certificate", async () => {
     const authority = ca();
     const port = await tlsFirst(authority.issue({ names: "IP:127.0.0.1" }));
     const options = certificates({ ca: authority.path });
@@ -245,7 +245,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
     await wrongName.problem(/certificate is not for this host name/);
   });
 
-  test("a server without TLS is refused when TLS is wanted", async () => {
+  test("the bus rejects a server without TLS when TLS is configured", async () => {
     const server = await natsServer();
     const { problem } = natsBus({ servers: [`tls://127.0.0.1:${server.port}`] });
     await problem(/TLS is configured here, but the server offers none/);

@@ -6,19 +6,19 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsBus, natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
 
-/** Only ends a wait for what never comes. */
+/** A generous timeout that only ends a hung wait. */
 const LIMIT_MS = 20_000;
 
 const bytes = (content: string): Uint8Array => Buffer.from(content);
 
-/** Numbers that arrive at `bus`. */
+/** Subscribes to `subject`, and collects the received numbers in the returned array. */
 function numbersAt(bus: Bus, subject: string): number[] {
   const got: number[] = [];
   bus.subscribe(subject, ({ payload }) => got.push(Number(Buffer.from(payload).toString())));
   return got;
 }
 
-/** The server reads the subscriptions of a connection before what comes later on it. */
+/** Makes a round trip, after which the server has processed the connection's earlier subscriptions. */
 async function settled(bus: Bus): Promise<void> {
   await bus.request("weir.test.nobody", bytes(""), LIMIT_MS).catch(() => undefined);
 }
@@ -28,7 +28,7 @@ function openSockets(): number {
 }
 
 describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that fails", () => {
-  test("a restart under load loses messages, repeats none, and is told", async () => {
+  test("a NATS restart under load drops messages but duplicates none, and is reported", async () => {
     const server = await natsServer();
     const a = natsBus({ servers: [server.url], name: "a" });
     const b = natsBus({ servers: [server.url], name: "b" });
@@ -57,7 +57,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     expect(told).toEqual(["connected", "disconnected", "connected"]);
   });
 
-  test("a server that is absent at the start is waited for, and the reason is told", async () => {
+  test("the bus waits for a server that is down at startup, and reports the reason", async () => {
     const port = await freePort();
     const { bus, problem, connected, log } = natsBus({ servers: [`nats://127.0.0.1:${port}`] });
     const change = await problem(/nothing listens there: is the server up/);
@@ -70,11 +70,11 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     await other.connected();
     other.bus.publish("weir.test.numbers", bytes("1"));
     await waitUntil("the early subscription hears", () => got.length === 1);
-    // One line for the failure, however often it was tried.
+    // The failure is logged once, regardless of the number of retries.
     expect(log.saying("nothing listens")).toHaveLength(1);
   });
 
-  test("a frozen server is noticed under load, costs bounded memory and no sockets", async () => {
+  test("the bus detects a frozen server under load, with bounded memory and no leaked sockets", async () => {
     const server = await natsServer();
     const { bus, changes, problem, connected } = natsBus({
       servers: [server.url],
@@ -98,7 +98,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
       );
       return silent.length >= 5;
     });
-    // The one that is given up waits in the kernel for the server to read; attempts leave nothing.
+    // The abandoned socket stays open until the server reads from it. Reconnect attempts leak no sockets.
     expect(openSockets()).toBeLessThanOrEqual(socketsBefore + 2);
     server.signal("SIGCONT");
     await connected();
@@ -116,7 +116,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     expect(bus.state.isConnected).toBe(false);
   });
 
-  test("the server's limit of a message is kept, also a new one after a restart", async () => {
+  test("the bus enforces the server's max_payload, including a new limit after a restart", async () => {
     const server = await natsServer({ config: "max_payload: 64KB" });
     const { bus, connected } = natsBus({ servers: [server.url] });
     await connected();
@@ -132,7 +132,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     expect(bus.publish("weir.test.bulk", new Uint8Array(65_536))).toBe(false);
   });
 
-  test("a server that will stop is left for another one without a break", async () => {
+  test("the bus moves from a server that is shutting down to another server without disconnecting", async () => {
     const [port1, port2] = [await freePort(), await freePort()];
     const routes = [await freePort(), await freePort()];
     const cluster = (own: number): string =>
@@ -151,7 +151,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     leaving.signal("SIGUSR2");
     await mover.problem(/is shutting down: moving to another one/);
     await waitUntil("it moved", () => mover.bus.state.server === staying.url);
-    // Until then both connections are subscribed, so that nothing is lost.
+    // Until the drain ends, both connections are subscribed, so that no message is lost.
     await waitUntil("the former connection is drained", () => openSockets() <= socketsBefore);
     let next = 0;
     await waitUntil("messages arrive at the new place", () => {
@@ -163,7 +163,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     expect(told).toEqual(["connected", "connected"]);
   });
 
-  test("a subscriber that just left is known to be gone: no wait for an answer", async () => {
+  test("a request to a subscriber that has just left fails immediately with no-responders", async () => {
     const server = await natsServer();
     const a = natsBus({ servers: [server.url] });
     const b = natsBus({ servers: [server.url] });
@@ -181,7 +181,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     });
   });
 
-  test("a foreign message cannot make us speak in another's place", async () => {
+  test("the bus does not reply to a message whose reply subject is outside the inbox", async () => {
     const server = await natsServer();
     const us = natsBus({ servers: [server.url] });
     const foreign = natsBus({ servers: [server.url], inboxPrefix: "weir.test.v1.0.delta" });
@@ -201,14 +201,14 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     expect(heard).toEqual([]);
   });
 
-  test("nobody listens where replies arrive: the server would mistake one for the other", () => {
+  test("the bus rejects invalid subscription patterns and patterns that overlap its reply inbox", () => {
     const { bus } = natsBus({ servers: ["127.0.0.1:1"] });
     expect(() => bus.subscribe("weir.test.>", () => undefined)).toThrow(/replies arrive/);
     expect(() => bus.subscribe("weir.*.inbox.>", () => undefined)).toThrow(/replies arrive/);
     expect(() => bus.subscribe("weir..x", () => undefined)).toThrow(/not a valid subject pattern/);
   });
 
-  test("any bytes pass, and a listener that chokes on them ends nothing", async () => {
+  test("the bus delivers arbitrary bytes, and stays connected when a listener throws", async () => {
     const server = await natsServer();
     const us = natsBus({ servers: [server.url] });
     const foreign = natsBus({ servers: [server.url] });
@@ -228,7 +228,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
   });
 });
 
-describe("what is no NATS server", () => {
+describe("a server that is not NATS", () => {
   async function answering(text: string | undefined): Promise<string> {
     const server = createServer((socket) => {
       socket.on("error", () => undefined);
@@ -249,7 +249,7 @@ describe("what is no NATS server", () => {
     ["endless words", `INFO ${"x".repeat(70_000)}`, /does not speak NATS/],
     ["a silent one", "", /accepts connections but sends nothing/],
     ["broken words", "INFO {broken\r\n", /its greeting cannot be parsed: is the port right/],
-  ])("%s is told, and tried again", async (_, text, pattern) => {
+  ])("the bus reports a peer that is not NATS, and retries: %s", async (_, text, pattern) => {
     const { bus, changes, problem } = natsBus({
       servers: [await answering(text)],
       dialTimeoutMs: 100,
@@ -259,14 +259,14 @@ describe("what is no NATS server", () => {
     expect(bus.state.isConnected).toBe(false);
   });
 
-  test("an outage of several servers is logged once for each", async () => {
+  test("an outage of several NATS servers is logged once per server", async () => {
     const servers = [await answering("HTTP/1.1"), await answering("HTTP/1.1")];
     const { changes, log } = natsBus({ servers });
     await waitUntil("each was tried twice", () => changes.length >= 4);
     expect(log.saying("does not speak NATS")).toHaveLength(2);
   });
 
-  test("a name that nobody has is told", async () => {
+  test("the bus reports a host name that does not resolve", async () => {
     const { problem } = natsBus({ servers: ["nats://weir-test.invalid:4222"] });
     await problem(/no such host: check the name|name server/);
   });

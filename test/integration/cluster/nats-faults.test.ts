@@ -15,16 +15,16 @@ import {
 } from "../../support/nats/nats-replicas.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** Whole replicas over a real NATS server that fails, or on which somebody else speaks. */
+/** Tests complete replicas with a real NATS server that fails or carries another client's messages. */
 
-/** A minute in six seconds: a machine that is busy stalls a process for longer than one would think. */
+/** The clock speed-up: a minute takes six seconds. A higher factor is unsafe, because busy machines stall processes. */
 const FAST = 10;
 
 const A_MINUTE_MS = 60_000 / FAST;
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Two that know each other, each with an instance. */
+/** Starts two replicas with one instance each, and waits until they agree. */
 async function two(
   server: NatsServerProcess,
   more: Partial<Parameters<typeof natsReplica>[1]> = {},
@@ -40,20 +40,20 @@ async function two(
   return pair;
 }
 
-/** Somebody else on the same NATS, who hears what replicas say. */
+/** Connects an unrelated NATS client that records the replicas' messages. */
 async function stranger(server: NatsServerProcess) {
   const { bus, connected } = natsBus({ servers: [server.url], name: "stranger" });
   const heard: { subject: string; payload: Uint8Array }[] = [];
   bus.subscribe("weir.test.v1.>", ({ subject, payload }) => {
-    // What comes is good until the callback returns.
+    // Copy the payload, which is valid only until the callback returns.
     heard.push({ subject, payload: Uint8Array.from(payload) });
   });
   await connected();
   return { bus, heard };
 }
 
-describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", () => {
-  test("garbage, messages of other clusters and of newer versions are told apart and change nothing", async () => {
+describe.skipIf(findNatsServer() === undefined)("foreign messages on the replication subjects", () => {
+  test("replicas classify and ignore garbage, messages of other clusters and messages of newer versions", async () => {
     const server = await natsServer();
     const replicas = await two(server);
     const { bus, heard } = await stranger(server);
@@ -72,7 +72,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
         flipped(good, random),
         good.subarray(0, Math.floor(random() * good.length)),
       ];
-      // A bit that makes another message of it is a forgery, and no garbage.
+      // Skip mutations that still decode: they are forged messages, not garbage.
       const unreadable = damaged.filter((bytes) => !decodeReplication("test", bytes).isGood);
       for (const bytes of [...unreadable, foreign]) {
         bus.publish(subjects[i % subjects.length] ?? "", bytes);
@@ -93,7 +93,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
     }
   });
 
-  test("a capture of everything that was said, played back twice, brings no instance back [full]", async () => {
+  test("replaying all captured replication messages twice does not resurrect an instance [full]", async () => {
     const server = await natsServer();
     const replicas = await two(server);
     const { bus, heard } = await stranger(server);
@@ -114,12 +114,12 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
     other.register("e");
     const after = [...now, "e=r-e.1 healthy"];
     await agreed(replicas, after);
-    // Two heartbeats later every difference would have been mended, or have come to light.
+    // After two heartbeats, any difference would have been repaired or become visible.
     await pause(2_500);
     expect(replicas.map((replica) => replica.view())).toEqual([after, after]);
   });
 
-  test("what a replica said in its former life is no news of it [full]", async () => {
+  test("replayed messages from a replica's previous run are ignored [full]", async () => {
     const server = await natsServer();
     const [one, other] = await two(server);
     const { bus, heard } = await stranger(server);
@@ -141,7 +141,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
 });
 
 describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
-  test("a replica that starts serves alone, empties no agent's list, and settles when it has met its peer [full]", async () => {
+  test("a replica that starts without NATS serves alone, removes no endpoints, and settles after it meets its peer [full]", async () => {
     const port = await freePort();
     const options = { servers: [`nats://127.0.0.1:${port}`], clock: fastClock(FAST) };
     const one = natsReplica("one", options);
@@ -162,7 +162,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(removalsIn(agent)).toBe(0);
   });
 
-  test("for a minute both sides serve all instances, take in new ones, and agree after it [full]", async () => {
+  test("during a one-minute NATS outage, both replicas keep their instances and accept new ones, then converge [full]", async () => {
     const server = await natsServer();
     const clock = fastClock(FAST);
     const replicas = await two(server, { clock });
@@ -172,7 +172,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     await waitUntil("it is noticed", () => !one.bus.state.isConnected);
     one.register("c");
     other.register("d");
-    // On both sides: the later process has it.
+    // The same id registers at both replicas. The later process wins.
     one.register("e", "left", 1);
     await pause(50);
     other.register("e", "right", 1);
@@ -186,7 +186,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(removalsIn(agent)).toBe(0);
   });
 
-  test("a server that is frozen for a minute costs no instance, and what was sent meanwhile arrives [full]", async () => {
+  test("no instance is lost while NATS is frozen for a minute, and changes made meanwhile arrive afterwards [full]", async () => {
     const server = await natsServer();
     const more = { clock: fastClock(FAST), pingIntervalMs: 150, dialTimeoutMs: 2_000 };
     const replicas = await two(server, more);
@@ -194,7 +194,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     const agent = new TestAgent(other.plane, "agent-1").watch();
     server.signal("SIGSTOP");
     onTestFinished(() => server.signal("SIGCONT"));
-    // A signal takes a moment to stop a process that runs.
+    // A signal takes a moment to stop a running process.
     await pause(100);
     one.register("c");
     await waitUntil("it is noticed", () => !one.bus.state.isConnected);
@@ -208,10 +208,10 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
   });
 });
 
-describe.skipIf(findNatsServer() === undefined)("a wall clock", () => {
+describe.skipIf(findNatsServer() === undefined)("a skewed wall clock", () => {
   const HOUR_MS = 3_600_000;
 
-  /** Three replicas, the first of which has a clock that is wrong. */
+  /** Starts three replicas, the first with a clock that is off by `aheadMs`. */
   async function withClockOff(aheadMs: number) {
     const server = await natsServer();
     const servers = [server.url];
@@ -222,7 +222,7 @@ describe.skipIf(findNatsServer() === undefined)("a wall clock", () => {
     right[0]?.register("b");
     right[1]?.register("c");
     await agreed([off, ...right], ["b=r-b.1 healthy", "c=r-c.1 healthy"]);
-    // Of two clocks the later one counts: it dates nothing before it has compared all three.
+    // With only two clocks the later clock wins, so wait until the replica has compared all three.
     await waitUntil("the first one hears both others", () => {
       const members = off.plane.admin.cluster()?.members ?? [];
       return members.filter(({ state }) => state === "alive").length === 3;
@@ -235,12 +235,12 @@ describe.skipIf(findNatsServer() === undefined)("a wall clock", () => {
     { what: "an hour late", aheadMs: -HOUR_MS },
     { what: "an hour ahead", aheadMs: HOUR_MS },
   ])(
-    "that is $what on one replica of three ends nothing, and all instances are served everywhere [full]",
+    "a wall clock that is $what on one of three replicas removes no instance, and all replicas agree [full]",
     async ({ aheadMs }) => {
       const { off, right } = await withClockOff(aheadMs);
       const agents = [off, ...right].map(({ plane }) => new TestAgent(plane, "agent-1").watch());
       off.register("a");
-      // A new process of an id that another replica owns: by its time it is the newer one.
+      // A new process registers an id that another replica owns. It must count as the newer process.
       off.register("b", "next", 1);
       const all = ["a=r-a.1 healthy", "b=next.1 healthy", "c=r-c.1 healthy"];
       await agreed([off, ...right], all);
@@ -257,7 +257,7 @@ describe.skipIf(findNatsServer() === undefined)("a wall clock", () => {
   );
 });
 
-/** What an agent was told to take out. */
+/** Counts the endpoint removals that the agent received. */
 function removalsIn(agent: TestAgent): number {
   return agent.updates.reduce((sum, { removals }) => sum + removals.length, 0);
 }

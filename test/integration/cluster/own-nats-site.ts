@@ -6,10 +6,10 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** Only ends a wait for what never comes. */
+/** A generous timeout that only ends a hung wait. */
 export const LIMIT_MS = 90_000;
 
-/** Replicas on loopback, each in a folder of its name, and their operator's commands. */
+/** Returns helpers that start replicas on loopback, each in its own state directory, and run operator commands. */
 export async function aSite() {
   const cwd = scratchFolder();
   const env = { PATH: dirname(await installProgram(NATS_SERVER)) };

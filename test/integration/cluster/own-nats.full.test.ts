@@ -40,7 +40,7 @@ function connectAs(address: string, { folder, password }: ReturnType<typeof nats
   return connect({ servers: address, user: "replica", pass: password, tls, reconnect: false });
 }
 
-/** Whether the NATS server at `address` lets a client in with that replica's secrets. */
+/** Whether the NATS server at `address` accepts a client with the given replica's credentials. */
 function admits(address: string, member: ReturnType<typeof natsMemberOf>) {
   return connectAs(address, member).then(
     (connection) => connection.close().then(() => true),
@@ -50,7 +50,7 @@ function admits(address: string, member: ReturnType<typeof natsMemberOf>) {
 
 describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   test.skipIf(!findProgram(OLD_NATS_SERVER))(
-    "rejects NATS 2.10 only when it is new, and upgrades data of 2.10",
+    "a new cluster rejects NATS 2.10, but an existing cluster runs on it and can upgrade its data",
     async () => {
       const { cwd, weir, start, found, apply, resources } = await aSite();
       const oldNats = `--nats-program=${findProgram(OLD_NATS_SERVER)}`;
@@ -74,7 +74,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   );
 
   test(
-    "keeps a single server's revisions through a crash in the move, a damaged file, a new id, and the loss of all but one",
+    "a cluster keeps a single server's revisions through a crash during migration, a damaged file, a new replica id, and the loss of all replicas but one",
     async () => {
       const { cwd, at, weir, start, found, ask, apply, resources } = await aSite();
       await weir("init", "--state-dir=a");
@@ -156,7 +156,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   );
 
   test(
-    "keeps five copies with five replicas, tells a stopped replica of its revocation, and moves a replica",
+    "a cluster of five replicas keeps five copies, notifies a stopped replica of its revocation, and lets a replica move",
     async () => {
       const { cwd, at, weir, start, found, ask, apply } = await aSite();
       await found();
@@ -225,7 +225,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   );
 
   test(
-    "admits no NATS server with a service's certificate, even with the password",
+    "a cluster rejects a NATS server that presents a service's certificate, even with the right password",
     async () => {
       const { cwd, at, weir, start, found, ask } = await aSite();
       const token = await found();

@@ -3,7 +3,7 @@ import { findProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { aSite } from "./own-nats-site.ts";
 
 test.skipIf(!findProgram(NATS_SERVER))(
-  "a cluster that runs its own NATS starts as one replica, which says that it would not survive a loss",
+  "a cluster with its own NATS starts as one replica, and reports that it cannot survive a machine loss",
   async () => {
     const { start, found, ask, weir } = await aSite();
     await found();

@@ -29,7 +29,7 @@ beforeEach(() => {
   clock = new FakeClock();
 });
 
-/** Watches nothing, by one name. */
+/** Starts an EndpointWatch without subscriptions, which connects to the control plane at `name`. */
 function watching(name: string, resolver: NameResolver, access?: ChannelAccess): EndpointWatch {
   const random = () => 0;
   const watch = new EndpointWatch({
@@ -49,7 +49,7 @@ function watching(name: string, resolver: NameResolver, access?: ChannelAccess):
 
 const portOf = (address: string) => address.slice(address.lastIndexOf(":") + 1);
 
-/** Accepts connections at another loopback address, and says nothing. */
+/** Starts a server that accepts connections but never responds. @returns the accepted sockets */
 async function aFrozenServer(host: string, port: string): Promise<Socket[]> {
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
@@ -66,7 +66,7 @@ async function aFrozenServer(host: string, port: string): Promise<Socket[]> {
 }
 
 test.runIf(IS_LINUX)(
-  "behind a name with a frozen and a live address, the live one is reached after 5 s",
+  "if a name resolves to a frozen and a live replica, the watch reaches the live replica after 5 s",
   async () => {
     const { address } = await aControlPlaneServer();
     const port = portOf(address);
@@ -82,7 +82,7 @@ test.runIf(IS_LINUX)(
 );
 
 test.runIf(IS_LINUX)(
-  "behind a name with a dead and a live address, the live one is reached at once",
+  "if a name resolves to a dead and a live replica, the watch reaches the live replica immediately",
   async () => {
     const { address } = await aControlPlaneServer();
     const port = portOf(address);
@@ -94,7 +94,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("a resolver that is down at the start is asked again", async () => {
+test("a watch retries name resolution if the resolver is down at startup", async () => {
   const { address } = await aControlPlaneServer();
   let isDown = true;
   const resolver = {
@@ -110,7 +110,7 @@ test("a resolver that is down at the start is asked again", async () => {
   await waitUntil("the welcome", () => watch.state.isConnected);
 });
 
-test("a certificate is checked against the name, not against its address", async () => {
+test("a replica's certificate is verified against the host name, not the resolved address", async () => {
   const ca = new TestCa(scratchFolder());
   const { address } = await aSecureServer({ tls: ca.issue({ names: "DNS:weir.internal" }) });
   const port = portOf(address);
@@ -123,7 +123,7 @@ test("a certificate is checked against the name, not against its address", async
   expect(wrong.state.isConnected).toBe(false);
 });
 
-test("the system's resolver knows localhost, and a server of IPv4 alone is reached by it", async () => {
+test("a watch reaches an IPv4-only server as localhost through the system resolver", async () => {
   const { address } = await aControlPlaneServer();
   const watch = watching(`localhost:${portOf(address)}`, systemNameResolver);
   await waitUntil("the welcome", () => {
@@ -132,7 +132,7 @@ test("the system's resolver knows localhost, and a server of IPv4 alone is reach
   });
 });
 
-test("an IPv6 address alone is enough", async () => {
+test("a watch connects when a name resolves only to an IPv6 address", async () => {
   const { address } = await aControlPlaneServer({ listen: "[::1]:0" });
   const resolver = { addresses: async () => ["::1"] };
   const watch = watching(`weir.internal:${portOf(address)}`, resolver);
@@ -149,7 +149,7 @@ test.each([
     isUsed: true,
   },
   { what: "with the operators' CA", settings: { token: TOKEN, ca: "own" }, isUsed: true },
-])("$what, replicas that only servers list are used: $isUsed", ({ settings, isUsed }) => {
+])("$what, a client uses replica addresses that it learns from servers: $isUsed", ({ settings, isUsed }) => {
   const ca = settings.ca === "own" ? new TestCa(scratchFolder()).path : settings.ca;
   const access = controlPlaneAccess({ ...settings, ca }, systemClock, quietLog);
   expect(access.usesListedReplicas).toBe(isUsed);

@@ -8,7 +8,7 @@ import { writeTokens } from "../../support/security/secure-server.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 
-/** Consul's API of a real server, with a token. @returns asks it; `stop` ends the server */
+/** Starts a server with a token-protected Consul API. @returns `ask`, which sends it a request, and `stop` */
 async function aConsul(folder: string) {
   const ports = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", consul: "127.0.0.1:0" };
   const tokenFile = writeTokens(join(folder, "tokens"), `shop:${TOKEN}`);
@@ -23,7 +23,7 @@ async function aConsul(folder: string) {
   return { ask, admin: server.adminAddress, stop: () => server.stop() };
 }
 
-test("a program registers once, is probed, is found by those that wait, and is there after a restart", async () => {
+test("a Consul registration is probed, wakes blocking queries, and survives a server restart", async () => {
   const folder = scratchFolder();
   const program = await aServer((_request, response) => response.end("{}"));
   const { ask, stop } = await aConsul(folder);
@@ -50,7 +50,7 @@ test("a program registers once, is probed, is found by those that wait, and is t
   expect(await (await restarted.ask("agent/services")).json()).toEqual({});
 });
 
-test("the credentials of a check are on no page", async () => {
+test("the credentials of a Consul check appear on no admin page and in no API response", async () => {
   const { ask, admin } = await aConsul(scratchFolder());
   const { port } = await aServer((_request, response) => response.end());
   const Check = {

@@ -12,7 +12,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 
-/** DNS with clients of other projects, which know nothing of Weir. */
+/** Tests DNS with unmodified third-party clients. */
 
 const hasDig = spawnSync("dig", ["-v"]).status === 0;
 
@@ -22,7 +22,7 @@ const HAPROXY = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/opt/homebrew/
 
 const run = promisify(execFile);
 
-/** A control plane that answers DNS, with these instances of `orders` on this machine. */
+/** Starts a control plane that serves DNS, with a local instance of `orders` on each of `ports`. */
 async function aMeshWith(ports: readonly number[]) {
   const {
     address,
@@ -35,7 +35,7 @@ async function aMeshWith(ports: readonly number[]) {
   return { address, adminAddress, dnsAddress, resolver };
 }
 
-test("Node finds instances by the names of Weir and of Consul", async () => {
+test("Node's resolver finds instances by Weir and Consul DNS names", async () => {
   const { resolver, adminAddress } = await aMeshWith([8081, 8082]);
   expect(await resolver.resolve4("orders.weir")).toEqual(["127.0.0.1"]);
   const records = await resolver.resolveSrv("orders.service.dc1.consul");
@@ -48,7 +48,7 @@ test("Node finds instances by the names of Weir and of Consul", async () => {
   expect(metrics).toContain('weir_dns_answers_total{code="REFUSED"}');
 });
 
-test("a replica that has just started says of no name that it does not exist", async () => {
+test("an unsettled replica answers SERVFAIL instead of NXDOMAIN for an unknown name", async () => {
   const {
     compatListeners: { dns: dnsAddress = "" },
   } = await aControlPlaneServer({ dns: "127.0.0.1:0", settleAfter: "1h" });
@@ -57,7 +57,7 @@ test("a replica that has just started says of no name that it does not exist", a
   await expect(resolver.resolve4("orders.weir")).rejects.toMatchObject({ code: "ESERVFAIL" });
 });
 
-test.skipIf(!hasDig)("dig gets what does not fit into a datagram by TCP [full]", async () => {
+test.skipIf(!hasDig)("dig receives a response that is too large for UDP over TCP [full]", async () => {
   const ports = Array.from({ length: 40 }, (_, i) => 9_000 + i);
   const { dnsAddress } = await aMeshWith(ports);
   const at = ["@127.0.0.1", "-p", dnsAddress.split(":").at(-1) ?? ""];
@@ -70,7 +70,7 @@ test.skipIf(!hasDig)("dig gets what does not fit into a datagram by TCP [full]",
 });
 
 test.skipIf(HAPROXY === undefined)(
-  "HAProxy, configured as documented, follows instances that come and leave [full]",
+  "HAProxy, configured as documented, follows added and removed instances through DNS [full]",
   async () => {
     const named = (name: string) => aServer((_request, response) => response.end(name));
     const [{ port: a }, { port: b }] = [await named("a"), await named("b")];

@@ -4,14 +4,14 @@ import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
-/** Requests as Eureka's clients send them; `npm run test:clients` runs the clients themselves. */
+/** Builds a registration body as Eureka clients send it. `npm run test:clients` tests the real clients. */
 
 function anInstance(port: number): string {
   const address = { hostName: "127.0.0.1", ipAddr: "127.0.0.1", port: { $: port } };
   return JSON.stringify({ instance: { instanceId: "greeter-1", status: "UP", ...address } });
 }
 
-test("programs with a Eureka client and those with Weir's find each other", async () => {
+test("Eureka clients and Weir clients discover each other's instances", async () => {
   const server = await aControlPlaneServer({ eureka: "127.0.0.1:0" });
   const { port } = await aServer((_request, response) => response.end("hello"));
   const url = `http://${server.compatListeners.eureka}/eureka/apps`;
@@ -27,7 +27,7 @@ test("programs with a Eureka client and those with Weir's find each other", asyn
   expect(await list.text()).toContain("<instanceId>o-1</instanceId><app>ORDERS</app>");
 });
 
-test("a server that lost its instances gives no list, and one that kept them does at once", async () => {
+test("the Eureka API responds with 503 on an unsettled server, and immediately with a list after state is restored", async () => {
   const settings = { eureka: "127.0.0.1:0", stateDir: scratchFolder(), settleAfter: "30s" };
   const first = await aControlPlaneServer(settings);
   const url = `http://${first.compatListeners.eureka}/eureka/apps`;
@@ -39,7 +39,7 @@ test("a server that lost its instances gives no list, and one that kept them doe
   expect(await list.text()).toContain("<instanceId>greeter-1</instanceId>");
 });
 
-test("the password in a Eureka URL is a token", async () => {
+test("the password in a Eureka URL is accepted as a token", async () => {
   const tokenFile = join(scratchFolder(), "tokens");
   writeFileSync(tokenFile, "shop:a-long-and-secret-token\n", { mode: 0o600 });
   const server = await aControlPlaneServer({ eureka: "127.0.0.1:0", tokenFile });

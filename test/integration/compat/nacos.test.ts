@@ -10,7 +10,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
-/** Messages as Nacos' clients send them; `npm run test:clients` runs the clients themselves. */
+/** Builds a message as Nacos clients send it. `npm run test:clients` tests the real clients. */
 
 function toPayload(type: string, body: object): Payload {
   return { metadata: { type }, body: { typeUrl: "", value: Buffer.from(JSON.stringify(body)) } };
@@ -18,7 +18,7 @@ function toPayload(type: string, body: object): Payload {
 
 const fromPayload = ({ body }: Payload) => JSON.parse(Buffer.from(body?.value ?? []).toString());
 
-/** One connection for requests and the stream. */
+/** Creates a Nacos client that uses one connection for both requests and the push stream. */
 function aClient(address = "") {
   const requests = new RequestClient(address, credentials.createInsecure());
   const channelOverride = requests.getChannel();
@@ -47,7 +47,7 @@ function aClient(address = "") {
   return { ask, hosts, close };
 }
 
-test("programs with a Nacos client and those with Weir's find each other, until one leaves", async () => {
+test("Nacos clients and Weir clients discover each other, and a Nacos client's instance is removed when it disconnects", async () => {
   const server = await aControlPlaneServer({ nacos: "127.0.0.1:0" });
   const { port } = await aServer((_request, response) => response.end("hello"));
   const client = aClient(server.compatListeners.nacos);
@@ -99,7 +99,7 @@ test("a server that restarts still has the instances of its Nacos clients", asyn
   ).toHaveLength(1);
 });
 
-test("a server whose Nacos clients could show neither token nor certificate does not start", async () => {
+test("a server with Nacos and tokens does not start without --tls-client-ca, because Nacos clients could not authenticate", async () => {
   const settings = { nacos: "127.0.0.1:0", tokenFile: "tokens" };
   await expect(aControlPlaneServer(settings)).rejects.toThrow("add --tls-client-ca");
 });

@@ -16,10 +16,10 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-/** More than the kernel's buffers take. */
+/** Larger than the kernel's socket buffers. */
 const LARGE = Buffer.alloc(32 * 1_024 ** 2, "x");
 
-/** Answers `<PATH BODY>`: `/later` by a promise, and `/wait` when its caller waits no longer. */
+/** Responds with `<PATH BODY>`: asynchronously for `/later`, and for `/wait` only after the request is aborted. */
 function answerTo({ path, body, signal }: RegistryRequest): HttpAnswer | Promise<HttpAnswer> {
   const answer = { status: 200, body: `<${path.join("/")} ${body}>` };
   if (path[0] === "large") return { status: 200, body: LARGE };
@@ -51,14 +51,14 @@ function get(path: string, lines = ""): string {
   return `GET ${path} HTTP/1.1\r\nHost: weir\r\n${lines}\r\n`;
 }
 
-/** A client notices that the server has let go of a connection only when it writes. */
+/** Waits until the server closes the connection. Keeps writing, because a client only notices the close on a write. */
 async function cutOff(socket: Socket): Promise<void> {
   const writer = setInterval(() => socket.write("\r\n"), 20);
   await new Promise((resolve) => socket.once("close", resolve));
   clearInterval(writer);
 }
 
-test("a request reaches the API in its parts", async () => {
+test("the API handler receives a request's parsed method, path, query, headers and body", async () => {
   const { port, seen } = await aPort();
   const headers = { host: "weir", ACCEPT: "text/xml", "Accept-Encoding": "br, gzip" };
   const path = "//a%2Fb/c/?tag=x+y";
@@ -70,7 +70,7 @@ test("a request reaches the API in its parts", async () => {
   expect(seen[0]?.query.get("tag")).toBe("x y");
 });
 
-test("more clients than one batch holds each get their own answers, in order", async () => {
+test("with more clients than fit in one batch, each client receives its own responses in order", async () => {
   const { send } = await aPort();
   const put = (path: string, body: string) =>
     `PUT ${path} HTTP/1.1\r\nHost: weir\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
@@ -83,7 +83,7 @@ test("more clients than one batch holds each get their own answers, in order", a
   );
 });
 
-test("a client that waits for 100 Continue sends its chunks", async () => {
+test("a client that waits for 100 Continue can send a chunked body", async () => {
   const { url } = await aPort();
   const request = httpRequest(`${url}/a`, { method: "PUT", headers: { expect: "100-continue" } });
   await once(request, "continue");
@@ -92,14 +92,14 @@ test("a client that waits for 100 Continue sends its chunks", async () => {
   expect(await text(response)).toBe("<a one two>");
 });
 
-test("pipelined requests are answered in their order, also after the client has closed its side", async () => {
+test("pipelined requests are answered in order, even after the client half-closes", async () => {
   const { send } = await aPort();
   const names = Array.from({ length: 3_000 }, (_, at) => `${at % 3 ? "now" : "later"}/${at}`);
   const answers = await text(send(names.map((name) => get(`/${name}`)).join("")).end());
   expect(answers.match(/<.*?>/g)).toEqual(names.map((name) => `<${name} >`));
 });
 
-test("each of more clients than a batch holds gets its own answer", async () => {
+test("with more open connections than fit in one batch, each client receives its own response", async () => {
   const { send, seen } = await aPort();
   const sockets = Array.from({ length: 150 }, () => send(get("/hello")));
   await waitUntil("all connections", () => seen.length === sockets.length);
@@ -112,7 +112,7 @@ test.each([
   ["Connection: close", get("/a", "Connection: close\r\n") + get("/b"), /close\r\n\r\n<a >$/],
   ["HEAD", "HEAD /a HTTP/1.0\r\n\r\n", /content-length: 4\r\n.*\r\n\r\n$/s],
   ["an offer of HTTP/2", get("/a", "Connection: upgrade, close\r\nUpgrade: h2c\r\n"), /<a >$/],
-])("%s is answered, and the connection closed", async (_, request, answer) => {
+])("a request with %s receives a response, and then the connection is closed", async (_, request, answer) => {
   expect(await text((await aPort()).send(request))).toMatch(answer);
 });
 
@@ -124,7 +124,7 @@ test.each([
   ["a web page's name", "GET / HTTP/1.1\r\nHost: example.com\r\n\r\n", 403],
   ["a large body", get("/", "Content-Length: 1000000\r\n") + "x".repeat(1_000_000), 413],
   ["a large head", get("/", `Cookie: ${"x".repeat(40_000)}\r\n`), 431],
-])("a request with %s is refused each time, and ends its connection", async (_, bad, status) => {
+])("a request with %s is rejected every time, and its connection is closed", async (_, bad, status) => {
   const { send, seen } = await aPort();
   for (const request of [bad, bad + get("/after")]) {
     expect((await text(send(request))).match(/^HTTP\/1.1 \d+/gm)).toEqual([`HTTP/1.1 ${status}`]);
@@ -132,7 +132,7 @@ test.each([
   expect(seen).toEqual([]);
 });
 
-test("a token is checked before the body arrives, and its removal ends what waits", async () => {
+test("a token is checked before the body arrives, and removing the token aborts its blocking requests", async () => {
   const names = new Map([["secret", "shop"]]);
   const listeners: (() => void)[] = [];
   const nameOf = (token: string) => names.get(token);
@@ -148,7 +148,7 @@ test("a token is checked before the body arrives, and its removal ends what wait
   expect(seen.map(({ signal }) => signal.aborted)).toEqual([true, false]);
 });
 
-test.each(["destroy", "resetAndDestroy", "stop"] as const)("a wait ends by %s", async (how) => {
+test.each(["destroy", "resetAndDestroy", "stop"] as const)("a blocking request is aborted on %s", async (how) => {
   const { send, first, stop } = await aPort();
   const socket = send(get("/wait"));
   const { signal } = await first();
@@ -157,12 +157,12 @@ test.each(["destroy", "resetAndDestroy", "stop"] as const)("a wait ends by %s", 
   await waitUntil("the end of the wait", () => signal.aborted);
 });
 
-test("a wait ends when more requests stand behind it than are read", async () => {
+test("a blocking request ends when more requests are pipelined behind it than the server buffers", async () => {
   const socket = (await aPort()).send(get("/wait") + get("/a").repeat(2_000));
   expect(String((await once(socket, "data"))[0])).toContain("<wait >");
 });
 
-test("slow and idle clients are sent away, and one that waits for its answer is not [full]", async () => {
+test("slow and idle clients are disconnected, but a client that awaits a response is not [full]", async () => {
   const { send, first } = await aPort({ timeouts: { idleMs: 1_500, requestMs: 1_000 } });
   const waiting = send(get("/wait"));
   await first();
@@ -173,13 +173,13 @@ test("slow and idle clients are sent away, and one that waits for its answer is 
   expect(await text(waiting.end())).toMatch(/<wait >$/);
 });
 
-test("a client that does not read gets no further answers, and is cut off", async () => {
+test("a client that does not read receives no further responses, and is disconnected", async () => {
   const { send, seen } = await aPort({ timeouts: { unreadMs: 300 } });
   await cutOff(send(get("/large").repeat(5)));
   expect(seen).toHaveLength(1);
 });
 
-test("with TLS, a large answer arrives whole, and the next one after it", async () => {
+test("with TLS, a large response arrives complete, followed by the next response", async () => {
   const ca = new TestCa(scratchFolder());
   const files = ca.issue();
   const [cert, key] = [readFileSync(files.cert, "utf8"), readFileSync(files.key, "utf8")];

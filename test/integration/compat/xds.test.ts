@@ -5,7 +5,7 @@ import { RunningProcess } from "../../support/harness/running-process.ts";
 import { registered } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 
-/** Prints the encoded response of a health check. */
+/** A client script that prints the hex-encoded response of a gRPC health check. */
 const CLIENT = `
   import { Client, credentials } from "@grpc/grpc-js";
   import { register } from "@grpc/grpc-js-xds";

@@ -15,7 +15,7 @@ import { findHaproxy, haproxyConfig } from "../../support/third-party/haproxy.ts
 
 const isMissing = findHaproxy() === undefined;
 
-/** A real HAProxy that can be restarted. @param edit changes its configuration. */
+/** Starts a real HAProxy that can be restarted. @param edit changes its configuration. */
 async function aHaproxy(edit: (config: string) => string = (config) => config) {
   const folder = scratchFolder();
   const socket = join(folder, "admin.sock");
@@ -98,12 +98,12 @@ test.skipIf(isMissing).each([
   ["level admin", "level operator", "write `stats socket"],
   ["balance roundrobin", "balance source", "hash-type consistent"],
   ["backend shop", "backend other", "SERVICE=BACKEND"],
-])("with %j changed to %j, it says what to write in haproxy.cfg", async (line, wrong, help) => {
+])("with %j changed to %j, weir haproxy fails and says how to fix haproxy.cfg", async (line, wrong, help) => {
   const { socket } = await aHaproxy((config) => config.replaceAll(line, wrong));
   await expect(runHaproxy(settingsOf("127.0.0.1:1", socket), "test")).rejects.toThrow(help);
 });
 
-/** For those configurations of the documentation that show a backend only. */
+/** Completes the documented configurations that show only a backend. */
 const FRONTEND = `
 defaults
   mode http

@@ -50,7 +50,7 @@ const problemAt = async (replica: Replica) =>
 const reports = (replica: Replica, text: string) =>
   waitUntil(`it reports ${text}`, async () => (await problemAt(replica)).includes(text));
 
-test("a client of NATS can neither delete an Access nor put a former one back", async () => {
+test("a NATS client can neither delete an Access resource nor restore an older version", async () => {
   const { cluster, apply, bucket, open, another } = await guardedMesh();
   const forged = { ...JSON.parse(open), spec: null, changeId: "x#99" };
   const attempts = [
@@ -80,7 +80,7 @@ test("a client of NATS can neither delete an Access nor put a former one back", 
   );
 }, 180_000);
 
-test("a new replica serves no service from a stream that lacks an Access, until it is repaired", async () => {
+test("a new replica serves no services until a stream that lacks an Access resource is repaired", async () => {
   const { cluster, another, streams } = await guardedMesh();
   const agent = await cluster.member("service", "default/orders");
   const second = await another("two");
@@ -106,7 +106,7 @@ test("a new replica serves no service from a stream that lacks an Access, until 
   await expect(list()).resolves.toEqual({ services: [] });
 }, 180_000);
 
-test("a restored replica serves no caller until it has read what was revoked since", async () => {
+test("a restored replica rejects all callers until it has read the revocations made since the backup", async () => {
   const consul = `127.0.0.1:${await freePort()}`;
   const { nats, cluster } = await guardedMesh({ consul });
   const token = await cluster.token("reader", ["consul"], { bearer: true });

@@ -16,7 +16,7 @@ import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
 const ORDERS = ["default/orders"];
 
-test("a token is traded for an SVID of each of its services, once", async () => {
+test("a join token can be redeemed once, for an SVID for each of its services", async () => {
   const cluster = await secureCluster();
   const token = await cluster.token("service", ["default/orders", "shop/cart"]);
   const member = await cluster.joinWith(token);
@@ -34,7 +34,7 @@ test("a token is traded for an SVID of each of its services, once", async () => 
   await expect(cluster.joinWith(token)).rejects.toThrow(/already used once.*--uses/);
 });
 
-test("of many that join at once, exactly as many succeed as the token allows", async () => {
+test("among concurrent joins, exactly as many succeed as the token allows", async () => {
   const cluster = await secureCluster();
   const token = await cluster.token("service", ORDERS, { uses: 5 });
   const results = await Promise.allSettled(
@@ -45,7 +45,7 @@ test("of many that join at once, exactly as many succeed as the token allows", a
   expect(tokens).toMatchObject([{ used: 5, uses: 5, createdBy: "spiffe://weir/operator/admin" }]);
 });
 
-test("a join whose response was lost is repeated, and a restart needs no new token [full]", async () => {
+test("a join whose response was lost can be retried, and a restart needs no new token [full]", async () => {
   const cluster = await secureCluster();
   const token = tokenCredential(readJoinToken(await cluster.token("service", ORDERS)));
   const same = { key: newKey(), replicaId: "" };
@@ -60,7 +60,7 @@ test("a join whose response was lost is repeated, and a restart needs no new tok
   for (const name of readdirSync(folder)) expect(statSync(join(folder, name)).mode & 0o77).toBe(0);
 });
 
-test("wrong, deleted and foreign tokens are refused with the cause, and spend nothing [full]", async () => {
+test("wrong, deleted and foreign tokens are rejected with the reason, and consume no uses [full]", async () => {
   const [cluster, other] = await Promise.all([secureCluster(), secureCluster()]);
   const token = await cluster.token("service", ORDERS);
   const { id, secret } = readJoinToken(token);
@@ -82,7 +82,7 @@ test("wrong, deleted and foreign tokens are refused with the cause, and spend no
   await expect(cluster.joinWith(token)).rejects.toThrow("not known");
 });
 
-test("a renewal keeps the identity, needs the former key, and ends with a revocation [full]", async () => {
+test("a renewal keeps the identity, requires the previous key, and fails after a revocation [full]", async () => {
   const cluster = await secureCluster();
   const member = await cluster.member("service", ...ORDERS);
   const [before] = member.svids();
@@ -148,7 +148,7 @@ test.each([
   },
 );
 
-test("a running member renews by itself, follows the mode, and has a way back after expiry [full]", async () => {
+test("a running member renews automatically and follows the mode, and an expired member can still renew [full]", async () => {
   const cluster = await secureCluster({ leafLifeMs: 5_000 });
   const stopRenewing = cluster.operator.keepFresh();
   // On a busy machine, the operator's first certificate expires before its renewal completes.
@@ -180,7 +180,7 @@ test("a running member renews by itself, follows the mode, and has a way back af
   await Promise.all([stop(), stopRenewing()]);
 }, 120_000);
 
-test("a bearer token opens the admin port until it is deleted, and cannot join [full]", async () => {
+test("a bearer token grants access to the admin port until it is deleted, and cannot be used to join [full]", async () => {
   const cluster = await secureCluster();
   const token = await cluster.token("reader", ["prometheus"], { bearer: true });
   const get = (path: string, headers = {}) =>
@@ -195,7 +195,7 @@ test("a bearer token opens the admin port until it is deleted, and cannot join [
   expect(await (await get("/metrics", headers)).text()).toContain(`token ${id} is not known`);
 });
 
-test("no file but the replica's key holds a private key or a token's secret [full]", async () => {
+test("only replica-key.pem contains a private key, and no state file contains a token's secret [full]", async () => {
   const cluster = await secureCluster();
   const { secret } = readJoinToken(await cluster.token("service", ORDERS));
   await cluster.stop();

@@ -14,7 +14,7 @@ import { QUIET, replicaIn, secureCluster } from "../../support/security/secure-c
 
 const WEB = ["default/web"];
 
-test("a folder keeps its identity against a token for another one, and against one that is over", async () => {
+test("a saved identity is not replaced by a token for another identity, or by a deleted token", async () => {
   const cluster = await secureCluster();
   const folder = join(cluster.folder, "agent");
   const web = await cluster.joinWith(await cluster.token("service", WEB), folder);
@@ -40,7 +40,7 @@ test("a folder keeps its identity against a token for another one, and against o
   expect(saved && namesOf(saved).id).toContain("billing");
 });
 
-test("renewed files keep their owner and mode, and the address that a command joined", async () => {
+test("renewal preserves the identity files' owner and mode, and the saved join address", async () => {
   const cluster = await secureCluster();
   const folder = join(cluster.folder, "laptop");
   const token = await cluster.token("reader", ["ann"]);
@@ -57,7 +57,7 @@ test("renewed files keep their owner and mode, and the address that a command jo
   expect(joinedServers({ identity: cluster.operatorFolder })).toEqual([]);
 });
 
-test("a member tries the addresses that it saved beside its token's, keeps old rules, and knows when it is shut out", async () => {
+test("a member uses both its saved and its token's addresses, keeps old saved rules, and detects its revocation", async () => {
   const cluster = await secureCluster();
   const token = await cluster.token("service", WEB);
   const stateDir = join(cluster.folder, "agent");
@@ -81,7 +81,7 @@ test("a member tries the addresses that it saved beside its token's, keeps old r
   expect(member.whyUnusable()).toContain("was revoked");
 });
 
-test("a member keeps its certificate when a renewal brings one that is over", async () => {
+test("a member keeps its certificate if a renewal returns an expired certificate", async () => {
   const cluster = await secureCluster();
   const folder = join(cluster.folder, "agent");
   await cluster.joinWith(await cluster.token("service", WEB), folder);
@@ -92,7 +92,7 @@ test("a member keeps its certificate when a renewal brings one that is over", as
   expect(member.svids()).toBe(former);
 });
 
-test("a member renews at once when its clock is set back, and a root outlasts the wrong clock that made it", async () => {
+test("a member renews immediately when its clock is set back, and a root is backdated to tolerate a wrong clock", async () => {
   const cluster = await secureCluster();
   const folder = join(cluster.folder, "agent");
   await cluster.joinWith(await cluster.token("service", WEB), folder);
@@ -106,7 +106,7 @@ test("a member renews at once when its clock is set back, and a root outlasts th
   expect(Date.parse(validFrom)).toBeLessThan(Date.now() - 300 * 86_400_000);
 });
 
-test("with --require-ca, a server without one does not start", async () => {
+test("with --require-ca, a server without a CA does not start", async () => {
   const cluster = await secureCluster({}, { requireCa: true });
   const emptied = replicaIn(join(cluster.folder, "empty"), { requireCa: true });
   await expect(emptied).rejects.toThrow("--state-dir holds no CA");

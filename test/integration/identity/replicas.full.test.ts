@@ -30,7 +30,7 @@ async function twoReplicas(mode: "strict" | "permissive", isJoined = true) {
   return { nats, cluster, second, flags, token, heard, bucket };
 }
 
-test("any replica issues, a token counts once across them, and no key crosses NATS", async () => {
+test("any replica issues certificates, a token's uses are counted cluster-wide, and no private key crosses NATS", async () => {
   const { cluster, second, heard } = await twoReplicas("strict");
   const token = await cluster.token("service", ["default/orders"]);
   const joinAt = (address: string, name: string) =>
@@ -63,7 +63,7 @@ test("any replica issues, a token counts once across them, and no key crosses NA
   expect(heard.filter((text) => text.includes(key) || text.includes("PRIVATE KEY"))).toEqual([]);
 }, 180_000);
 
-test("a client of NATS can write neither rights nor the CA", async () => {
+test("a NATS client can forge neither Rights resources nor the CA", async () => {
   const { cluster, bucket } = await twoReplicas("strict");
   const spec = { grants: [{ to: ["caller/anonymous"], verbs: ["list"], on: ["*"] }] };
   const value = {
@@ -94,7 +94,7 @@ test("a client of NATS can write neither rights nor the CA", async () => {
   );
 }, 180_000);
 
-test("strict waits for every replica, and keeps what those that had not joined wrote", async () => {
+test("strict mode requires all replicas to have joined, and keeps resources that unjoined replicas wrote", async () => {
   const { cluster, second, flags, token } = await twoReplicas("permissive", false);
   const policy = { kind: "Policy", namespace: "default", name: "orders" };
   const spec = JSON.stringify({ balancing: "round_robin" });
@@ -122,7 +122,7 @@ test("strict waits for every replica, and keeps what those that had not joined w
   await waitUntil("a new replica has the policy", () => copy().includes("round_robin"));
 }, 180_000);
 
-test("a revoked replica cannot open the next root, and a second init is named", async () => {
+test("a revoked replica cannot decrypt the next root, and a second weir init is reported", async () => {
   const { nats, cluster, second } = await twoReplicas("strict");
   const { replicas } = await cluster.api().identity.getAuthority({});
   const name = replicas.find(({ replicaId }) => replicaId === "two")?.holder ?? "";
@@ -154,7 +154,7 @@ test("a revoked replica cannot open the next root, and a second init is named", 
   expect((await cluster.api().identity.getAuthority({})).problem).toBe("");
 }, 180_000);
 
-test("a replica without the CA serves no caller, and a copy of another one is named and changes nothing", async () => {
+test("a replica without the CA serves no caller, and a cloned replica is reported and changes nothing", async () => {
   const { nats, cluster, second, bucket } = await twoReplicas("strict");
   const emptied = await replicaIn(join(cluster.folder, "empty"), {
     nats: nats.url,

@@ -16,7 +16,7 @@ import { apiAt, QUIET, replicaIn, secureCluster } from "../../support/security/s
 
 const ONLY = { all: false, validateOnly: false };
 
-test("after a restore, a member brings back what was refused, and hears of later changes", async () => {
+test("after a restore, a member's receipt reinstates lost revocations, and the member receives later changes", async () => {
   const cluster = await secureCluster({ mode: "permissive" });
   const agent = await cluster.member("service", "default/orders");
   const departed = await cluster.member("operator", "departed");
@@ -50,7 +50,7 @@ test("after a restore, a member brings back what was refused, and hears of later
   });
 });
 
-test("a member that renews at a restored replica keeps its revocations, whose version that has overtaken", async () => {
+test("a member that renews at a restored replica keeps its revocations, even if the replica's version has caught up", async () => {
   const cluster = await secureCluster();
   const agent = await cluster.member("service", "default/orders");
   const backup = join(cluster.folder, "backup");
@@ -67,7 +67,7 @@ test("a member that renews at a restored replica keeps its revocations, whose ve
   expect(agent.trust().revoked).toEqual(["9876543210", "0123456789"]);
 });
 
-test("a replica without JetStream keeps across a restart what a member has told it", async () => {
+test("a replica without JetStream keeps revocations learned from a member across a restart", async () => {
   const cluster = await secureCluster();
   const departed = await cluster.member("operator", "departed");
   const copy = join(cluster.folder, "copy");
@@ -88,7 +88,7 @@ test("a replica without JetStream keeps across a restart what a member has told 
   );
 });
 
-test("after a compromise the only replica has a new key, also when it ended half-way", async () => {
+test("a rotation after a compromise gives the only replica a new key, even if it was interrupted", async () => {
   const cluster = await secureCluster();
   const [path, nextPath] = ["replica-key.pem", "replica-key.next.pem"].map((name) =>
     join(cluster.stateDir, name),
@@ -107,7 +107,7 @@ test("after a compromise the only replica has a new key, also when it ended half
   expect([existsSync(nextPath), cluster.local.read()?.authority.roots.length]).toEqual([false, 3]);
 });
 
-test("holders are listed, also those of init, and no operator shuts itself out by a name", async () => {
+test("all holders are listed, including those from weir init, and an operator cannot revoke its own name", async () => {
   const cluster = await secureCluster();
   await cluster.member("reader", "ann");
   await catchUp(cluster.operator);
