@@ -53,7 +53,7 @@ export function leave(scale: Scale, say: (line: string) => void): Promise<Run> {
       subscribe: [SERVICE],
       policy: "round_robin",
       retries: { attempts: 0 },
-      // On a busy machine a program that has just started takes its time.
+      // On a busy machine, a newly started program is slow to accept connections.
       timeouts: { connect: "10s" },
     };
     const front = await startAgent(stage, { id: "front", controlPlane: plane.address, config });

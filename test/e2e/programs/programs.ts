@@ -21,10 +21,10 @@ import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
 import { type ProgramMaker, SIGNALLED_PROGRAMS } from "./signalled-programs.ts";
 
-/** gunicorn has 32 threads, and slow requests hold them. */
+/** The request rate limit. gunicorn has only 32 threads, and each slow request occupies one. */
 const MAX_RATE = 200;
 
-/** Longer than a slow request, so that each signal meets some. */
+/** Longer than a slow request, so that requests are in flight when each signal arrives. */
 const STEADY_MS = 3_000;
 
 /**
@@ -36,7 +36,7 @@ export function programs(scale: Scale, say: (line: string) => void): Promise<Run
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     const config = { subscribe: [SERVICE], policy: "round_robin", timeouts: { connect: "10s" } };
     const front = await startAgent(stage, { id: "front", controlPlane: plane.address, config });
-    // One more of the last kind takes the requests when all others have stopped.
+    // An extra program serves the requests after all the others have stopped.
     const makers = [...SIGNALLED_PROGRAMS, ...SIGNALLED_PROGRAMS.slice(-1)];
     const all = await Promise.all(makers.map((make, i) => start(stage, plane.address, make, i)));
     await waitUntil("the agent knows all programs", async () => {

@@ -3,19 +3,22 @@ import { join } from "node:path";
 import { findNginx } from "../../support/third-party/nginx.ts";
 import { gunicornCommand } from "./leave-programs.ts";
 
-/** A web server with the signals that its manual names. It answers with the name from its settings in `x-instance`. */
+/** A web server with its documented reload and stop signals. It returns its configured name in `x-instance`. */
 export interface SignalledProgram {
   readonly kind: string;
   readonly reload: NodeJS.Signals;
   readonly stop: NodeJS.Signals;
   readonly command: readonly string[];
-  /** Writes the settings that it reads at its start and at each reload. */
+  /** Writes the config that the server reads at startup and on each reload. */
   configure(name: string): Promise<void>;
 }
 
 export type ProgramMaker = (folder: string, port: number) => Promise<SignalledProgram>;
 
-/** nginx and gunicorn run without keep-alive, as docs/start/adding-a-service.md advises: their reloads close idle connections unannounced. */
+/**
+ * nginx and gunicorn run without keep-alive, as docs/start/adding-a-service.md advises, because their reloads close
+ * idle connections without notice.
+ */
 export const SIGNALLED_PROGRAMS: readonly ProgramMaker[] = [nginx, gunicorn, node];
 
 /** With a master and two workers, as in its image. */

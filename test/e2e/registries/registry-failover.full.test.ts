@@ -3,7 +3,7 @@ import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { registryFailover, traefikBinary } from "./registry-failover.ts";
 
-test("Traefik follows Consul's checks after the replica that ran them is killed, and no request fails", async (context) => {
+test("Traefik keeps following Consul health checks after the replica that ran them is killed, and no request fails", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   // Optional also in CI, because the set-up does not install micromamba.
   const failure = await traefikBinary().then(() => undefined, String);

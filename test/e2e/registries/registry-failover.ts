@@ -1,4 +1,4 @@
-/** Traefik reads Consul's catalog from three replicas behind one address. The one that runs the checks is killed for good. */
+/** The instances' IP addresses. */
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { connect, createServer as createTcpServer, type Socket } from "node:net";
@@ -15,10 +15,10 @@ import { Stage } from "../harness/stage.ts";
 
 const HOSTS = ["127.0.0.2", "127.0.0.3"];
 
-/** Longer than another replica may take to run the checks. */
+/** Longer than the time that another replica may need to take over the health checks. */
 const TAKEOVER_MS = 60_000;
 
-/** One check interval, and two refreshes of Traefik. */
+/** The time for Traefik to notice a health change: one check interval plus two Traefik refreshes. */
 const NOTICED_MS = 4_000;
 const STEADY_MS = 5_000;
 
@@ -88,7 +88,7 @@ class ListCheck {
       await this.#look([hosts]);
   }
 
-  /** Waits until every replica lists these. Meanwhile only the first host may come or go. */
+  /** Waits until every replica lists exactly `hosts`. In the meantime, only the first host may be missing. */
   async reach(hosts: readonly string[]): Promise<void> {
     let inARow = 0;
     await waitUntil(
@@ -102,7 +102,7 @@ class ListCheck {
     );
   }
 
-  /** Each query has a connection of its own, and so asks the next replica. */
+  /** Queries the instance list on a new connection, which reaches the next replica, and records a wrong list. */
   async #look(right: readonly (readonly string[])[]): Promise<string> {
     const response = await fetch(this.#url, { headers: { connection: "close" } });
     const entries = response.ok
@@ -144,7 +144,7 @@ async function startReplicas(stage: Stage, { settleAfter }: Scale) {
   return { replicas, ports };
 }
 
-/** One address for several ports: each connection goes to the next one that accepts it. */
+/** Starts a round-robin TCP proxy for `ports`, which skips ports that refuse connections. @returns its port */
 async function balancer(stage: Stage, ports: readonly number[]): Promise<number> {
   let turn = 0;
   const relay = (client: Socket, tries: number): void => {
@@ -170,7 +170,7 @@ async function balancer(stage: Stage, ports: readonly number[]): Promise<number>
   return port;
 }
 
-/** Registers as Spring Cloud does: the ID is the name with the port, on every host. */
+/** Starts a server and registers it like Spring Cloud: the ID is the name plus the port, the same on every host. */
 async function startHost(stage: Stage, host: string, port: number, consulPort: number) {
   const state = { isHealthy: true, requests: 0 };
   const server = createServer((request, response) => {
@@ -205,7 +205,7 @@ async function startHost(stage: Stage, host: string, port: number, consulPort: n
   return state;
 }
 
-/** @returns its origin, once it routes */
+/** Starts Traefik and waits until it routes requests. @returns its origin */
 async function startTraefik(stage: Stage, consulPort: number): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`;
   const catalog = [`endpoint.address=127.0.0.1:${consulPort}`, "refreshInterval=1s", "watch=true"];

@@ -1,4 +1,4 @@
-/** Loaded into the agent under test. On SIGURG, it collects the garbage and prints the size of the remaining heap. */
+/** Preloaded into the agent under test. On SIGURG, runs the garbage collector and prints the used heap size. */
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 

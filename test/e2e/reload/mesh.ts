@@ -9,14 +9,14 @@ import type { Listed } from "./observation.ts";
 
 export const PATIENCE_MS = 60_000;
 
-/** A strict mesh with the called services. */
+/** A strict mesh with the services that the agent under test calls. */
 export interface Mesh {
   readonly controlPlane: string;
   /** The request port of an agent that calls the services of the agent under test. */
   readonly frontPort: number;
   /** Runs a command as the operator. */
   weir(...args: string[]): Promise<string>;
-  /** A token for all services that the agent under test can be. */
+  /** Creates a join token for all services that the agent under test may register. */
   token(): Promise<string>;
   listed(owner: Owner): Promise<Listed[]>;
 }

@@ -1,4 +1,4 @@
-/** A model of an agent's settings, the random changes to it, and the settings file that it stands for. */
+/** A model of an agent's settings, with random mutations and conversion to a settings file. */
 import type { Random } from "../../../src/core/model/random.ts";
 
 export const ROLES = ["standalone", "workers", "sidecar", "gateway", "machine"] as const;
@@ -18,12 +18,12 @@ export type Called = keyof typeof CALLED;
 export const OWNERS = ["web", "cart", "jobs"] as const;
 export type Owner = (typeof OWNERS)[number];
 
-/** `base` is always there, and so is `drained`, which an operator drains at the start. */
+/** The instance ids. `base` and `drained` always exist; an operator drains `drained` at the start. */
 export const INSTANCE_IDS = ["base", "drained", "canary", "blue"] as const;
 
 const SLOT_COUNT = 7;
 
-/** The ports of one agent: the slots, two admin ports, the kubelet's port, and one inbound port for each instance. */
+/** The ports per agent: the listener slots, two admin ports, the kubelet's port, and each instance's inbound port. */
 export const PORT_COUNT = SLOT_COUNT + 3 + OWNERS.length * INSTANCE_IDS.length;
 
 /** What one port is used for. */
@@ -34,7 +34,7 @@ export interface Slot {
 }
 
 export interface Instance {
-  /** Each instance can be at one of two programs. */
+  /** Selects which of two backend servers the instance points to. */
   program: 0 | 1;
   hasFixedInbound: boolean;
   weight: number;
@@ -48,7 +48,7 @@ export interface Model {
   >;
   admin: 0 | 1;
   common: { policy: string; accessLog: string; timeouts: { connect: string } };
-  /** Makes the reload fail. */
+  /** An injected error that makes the reload fail. */
   fault?: "port in use" | "unknown setting" | "missing certificate";
 }
 

@@ -1,4 +1,4 @@
-/** What callers and operators can see of an agent. */
+/** Observes the behaviour of an agent that is visible to callers and operators. */
 
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
@@ -16,7 +16,7 @@ import {
 } from "./model.ts";
 import { askOnce, type Call } from "./traffic.ts";
 
-/** A call that the settings make possible. Its name contains every setting that it depends on. */
+/** A call that must succeed under the settings. Its name contains every setting that the call depends on. */
 export interface Expectation {
   readonly name: string;
   /** A function, because the address of a named upstream is known only when the agent has written its hosts file. */
@@ -91,7 +91,7 @@ export interface Listed {
   readonly ports: readonly { readonly port: number }[];
 }
 
-/** Lines that are the same for two agents with the same model, whatever their real ports are. */
+/** Describes an agent's observable state as sorted lines, with ports and paths normalized for comparison. */
 export async function observe(
   role: Role,
   model: Model,

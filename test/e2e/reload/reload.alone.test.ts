@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { reload } from "./reload.ts";
 
 test.runIf(IS_LINUX)(
-  "random reloads of every role disturb nothing that they leave alone",
+  "random config reloads of every agent role do not disturb traffic that the change does not affect",
   async () => {
     const { result, shortfalls } = await reload(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -29,7 +29,7 @@ import { type Counts, Flow, startProgram } from "./traffic.ts";
 
 const RELOADS_PER_ROLE = { full: 40, small: 4 };
 
-/** Connection pools vary by a few sockets, and the compiler adds code for a while. */
+/** The leak tolerance: connection pools vary by a few sockets, and the JIT keeps allocating for a while. */
 const ALLOWED_GROWTH = { files: 6, heapBytes: 2 * 2 ** 20 };
 
 const HEAP_PROBE = new URL("heap-probe.ts", import.meta.url).href;
@@ -120,7 +120,7 @@ interface Place {
   readonly site: Site;
 }
 
-/** The reloads of one role. */
+/** Runs and checks the reloads of one agent role. */
 class Trial {
   readonly #stage: Stage;
   readonly #role: Role;
@@ -277,7 +277,7 @@ class Trial {
     for (const { name, call, answer } of this.#expectations(model))
       if (!this.#flows.has(name))
         this.#flows.set(name, new Flow(`${this.#role}, ${name}`, call(), answer, results));
-    // A connection belongs to the instance that the balancer picks for it.
+    // The balancer picks each connection's instance, so the flow is named after the first response.
     for (const owner of ownersWithInstances(model)) {
       const call = {
         protocol: "websocket",
@@ -304,7 +304,7 @@ class Trial {
     await Promise.all(touched.map(([, flow]) => flow.stop()));
   }
 
-  /** The registration and the drain state of each instance, by the settings that would justify a new registration. */
+  /** Each instance's registration id and drain state, keyed by the settings whose change allows re-registration. */
   async #registrations(): Promise<Map<string, string>> {
     const listed = ownersWithInstances(this.#model).map(async (owner) =>
       (await this.#subject.mesh.listed(owner)).map(
@@ -332,7 +332,7 @@ class Trial {
     return readdirSync(`/proc/${this.#agent.pid}/fd`).length;
   }
 
-  /** @returns the agent's reaction */
+  /** Sends a signal to the agent. @returns the first new log text that matches `reaction` */
   #signal(signal: NodeJS.Signals, reaction: RegExp): Promise<string> {
     const log = () => readFileSync(this.#agent.logPath, "utf8");
     const { length } = log();

@@ -1,4 +1,4 @@
-/** Programs that answer with their name, and the callers that keep traffic on every configured port. */
+/** Servers that respond with their name, and callers that keep traffic on every configured port. */
 import { once } from "node:events";
 import { Agent, createServer, request } from "node:http";
 import { type AddressInfo, connect, createServer as createTcpServer, type Server } from "node:net";
@@ -12,7 +12,7 @@ import { SAY } from "../identity/protocol-load.ts";
 const TIMEOUT_MS = 20_000;
 const PAUSE_MS = 40;
 
-/** Starts a program. Over HTTP, it also names the service that called it. @returns its port */
+/** Starts a server that responds with `name`, and over HTTP also with the calling service. @returns its port */
 export async function startProgram(
   stage: Stage,
   name: string,
@@ -142,7 +142,7 @@ export interface Counts {
 
 /** Repeats a call until it is stopped. A WebSocket or TCP flow uses one connection for its whole life. */
 export class Flow {
-  /** The first answer, which tells a connection's instance. */
+  /** The first response, which identifies the instance that serves the connection. */
   readonly first: Promise<string>;
   readonly #running: Promise<void>;
   #isStopped = false;

@@ -19,8 +19,8 @@ const GRPC_SERVICE = "echo";
 const INSTANCES = ["v1-a", "v1-b", "v2-a"];
 
 /**
- * The new version's share, and the requests that each client sends at it. With random picks, the tolerance is then four
- * standard deviations or more.
+ * The new version's traffic share at each step, and the requests per client. The counts make the tolerance at least
+ * four standard deviations.
  */
 const STEPS = [
   { percent: 1, requests: 40_000 },
@@ -39,12 +39,12 @@ const SMALL_STEPS = [
 const MAX_SHARE_ERROR = 0.2;
 const BATCH = 200;
 
-/** Sends so many requests. @returns the answers by instance, and a line for each failure */
+/** Sends `count` requests. @returns the response counts by instance, and a line for each failure */
 type Send = (
   count: number,
 ) => Promise<{ answered: Readonly<Record<string, number>>; failures: readonly string[] }>;
 
-/** One way to the services. It never pauses for long, so that each change meets requests. */
+/** A client that sends requests continuously, so that each Route change happens under load. */
 class Caller {
   readonly name: string;
   readonly failures: string[] = [];
@@ -131,7 +131,7 @@ export function canary(scale: Scale, say: (line: string) => void): Promise<Run> 
   });
 }
 
-/** The larger relative error of both versions; 1 for any request to a version without a share. */
+/** The larger of the two versions' relative share errors, or 1 if a version with a zero share got a request. */
 function shareError(share: number, wanted: number): number {
   const smaller = Math.min(wanted, 1 - wanted);
   return smaller === 0 ? Number(share !== wanted) : Math.abs(share - wanted) / smaller;
@@ -197,7 +197,7 @@ function callEcho(client: Client): Promise<string> {
   });
 }
 
-/** @param ask resolves with the instance's name */
+/** Builds a `Send` that runs `ask` in eight concurrent loops. @param ask resolves with the instance's name */
 function inTurns(ask: () => Promise<string>): Send {
   return async (count) => {
     const answered: Record<string, number> = {};

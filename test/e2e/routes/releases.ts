@@ -6,7 +6,7 @@ import type { KeptProcess, Registrar } from "../harness/registrar.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startVersion } from "./versions.ts";
 
-/** Releases as teams make them, each of a service of its own. One throws when it goes wrong. */
+/** Release scenarios, each with its own service. A scenario throws if its outcome is wrong. */
 
 type Version = Parameters<typeof startVersion>[2];
 
@@ -23,7 +23,7 @@ export interface Team {
   underLoad<Result>(work: () => Promise<Result>): Promise<Result>;
 }
 
-/** @returns the state in which its rollout ended */
+/** A release scenario. @returns the final state of its rollout */
 export type Release = (team: Team) => Promise<string>;
 
 export const OLD = { failedShare: 0.005, delayMs: 20 };
@@ -66,7 +66,7 @@ async function apply({ stage, service, weir }: Team, document: object | string) 
   return weir("apply", "-f", file, "--wait");
 }
 
-/** Of 200 requests. */
+/** Sends 200 requests, and checks that `version` serves between `least` and `most` percent. */
 async function checkShare(
   team: Team,
   version: string,
@@ -81,7 +81,7 @@ async function checkShare(
   check(percent >= least && percent <= most, `${version} gets ${percent} %`);
 }
 
-/** `weir rollout start --wait` under load. */
+/** Builds a scenario that runs `weir rollout start --wait` under load, and expects the state `wanted`. */
 export function judged(
   fresh: Version,
   wanted: "promoted" | "rolled-back",
@@ -103,7 +103,7 @@ export function judged(
   };
 }
 
-/** v1 and v2 run, and every agent has the first step. */
+/** Deploys v1 and v2, starts a rollout, and pauses it once every agent has applied the first step. */
 async function halfWay(team: Team, steps: string): Promise<KeptProcess> {
   await deploy(team, "v1");
   const fresh = await deploy(team, "v2");

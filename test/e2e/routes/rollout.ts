@@ -15,7 +15,7 @@ import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { judged, OLD, RELEASES, type Release } from "./releases.ts";
 
-/** On a busy machine, latency says nothing about a version. */
+/** The small run's releases. The latency threshold is relaxed, because a busy machine distorts latency. */
 const SMALL = {
   releases: {
     good: judged({ ...OLD, failedShare: 0 }, "promoted"),
@@ -29,10 +29,10 @@ const FULL = { releases: RELEASES, plan: ["--steps=5,50,100", "--step-time=10s"]
 /** One in ten requests is a payment. */
 const PATHS = ["/pay", ...Array(9).fill("/")];
 
-/** Of each service that has traffic, every 20 ms: 200 a second. */
+/** The requests sent every 20 ms to each service under load, or 200 per second. */
 const REQUESTS_A_TURN = 4;
 
-/** Callers give up after this time. */
+/** The client's request timeout. */
 const PATIENCE_MS = 3_000;
 
 const RELEASES_AT_ONCE = 3;
@@ -42,7 +42,7 @@ interface End {
   readonly problem?: string;
 }
 
-/** Releases in a cluster of three replicas, whose leader is killed during the first ones; then the generated releases. */
+/** Runs the release scenarios on three replicas, killing the leader early on, and then simulates random releases. */
 export async function rollout({ isSmall }: Scale, say: (line: string) => void): Promise<Run> {
   const { releases, plan } = isSmall ? SMALL : FULL;
   const all: End[] = [];
@@ -69,7 +69,7 @@ export async function rollout({ isSmall }: Scale, say: (line: string) => void): 
         );
         stage.note(`${service}: ${JSON.stringify(end)}`);
         all.push(end);
-        // A command whose replica dies during its call fails, and rightly so.
+        // Waits for the leader kill before the next release, because a command fails if its replica dies mid-call.
         await leaderKilled.promise;
       }
     };

@@ -1,4 +1,7 @@
-/** An instance that answers with its name: `NAME [FAILED_SHARE] [DELAY_MS] [FAULT] [PATH]`. It tells its port over the IPC channel. */
+/**
+ * An instance that responds with its name, and reports its port over IPC. Arguments: `NAME [FAILED_SHARE] [DELAY_MS]
+ * [FAULT] [PATH]`.
+ */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 

@@ -6,12 +6,12 @@ import type { Stage } from "../harness/stage.ts";
 
 const INSTANCE = fileURLToPath(new URL("./version-instance.ts", import.meta.url));
 
-/** `version=v2` for `v2-a`. */
+/** Derives the labels from an instance name: `v2-a` gives `version=v2`. */
 export function labelsOf(name: string): Map<string, string> {
   return new Map([["version", name.split("-")[0] ?? ""]]);
 }
 
-/** Starts an HTTP instance, which the caller registers. Its `fault` is a status, or `hang`. */
+/** Starts an HTTP instance without registering it. `fault` is an HTTP status or `hang`. */
 export async function startVersion(
   stage: Stage,
   name: string,

@@ -1,4 +1,4 @@
-// Loaded into a program with `--expose-gc --import`: answers each message of its parent with the size of the collected heap.
+// Preloaded with `--expose-gc --import`. Replies to each IPC message with the used heap size after a GC.
 process.on("message", () => {
   globalThis.gc();
   globalThis.gc();

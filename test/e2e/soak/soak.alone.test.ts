@@ -3,7 +3,7 @@ import { findNginx } from "../../support/third-party/nginx.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { soak } from "./soak.ts";
 
-test("service names that come and go under load leave no heap larger", async (context) => {
+test("creating and removing many services under load does not grow the server's or the agents' heaps", async (context) => {
   context.skip(findNginx() === undefined, "nginx is not installed");
   const { result, shortfalls } = await soak(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -23,17 +23,17 @@ const PROBED = ["env", `NODE_OPTIONS=--expose-gc --import ${PROBE}`];
 
 const RETENTION_MS = 5_000;
 
-/** Each round of names lives for this long. */
+/** The number of services that each round creates, and their lifetime. */
 const ROUND = { names: 500, ms: 400 };
 
-/** Of a round's names, every so many get a request through each agent. */
+/** Every Nth service of a round receives a request through each agent. */
 const ASK_EVERY = 10;
 
 const MAX_GROWTH = 1.1;
 
 /**
- * Service names come and go, as those of preview environments do, while a steady load runs. One agent watches all
- * services, and one subscribes on demand. What has ended must leave every heap.
+ * Creates and removes services, like preview environments, under a steady load, and checks all heaps for leaks. One
+ * agent watches all services, and another subscribes on demand.
  */
 export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
   const rounds = scale.soakNames / ROUND.names;
@@ -57,7 +57,7 @@ export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
       for (let round = 0; round < rounds / 2; round++) await previews.round();
     };
     const weigh = async (): Promise<number[]> => {
-      // The last names are forgotten too, so that both measurements see the same state.
+      // Waits out the retention of the last services, so that both measurements see the same state.
       await delay(2 * RETENTION_MS);
       const heaps = await Promise.all([plane, ...agents].map((one) => heapMb(one.program())));
       stage.note(`after ${previews.names} names: ${heaps.join(", ")} MB in server and agents`);

@@ -65,7 +65,7 @@ async function cached(
   return path;
 }
 
-/** The packages get the Node that runs this test, from a mirror on loopback, so that the run needs no download. */
+/** Builds the packages with this test's Node binary, served from a loopback mirror to avoid a download. */
 async function buildPackages(
   stage: Stage,
   checkout: string,

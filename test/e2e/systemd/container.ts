@@ -7,10 +7,10 @@ import type { Machine } from "../cluster/network.ts";
 import type { Stage, Started } from "../harness/stage.ts";
 import type { Artifacts } from "./artifacts.ts";
 
-/** Limits every wait. It is longer than the job timeouts of the units. */
+/** The timeout of every wait. Longer than the job timeouts of the systemd units. */
 export const LIMIT_MS = 180_000;
 
-/** The operator, who has sudo, and the application of the manual. */
+/** Creates an operator account with sudo, and the manual's example application. */
 const SET_UP = `useradd --uid 1000 --create-home ann
 echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
 chown ann /backup
@@ -19,7 +19,7 @@ echo orders >/srv/index.html
 printf '#!/bin/sh\\nexec busybox httpd -f -p 127.0.0.1:$2 -h /srv\\n' >/usr/local/bin/orders
 chmod 755 /usr/local/bin/orders`;
 
-/** It runs in a mount namespace of its own, so the overlay disappears with the container. */
+/** The boot script. It runs in its own mount namespace, so the overlay disappears with the container. */
 const BOOT = `for group in $CGROUPS; do mkdir -p $group; echo $$ >$group/cgroup.procs; done
 mount -t overlay overlay -o "lowerdir=$IMAGE,upperdir=disk,workdir=work" root
 exec systemd-nspawn -D root --boot --register=no --keep-unit --console=passive --resolv-conf=off --link-journal=no "$@"`;
@@ -113,7 +113,7 @@ export class Container {
     await this.boot();
   }
 
-  /** Unlike a real power failure, this keeps the page cache. */
+  /** Kills the container. Unlike a real power failure, this keeps the page cache. */
   async cutPower(): Promise<void> {
     this.#kill();
     await this.#nspawn?.exited;

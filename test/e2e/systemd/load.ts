@@ -5,7 +5,7 @@ import type { Container } from "./container.ts";
 const PAUSE_MS = 50;
 const TIMEOUT_MS = 20_000;
 
-/** Visitors of the gateways. Each request opens a connection, so a closed port always causes a failure. */
+/** Sends requests to the gateways. Each request opens a new connection, so a closed port always causes a failure. */
 export class Load {
   requests = 0;
   failed = 0;
@@ -29,7 +29,7 @@ export class Load {
     await Promise.all(Array.from(this.#visitors.values(), (stop) => stop()));
   }
 
-  /** Avoids machines while they are down, as a load balancer would. */
+  /** Pauses the load on `machines` during `outage`, as a load balancer would. */
   async without(machines: readonly Container[], outage: () => Promise<void>): Promise<void> {
     const gateways = machines.filter((one) => this.#visitors.has(one));
     for (const gateway of gateways) await this.#visitors.get(gateway)?.();

@@ -72,7 +72,7 @@ export class Operator {
     return this.run(machine, script, wanted, LIMIT_MS);
   }
 
-  /** Applies a Route to the service `orders`, which must exist from then on. */
+  /** Applies a Route to `orders` and records it, so that later checks detect if the Route is lost. */
   async change(machine: Container, name = `route-${this.#acknowledged.length}`): Promise<void> {
     const route = `kind: Route\nname: ${name}\nspec: { rules: [{ backends: [{ service: orders }] }] }`;
     await this.until(machine, `echo '${route}' | weir apply -f -`);

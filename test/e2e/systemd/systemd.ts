@@ -1,4 +1,4 @@
-/** `npm run e2e -- systemd`: the life of a packaged cluster under a real systemd. See README.md. */
+/** `npm run e2e -- systemd`: tests the lifecycle of a packaged cluster under a real systemd. See README.md. */
 
 import { fencesIn } from "../../support/docs/text-fences.ts";
 import { type Machine, Network } from "../cluster/network.ts";
@@ -37,7 +37,7 @@ const PHASES = [
   uninstall,
 ];
 
-/** Runs the phases in order, up to the first wrong step. */
+/** Runs the phases in order, and stops at the first failed step. */
 export function systemd(say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const whyNot = Network.whyNot();
@@ -91,7 +91,7 @@ async function install({ machines, operator, load }: Site): Promise<void> {
   await provision(operator, machines, "old");
   await operator.follow("first-replica", [a]);
   await operator.follow("join", [b, c]);
-  // The old release leaves the identity to root, lacks a directory, and does not report readiness.
+  // Works around the old release: a root-owned identity, a missing directory, and no readiness notification.
   await operator.run(a, 'sudo chown -R "$USER" .weir');
   for (const machine of [b, c]) await operator.run(machine, "sudo mkdir /etc/weir/programs");
   await operator.verify(machines);
@@ -111,7 +111,7 @@ async function upgrade({ machines, operator }: Site): Promise<void> {
     await operator.follow("upgrade", [machine]);
     await operator.run(machine, `curl -fsS http://127.0.0.1:7401/readyz; ${ALL_ACTIVE}`);
     await operator.run(machine, `stat -c '%F %U' ${STATE}`, /^directory weir-replica/);
-    // No process runs the files of the old package any more.
+    // Checks that no process still runs a binary of the old package.
     await operator.run(machine, "! sudo sh -c 'ls -l /proc/*/exe' | grep 'weir.*deleted'");
     await operator.verify(machines);
   }
@@ -141,7 +141,7 @@ async function reboot({ machines, operator, load }: Site): Promise<void> {
   }
 }
 
-/** The first machine that returns has no quorum, and must serve without a restart loop. */
+/** Cuts power to all machines. The first to boot has no quorum, and must start without a restart loop. */
 async function cutPower({ machines, operator, load }: Site): Promise<void> {
   const [a, b, c] = machines;
   await load.without(machines, async () => {
@@ -191,7 +191,7 @@ async function restore(site: Site): Promise<void> {
   await operator.verify(machines);
 }
 
-/** The gateways and the application stay on the old machines, so the load continues. */
+/** Restores the cluster onto spare machines. Gateways and application stay on the old ones, under load. */
 async function restoreOntoNewMachines(site: Site): Promise<void> {
   const { machines, spares, operator } = site;
   const [[a, b, c], [d, e, f]] = [machines, spares];
@@ -209,7 +209,7 @@ async function restoreOntoNewMachines(site: Site): Promise<void> {
   await operator.run(d, "weir agents --all-replicas", /^(?=.*cp-1:)(?=.*cp-2:)(?=.*cp-3:)/s);
 }
 
-/** The last runbook invalidates all certificates, so it runs without load. */
+/** Follows the credential theft runbooks. The last one invalidates all certificates, so it runs without load. */
 async function handleTheft({ spares, operator, load }: Site): Promise<void> {
   const [d, e] = spares;
   const runbooks = fencesIn("docs/tasks/security.md", "runbook");

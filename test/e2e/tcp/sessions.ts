@@ -1,12 +1,12 @@
-/** What became of one session of a client: a few requests on one connection or several. */
+/** The result of one client session: a few requests on one or several connections. */
 export interface Session {
   readonly requests: number;
   readonly failed: number;
-  /** Why, when some failed. */
+  /** The error message, if any request failed. */
   readonly error: string;
 }
 
-/** Clients that each begin a session as soon as their last one ended. */
+/** Runs client sessions back to back, and totals their results. */
 export class Sessions {
   requests = 0;
   failed = 0;
@@ -18,7 +18,7 @@ export class Sessions {
     this.#clients = clients.map((client) => this.#repeat(client));
   }
 
-  /** Resolves when the sessions under way have ended: none is broken off. */
+  /** Stops starting sessions, and waits for the running ones to finish. */
   async finish(): Promise<void> {
     this.#isStopping = true;
     await Promise.all(this.#clients);

@@ -3,23 +3,22 @@ import { setTimeout as delay } from "node:timers/promises";
 import { WebSocket } from "ws";
 import type { Session } from "./sessions.ts";
 
-/** Of each session. */
+/** The number of transactions per session. */
 const TRANSACTIONS = 40;
 
-/** Long enough that every drain finds sessions that go on. */
+/** Slow enough that every drain has sessions in progress. */
 const TRANSACTIONS_PER_SECOND = 40;
 
 const MESSAGES = 10;
 const MESSAGE_INTERVAL_MS = 100;
 
-/** An answer takes a millisecond; this only ends the wait for one that never comes. */
+/** A response takes about 1 ms, so this timeout only detects hangs. */
 const ANSWER_TIMEOUT_MS = 10_000;
 
 /**
- * Reads with PostgreSQL's own client.
- *
- * @param port of the agent.
- * @param connectsAnew a connection for each transaction; else one for all of the session.
+ * Runs a read-only pgbench session.
+ * @param port the agent's port.
+ * @param connectsAnew whether to open a connection per transaction instead of one per session.
  */
 export function pgbenchSession(
   pgbench: string,
@@ -33,14 +32,14 @@ export function pgbenchSession(
     execFile(pgbench, [...what, ...how, ...where], (error, stdout, stderr) => {
       const done = Number(/actually processed: (\d+)/.exec(stdout)?.[1] ?? 0);
       const missing = TRANSACTIONS - done;
-      // Who loses its connection after the last transaction fails, too.
+      // An error after the last transaction also counts as a failure.
       const failed = error === null ? missing : Math.max(1, missing);
       resolve({ requests: TRANSACTIONS, failed, error: stderr.trim() });
     });
   });
 }
 
-/** Sends messages over one WebSocket, and wants each back. @param origin `http://127.0.0.1:PORT` of the agent. */
+/** Sends messages over one WebSocket, and expects a reply to each. @param origin the agent's URL */
 export async function webSocketSession(origin: string, host: string): Promise<Session> {
   let answered = 0;
   try {

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { tcp } from "./tcp.ts";
 
 test.skipIf(findPostgres() === undefined)(
-  "databases and chat servers are replaced one after another, and no client notices",
+  "a rolling deploy of PostgreSQL and WebSocket servers fails no client session",
   async () => {
     const { result, shortfalls } = await tcp(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

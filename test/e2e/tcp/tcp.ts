@@ -18,7 +18,7 @@ import { Stage } from "../harness/stage.ts";
 import { Sessions } from "./sessions.ts";
 import { pgbenchSession, webSocketSession } from "./tcp-clients.ts";
 
-/** Clients of each kind at once. */
+/** The number of concurrent clients of each kind. */
 const CLIENTS = 2;
 
 type Instance = KeptProcess & Replaceable;
@@ -32,8 +32,8 @@ interface Fleet {
 }
 
 /**
- * Replaces databases and chat servers while clients ask the ones and talk to the others, each killed the
- * instant that `weir drain` answers SAFE. No new connection may fail, and none may be cut that could end by itself.
+ * Replaces PostgreSQL and WebSocket servers under load, killing each as soon as `weir drain` reports SAFE. No new
+ * connection may fail, and no session may be cut off.
  */
 export function tcp(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -116,7 +116,7 @@ async function replace({ stage, plane, agent, fleet }: Setting, old: Instance): 
   return drain;
 }
 
-/** A WebSocket server that this project did not write; it sends back what it hears. */
+/** Starts a WebSocket echo server that is based on the third-party `ws` package. */
 async function startChat(name: string): Promise<Instance> {
   const server = createServer();
   const sockets = new WebSocketServer({ server });

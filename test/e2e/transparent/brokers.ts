@@ -67,7 +67,7 @@ const rabbitmq = (): Subject => ({
   },
 });
 
-/** @param setUp defines `echo(text)` */
+/** @param setUp JavaScript that defines `echo(text)` */
 const nodeClient = (setUp: string, code: string) => `node - <<'END'
 (async () => { ${setUp}; ${code} })().then(() => process.exit(), (error) => { console.log(error.message); process.exit(1); });
 END`;
