@@ -148,7 +148,7 @@ test("a tunnel resumes when its client reads again, and is reset when its endpoi
   await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
-test("a listener with TLS ends although a client never shook hands", async () => {
+test("a TLS listener stops even if a client never starts its handshake", async () => {
   const { cert, key } = new TestCa(scratchFolder()).issue();
   const security = openListenerSecurity({ tls: { cert, key } }, systemClock, quietLog);
   onTestFinished(() => security.stop());
@@ -166,7 +166,7 @@ test.each([
     sent: "HTTP/1.1 426 Upgrade\r\nUpgrade: x/2\r\nConnection: upgrade\r\nContent-Length: 0\r\n\r\n",
     got: "upgrade: x/2",
   },
-])("$what passes", async ({ request, sent, got }) => {
+])("the proxy relays $what", async ({ request, sent, got }) => {
   const endpoint = await rawEndpoint(always(sent));
   const proxy = await proxyTo(endpoint.port);
   const received = await sendRaw(proxy.port, `${request}Connection: close\r\n\r\n`);
@@ -174,7 +174,7 @@ test.each([
   expect(endpoint.received.split("\r\n")[0]).toBe(request.split("\r\n")[0]);
 });
 
-test("an endpoint that closes behind every answer gets each request on a connection of its own", async () => {
+test("an endpoint that closes after every response gets a new connection for each request", async () => {
   const endpoint = await rawEndpoint((socket, text) => {
     if (text.endsWith("once")) socket.end(OK);
   });
@@ -184,11 +184,11 @@ test("an endpoint that closes behind every answer gets each request on a connect
   for (let i = 0; i < 20; i++) {
     statuses.push((await sendRaw(proxy.port, `${post}Connection: close\r\n\r\nonce`)).slice(9, 12));
   }
-  // The first end tells the agent; before that one request may meet it.
+  // The agent learns this from the first close, so an early request may still hit a closing connection.
   expect(statuses.slice(2).every((status) => status === "200")).toBe(true);
 });
 
-test("a POST that meets the end of a kept connection is asked again by its client, not by the agent", async () => {
+test("the agent does not retry a POST that fails on a reused connection, and closes the client's connection", async () => {
   const endpoint = await rawEndpoint((socket, text) => {
     if (text.endsWith("first")) socket.write(OK);
     else if (text.endsWith("again")) socket.resetAndDestroy();

@@ -31,7 +31,7 @@ async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Pr
   return proxy;
 }
 
-test("a refused connection is retried elsewhere, for any method", async () => {
+test("a refused connection is retried on another endpoint, for any method", async () => {
   const dead = await closedPort();
   const alive = await server(echo);
   const proxy = await proxyTo([dead, alive]);
@@ -43,7 +43,7 @@ test("a refused connection is retried elsewhere, for any method", async () => {
   expect(proxy.accessLines).toContainEqual(expect.objectContaining({ attempts: 2, flags: "RX" }));
 });
 
-test("with retries off a refused connection is a 502 that says what was tried", async () => {
+test("with retries disabled, a refused connection yields a 502 that names the endpoint", async () => {
   const dead = await closedPort();
   const proxy = await proxyTo([dead], { settings: { retryAttempts: 0 } });
   const { status, headers, body } = await ask(proxy);
@@ -54,7 +54,7 @@ test("with retries off a refused connection is a 502 that says what was tried", 
   expect(proxy.service.stats.retries).toBe(0);
 });
 
-test("all attempts failed: every one is named", async () => {
+test("if all attempts fail, the 502 response lists every endpoint that was tried", async () => {
   const ports = [await closedPort(), await closedPort(), await closedPort()];
   const { status, body } = await ask(await proxyTo(ports));
   expect(status).toBe(502);
@@ -67,7 +67,7 @@ test.each([
   { method: "PUT", status: 200 },
   { method: "POST", status: 502 },
   { method: "PATCH", status: 502 },
-])("$method after a reset is answered $status", async ({ method, status }) => {
+])("a $method request whose upstream connection is reset ends with status $status", async ({ method, status }) => {
   const cutting = await server((request) => request.socket.destroy());
   const proxy = await proxyTo([cutting, await server(echo)]);
   const statuses = [await ask(proxy, { method }), await ask(proxy, { method })].map(
@@ -76,7 +76,7 @@ test.each([
   expect(statuses.sort()).toEqual([200, status]);
 });
 
-test("a small response that breaks off is fetched from another endpoint", async () => {
+test("a small response that is truncated is retried on another endpoint", async () => {
   const breaking = await server((_request, response) => {
     response.writeHead(200, { "content-length": "100" });
     response.write("only half");
@@ -88,7 +88,7 @@ test("a small response that breaks off is fetched from another endpoint", async 
   expect(proxy.service.stats.retries).toBeGreaterThan(0);
 });
 
-test("a long response that breaks off breaks off for the client too", async () => {
+test("a large response that the endpoint aborts is aborted at the client without a retry", async () => {
   const breaking = await server((_request, response) => {
     response.writeHead(200, { "content-length": "1000000" });
     response.write("x".repeat(50_000), () => response.destroy());
@@ -98,7 +98,7 @@ test("a long response that breaks off breaks off for the client too", async () =
   expect(proxy.service.stats).toMatchObject({ failed: 1, retries: 0 });
 });
 
-test("an endpoint that does not answer is a 504", async () => {
+test("an endpoint that does not respond yields a 504", async () => {
   const silent = await server(() => {});
   const proxy = await proxyTo([silent], { settings: { requestTimeoutMs: 50 } });
   const { status, headers } = await ask(proxy);
@@ -107,14 +107,14 @@ test("an endpoint that does not answer is a 504", async () => {
   expect(proxy.service.inFlightOf("orders-0", "orders-0-run")).toBe(0);
 });
 
-test("an endpoint that does not speak HTTP is a 502", async () => {
+test("an endpoint that does not speak HTTP yields a 502", async () => {
   const port = await server((request) => request.socket.end("SSH-2.0-x\r\n"));
   const { status, headers } = await ask(await proxyTo([port]));
   expect(status).toBe(502);
   expect(headers["x-weir-reason"]).toBe("UP");
 });
 
-test("a body that does not come is a 408 and not the endpoint's failure", async () => {
+test("an incomplete request body yields a 408 and does not count as an endpoint failure", async () => {
   const proxy = await proxyTo([await server(echo)], { settings: { requestTimeoutMs: 50 } });
   const head = "POST / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n";
   const received = await sendRaw(proxy.port, `${head}Content-Length: 10\r\n\r\nhalf`);
@@ -122,7 +122,7 @@ test("a body that does not come is a 408 and not the endpoint's failure", async 
   expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
 });
 
-test("more requests in flight than allowed are a 503", async () => {
+test("a request above the in-flight limit gets a 503", async () => {
   let release = (): void => {};
   const arrived = new Promise<void>((resolve) => {
     release = resolve;
@@ -143,7 +143,7 @@ test("more requests in flight than allowed are a 503", async () => {
   expect(proxy.path.inFlight).toBe(0);
 });
 
-test("a client that leaves takes its request along", async () => {
+test("a client disconnect cancels the upstream request", async () => {
   let closed = (): void => {};
   const upstreamClosed = new Promise<void>((resolve) => {
     closed = resolve;

@@ -13,7 +13,7 @@ async function proxyTo(port: number): Promise<TestProxy> {
 const HOST = "Host: orders.weir\r\n";
 const GET = `GET / HTTP/1.1\r\n${HOST}Connection: close\r\n\r\n`;
 
-/** Lines of the agent's own on an answer that is its connection's last one. */
+/** The end of a response head, as the agent writes it for the last response on a connection. */
 const CLOSE = "connection: close\r\n\r\n";
 
 test.each([
@@ -37,7 +37,7 @@ test.each([
     sent: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTrailer: X-Sum\r\n\r\n2;a=b\r\nok\r\n0\r\nX-Sum: 7\r\n\r\n",
     got: `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTrailer: X-Sum\r\n${CLOSE}2;a=b\r\nok\r\n0\r\nX-Sum: 7\r\n\r\n`,
   },
-])("a client gets $what", async ({ sent, got }) => {
+])("the proxy forwards $what to the client unchanged", async ({ sent, got }) => {
   const endpoint = await rawEndpoint(always(sent));
   const proxy = await proxyTo(endpoint.port);
   expect(await sendRaw(proxy.port, GET)).toBe(got);
@@ -47,14 +47,14 @@ test.each([
   { what: "any method", line: "BREW /pot HTTP/1.1" },
   { what: "bytes above 0x7f in the target", line: "GET /caf\xc3\xa9?q=\xe4 HTTP/1.1" },
   { what: "characters that a URL should not hold", line: 'GET /a"b{c}|\\^ HTTP/1.1' },
-])("an endpoint gets $what", async ({ line }) => {
+])("the proxy forwards a request line with $what unchanged", async ({ line }) => {
   const endpoint = await rawEndpoint(always("HTTP/1.1 204 OK\r\n\r\n"));
   const proxy = await proxyTo(endpoint.port);
   await sendRaw(proxy.port, Buffer.from(`${line}\r\n${HOST}Connection: close\r\n\r\n`, "latin1"));
   expect(endpoint.received.split("\r\n")[0]).toBe(line);
 });
 
-test("a body that ends with its connection is whole for its client, and breaks when it broke", async () => {
+test("a close-delimited body arrives complete, and an upstream reset is passed on to the client", async () => {
   const endpoint = await rawEndpoint((socket, text) => {
     socket.write("HTTP/1.1 200 OK\r\n\r\nhello");
     setImmediate(() => (text.includes("/breaks") ? socket.resetAndDestroy() : socket.end(" you")));
@@ -65,7 +65,7 @@ test("a body that ends with its connection is whole for its client, and breaks w
   expect(whole.endsWith("\r\n0\r\n\r\n")).toBe(true);
   const old = `GET / HTTP/1.0\r\n${HOST}\r\n`;
   expect(await sendRaw(proxy.port, old)).toMatch(/\r\n\r\nhello you$/);
-  // HTTP/1.0 knows no other sign that something is missing.
+  // A reset is the only way to signal a truncated body to an HTTP/1.0 client.
   await expect(sendRaw(proxy.port, old.replace("/ ", "/breaks "))).rejects.toThrow("ECONNRESET");
 });
 
@@ -78,7 +78,7 @@ test("an HTTP/1.0 client gets the body without chunks", async () => {
   expect(await sendRaw(proxy.port, keepAlive)).toBe(`HTTP/1.1 200 OK\r\n${CLOSE}okay!`);
 });
 
-test("an HTTP/1.0 client that asks for it keeps its connection", async () => {
+test("an HTTP/1.0 connection stays open if the client requests keep-alive", async () => {
   const endpoint = await rawEndpoint(always("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"));
   const proxy = await proxyTo(endpoint.port);
   const first = `GET / HTTP/1.0\r\n${HOST}Connection: keep-alive\r\n\r\n`;
@@ -87,7 +87,7 @@ test("an HTTP/1.0 client that asks for it keeps its connection", async () => {
   expect(received).toContain("connection: keep-alive");
 });
 
-test("a body waits for the endpoint's word when its client does", async () => {
+test("Expect: 100-continue is forwarded to the endpoint, and the endpoint's 100 Continue to the client", async () => {
   const endpoint = await rawEndpoint((socket, text) => {
     if (text.endsWith("\r\n\r\n")) socket.write("HTTP/1.1 100 Continue\r\n\r\n");
     if (text.endsWith("hello")) socket.write("HTTP/1.1 204 OK\r\n\r\n");
@@ -107,7 +107,7 @@ test("a body waits for the endpoint's word when its client does", async () => {
   expect(endpoint.received).toContain("Expect: 100-continue");
 });
 
-test("a client that has said all, and says so, is answered", async () => {
+test("a client that half-closes after its request still gets the response", async () => {
   const endpoint = await rawEndpoint((socket) => {
     setTimeout(() => socket.write("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"), 50);
   });
@@ -123,7 +123,7 @@ test("a client that has said all, and says so, is answered", async () => {
   expect(proxy.service.stats).toMatchObject({ succeeded: 1, cancelled: 0 });
 });
 
-test("an upload is passed on piece by piece, as it comes", async () => {
+test("each chunk of an upload is forwarded as soon as it arrives", async () => {
   const endpoint = await rawEndpoint((socket, text) => {
     if (text.endsWith("0\r\n\r\n")) socket.write("HTTP/1.1 204 OK\r\n\r\n");
   });
@@ -139,7 +139,7 @@ test("an upload is passed on piece by piece, as it comes", async () => {
   expect(endpoint.received).toContain("2\r\nab\r\n1\r\nc\r\n0\r\n\r\n");
 });
 
-test("what an endpoint sends behind its answer belongs to no client", async () => {
+test("extra bytes that an endpoint sends after its response are discarded", async () => {
   const answer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
   const endpoint = await rawEndpoint(always(`${answer}HTTP/1.1 200 OK\r\nX-Other: 1\r\n\r\n`));
   const proxy = await proxyTo(endpoint.port);
@@ -150,7 +150,7 @@ test("what an endpoint sends behind its answer belongs to no client", async () =
   expect(endpoint.connectionCount).toBe(2);
 });
 
-test("requests one after another share a connection", async () => {
+test("sequential requests reuse one upstream connection", async () => {
   const endpoint = await rawEndpoint(always("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"));
   const proxy = await proxyTo(endpoint.port);
   for (let i = 0; i < 3; i++) await sendRaw(proxy.port, GET);

@@ -6,10 +6,10 @@ import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
-/** Long against the requests of these tests: nothing should wait for it. */
+/** A shutdown grace period far longer than any request here. No test should have to wait it out. */
 const GRACE_MS = 20_000;
 
-/** Clients that ask without a pause, each on a connection that it keeps. */
+/** The number of clients. Each client sends requests back to back on its own keep-alive connection. */
 const CLIENT_COUNT = 8;
 
 const cleanups: (() => Promise<void>)[] = [];
@@ -47,7 +47,7 @@ function ask(port: number, agent: Agent): Promise<string> {
 }
 
 test.runIf(IS_LINUX)(
-  "a successor takes the port over and no keep-alive request is lost",
+  "a new proxy takes over the port without losing a keep-alive request",
   async () => {
     const endpoint = await server();
     const former = await proxyTo(endpoint);
@@ -72,14 +72,14 @@ test.runIf(IS_LINUX)(
     const served = former.accessLines.length;
     await reach(count.total + 200);
     isRunning = false;
-    // A request that was cut would have rejected its client.
+    // A failed request would reject its client's promise.
     await Promise.all(clients);
     expect(former.accessLines.length).toBe(served);
     expect(successor.accessLines.length).toBeGreaterThan(100);
   },
 );
 
-test("a stopping listener finishes what is in flight and asks to close", async () => {
+test("a stopping listener finishes in-flight requests and responds with Connection: close", async () => {
   const waiting: (() => void)[] = [];
   let arrive = (): void => {};
   const arrived = new Promise<void>((resolve) => {
@@ -101,7 +101,7 @@ test("a stopping listener finishes what is in flight and asks to close", async (
   agent.destroy();
 });
 
-test("an idle connection is kept through the grace, and served once more", async () => {
+test("an idle connection stays open during the shutdown grace period and serves one more request", async () => {
   const proxy = await proxyTo(await server());
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   expect(await ask(proxy.port, agent)).toBe("keep-alive");
@@ -111,18 +111,18 @@ test("an idle connection is kept through the grace, and served once more", async
   agent.destroy();
 });
 
-test("without a successor idle connections are closed after their own grace", async () => {
+test("a stopping listener without a successor closes idle connections after the idle grace period", async () => {
   const proxy = await proxyTo(await server());
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   await ask(proxy.port, agent);
   const [socket] = Object.values(agent.freeSockets).flat();
-  // Longer than the test may take.
+  // The overall grace period exceeds the test's timeout, so only the idle grace period can close the socket.
   await Promise.all([proxy.listener.stop(3_600_000, 10), once(socket as Socket, "close")]);
   expect(Object.values(agent.freeSockets).flat()).toEqual([]);
   agent.destroy();
 });
 
-test.runIf(IS_LINUX)("a port in use is an error that names it and the way out", async () => {
+test.runIf(IS_LINUX)("the error for a port in use names the port and suggests --take-over", async () => {
   const endpoint = await server();
   const first = await proxyTo(endpoint);
   cleanups.push(() => first.listener.stop(0));
@@ -135,16 +135,16 @@ test.each([
   { listen: "nonsense", text: "HOST:PORT" },
   { listen: "127.0.0.1:70000", text: "HOST:PORT" },
   { listen: "192.0.2.1:15001", text: "does not have that address" },
-])("$listen cannot be listened on: $text", async ({ listen, text }) => {
+])("listening on $listen fails with an error that contains $text", async ({ listen, text }) => {
   await expect(proxyTo(1, listen)).rejects.toThrow(text);
 });
 
-test("a client whose answer ends during the stop can ask once more", async () => {
+test("a client whose response completes during shutdown can send one more request", async () => {
   const waiting: (() => void)[] = [];
   const started = await startServer((request, response) => {
     if (request.url === "/next") response.end("next");
     else {
-      // Its head says that the connection is kept.
+      // Sends the response head before the shutdown, so the head still announces keep-alive.
       response.write("begun");
       waiting.push(() => response.end());
     }

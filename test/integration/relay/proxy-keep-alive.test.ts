@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
-test("a connection outlasts the idle timeout that its client was told, and is closed later", async () => {
+test("an idle connection stays open slightly beyond the advertised keep-alive timeout, and is then closed", async () => {
   const server = await startServer((_request, response) => response.end());
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const proxy = await startProxy([endpointAt("orders-0", server.port)]);

@@ -18,7 +18,7 @@ async function proxyTo(
 
 const HEAD = "POST / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n";
 
-/** Sends pieces at a steady pace, and resolves with the answer. */
+/** Uploads a body of `bytes` bytes by sending `piece` every `everyMs`. Resolves with the raw response. */
 function drip(proxy: TestProxy, bytes: number, piece: string, everyMs: number): Promise<string> {
   const socket: Socket = connect(proxy.port, "127.0.0.1").setEncoding("latin1");
   let received = "";
@@ -40,7 +40,7 @@ function drip(proxy: TestProxy, bytes: number, piece: string, everyMs: number): 
   });
 }
 
-test("an upload that moves on may take longer than a request, however short it is", async () => {
+test("even a small upload may outlast the request timeout as long as it makes progress", async () => {
   const listener: Parameters<typeof startServer>[0] = (request, response) => {
     let bytes = 0;
     request.on("data", (chunk: Buffer) => {
@@ -52,13 +52,13 @@ test("an upload that moves on may take longer than a request, however short it i
   expect(await drip(proxy, 30_000, "x".repeat(500), 30)).toMatch(/got 30000$/);
 });
 
-test("an upload that drips ends, and is not the endpoint's failure", async () => {
+test("a very slow upload gets a 408 and does not count as an endpoint failure", async () => {
   const proxy = await proxyTo((request) => request.resume(), { requestTimeoutMs: 100 });
   expect(await drip(proxy, 5_000, "x", 20)).toMatch(/^HTTP\/1\.1 408 /);
   expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
 });
 
-test("an answer that stops in the middle breaks off", async () => {
+test("a response that stalls in the middle is aborted after the idle timeout", async () => {
   const proxy = await proxyTo(
     (_request, response) => {
       response.writeHead(200, { "content-length": "1000000" });
@@ -71,7 +71,7 @@ test("an answer that stops in the middle breaks off", async () => {
   await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
-test("a short answer that comes slowly comes whole", async () => {
+test("a short response whose body outlasts the request timeout arrives complete", async () => {
   const proxy = await proxyTo(
     (_request, response) => {
       response.writeHead(200, { "content-length": "10" });
@@ -83,7 +83,7 @@ test("a short answer that comes slowly comes whole", async () => {
   expect((await ask(proxy)).body).toBe("firstlater");
 });
 
-test("open event streams do not take the connections of other requests", async () => {
+test("open event streams do not use up the connection limit for other requests", async () => {
   let streamCount = 0;
   const proxy = await proxyTo(
     ({ url }, response) =>

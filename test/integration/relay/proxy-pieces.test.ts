@@ -9,10 +9,10 @@ import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.t
 
 const CLIENTS = 600;
 
-/** Beside each other, so that connections are shared, waited for and given back. */
+/** The number of concurrent clients, so that pooled connections are reused, waited for and released. */
 const AT_ONCE = 30;
 
-/** Everything that endpoints do, also what they should not. */
+/** Request handlers that cover both correct and faulty endpoint behaviour. */
 const ENDPOINT_HABITS: readonly ((request: IncomingMessage, response: ServerResponse) => void)[] = [
   (request, response) => request.resume().on("end", () => response.end("after the body")),
   (_request, response) => response.end("before the body"),
@@ -28,7 +28,7 @@ const ENDPOINT_HABITS: readonly ((request: IncomingMessage, response: ServerResp
   () => {},
 ];
 
-/** Sends bytes in pieces, then ends, breaks off or waits. Resolves when the connection is closed. */
+/** Sends mutated requests in pieces, then half-closes, resets or waits. Resolves when the connection is closed. */
 function misbehave(port: number, random: Random): Promise<void> {
   const text = mutatedRequests(random).toString("latin1").replaceAll("a.weir", "orders.weir");
   const bytes = Buffer.from(text, "latin1");
@@ -53,7 +53,7 @@ function misbehave(port: number, random: Random): Promise<void> {
   });
 }
 
-test("whatever clients and endpoints do, nothing stays in flight and no connection stays open", async () => {
+test("misbehaving clients and endpoints leave no request in flight and no connection open", async () => {
   const random = seededRandom(5);
   const habit = () => ENDPOINT_HABITS[Math.floor(random() * ENDPOINT_HABITS.length)];
   const servers = await Promise.all(
@@ -74,7 +74,7 @@ test("whatever clients and endpoints do, nothing stays in flight and no connecti
   );
   let left = CLIENTS;
   const one = async (): Promise<void> => {
-    // On a busy machine more requests run into the short timeouts, so it takes more clients.
+    // On a busy machine more requests hit the short timeouts, so more clients are needed.
     while (left-- > 0 || proxy.service.stats.succeeded <= CLIENTS / 10)
       await misbehave(proxy.port, random);
   };
@@ -82,9 +82,9 @@ test("whatever clients and endpoints do, nothing stays in flight and no connecti
   await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
   expect(proxy.service.stats.inFlight).toBe(0);
   for (const load of proxy.service.loads) expect(load.inFlight).toBe(0);
-  // Requests got through, or this would show nothing.
+  // The test is only meaningful if some requests succeeded.
   expect(proxy.service.stats.succeeded).toBeGreaterThan(CLIENTS / 10);
-  // Resolves before its grace only when every client's connection is closed.
+  // Resolves before the grace period ends only if every client connection is closed.
   await proxy.listener.stop(60_000);
   proxy.pools.destroy();
   // Resolves only when the agent has closed all connections to the endpoints.

@@ -29,7 +29,7 @@ async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Pr
   return proxy;
 }
 
-test("a request reaches its service, with what tells where it came from", async () => {
+test("an HTTP/1.1 request reaches its service with x-forwarded headers", async () => {
   const proxy = await proxyTo([await server(echo)]);
   const { status, body } = await ask(proxy, { path: "/a?b=c", headers: { accept: "text/x" } });
   expect(status).toBe(200);
@@ -44,11 +44,11 @@ test("a request reaches its service, with what tells where it came from", async 
       "x-forwarded-host": "orders.weir",
     },
   });
-  // The agent begins no trace.
+  // The agent does not start a trace.
   expect(body).not.toContain("traceparent");
 });
 
-test("forwarding headers are continued, hop-by-hop headers end", async () => {
+test("the proxy extends a request's forwarding headers and strips its hop-by-hop headers", async () => {
   const proxy = await proxyTo([await server(echo)]);
   const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00";
   const { body } = await ask(proxy, {
@@ -78,7 +78,7 @@ test("forwarding headers are continued, hop-by-hop headers end", async () => {
   }
 });
 
-test("hop-by-hop headers of a response end at the proxy, repeated ones stay", async () => {
+test("the proxy strips a response's hop-by-hop headers and keeps repeated headers", async () => {
   const port = await server((_request, response) => {
     response.writeHead(200, [
       ["Set-Cookie", "a=1"],
@@ -103,14 +103,14 @@ test.each([
   { method: "PATCH", body: "" },
   { method: "DELETE", body: "with a body" },
   { method: "GET", body: "with a body" },
-])("$method carries its body", async ({ method, body }) => {
+])("the body of a $method request is forwarded", async ({ method, body }) => {
   const proxy = await proxyTo([await server(echo)]);
   const headers = { "content-length": String(body.length) };
   const answer = await ask(proxy, { method, body, headers });
   expect(JSON.parse(answer.body)).toMatchObject({ method, body });
 });
 
-test("a small response may hold any bytes", async () => {
+test("a small binary response is forwarded byte for byte", async () => {
   const bytes = Buffer.from(Array.from({ length: 1_024 }, (_, i) => i & 255));
   const port = await server((_request, response) => response.end(bytes));
   const proxy = await proxyTo([port]);
@@ -122,7 +122,7 @@ test("a small response may hold any bytes", async () => {
   expect(received).toContain("Content-Length: 1024");
 });
 
-test("a chunked request stays one request", async () => {
+test("a chunked request is forwarded as a single request", async () => {
   const proxy = await proxyTo([await server(echo)]);
   const headers = { "transfer-encoding": "chunked" };
   const answer = await ask(proxy, { method: "POST", body: "in chunks", headers });
@@ -155,21 +155,21 @@ test("HEAD, 204 and 304 have no body and keep the connection usable", async () =
   expect(received.match(/content-length: 1000/gi)).toHaveLength(2);
 });
 
-test("an absolute-form target goes by its own host, as http_proxy clients send it", async () => {
+test("an absolute-form target, as sent by http_proxy clients, overrides the Host header for routing", async () => {
   const proxy = await proxyTo([await server(echo)]);
   const path = "http://orders.weir/x?y";
   const { body } = await ask(proxy, { path, headers: { host: "elsewhere.weir" } });
   expect(JSON.parse(body)).toMatchObject({ url: "/x?y", headers: { host: "orders.weir" } });
 });
 
-test("a path prefix leads to a service", async () => {
+test("a request is routed to a service by its path prefix", async () => {
   const route = { pathPrefix: "/api", namespace: "default", service: "orders", stripPrefix: true };
   const proxy = await proxyTo([await server(echo)], { routes: [route] });
   const { body } = await ask(proxy, { path: "/api/x", headers: { host: "localhost" } });
   expect(JSON.parse(body)).toMatchObject({ url: "/x", headers: { host: "localhost" } });
 });
 
-test("a path prefix leads nowhere for a page whose own domain points here, and the answer names the setting", async () => {
+test("a path prefix route rejects a foreign Host (DNS rebinding) with a 403 that names routeHosts", async () => {
   const route = { pathPrefix: "/api", namespace: "default", service: "orders", stripPrefix: true };
   const proxy = await proxyTo([await server(echo)], { routes: [route] });
   const headers = { host: `page.example:${proxy.port}` };
@@ -179,7 +179,7 @@ test("a path prefix leads nowhere for a page whose own domain points here, and t
   expect(proxy.service.stats.begun).toBe(0);
 });
 
-test("each request is balanced", async () => {
+test("requests are balanced individually across endpoints", async () => {
   const ports = await Promise.all(
     ["a", "b", "c"].map((name) => server((_request, response) => response.end(name))),
   );
@@ -189,7 +189,7 @@ test("each request is balanced", async () => {
   expect(bodies.sort().join("")).toBe("aabbcc");
 });
 
-test("Expect: 100-continue is answered when the body is wanted", async () => {
+test("a client that sends Expect: 100-continue gets 100 Continue, and its body is forwarded", async () => {
   const proxy = await proxyTo([await server(echo)]);
   const answer = await new Promise<string>((resolve, reject) => {
     const request = httpRequest({
@@ -207,7 +207,7 @@ test("Expect: 100-continue is answered when the body is wanted", async () => {
   expect(JSON.parse(answer)).toMatchObject({ body: "hello" });
 });
 
-test("Expect: 100-continue to a service that is not known is refused without the body", async () => {
+test("Expect: 100-continue for an unknown service is rejected without waiting for the body", async () => {
   const proxy = await proxyTo([]);
   const received = await sendRaw(
     proxy.port,
@@ -221,7 +221,7 @@ test.each([
   { host: "nobody.weir", status: 503, reason: "NR", text: "weir register nobody" },
   { host: "example.com", status: 404, reason: "NR", text: "pathPrefix" },
   { host: "orders.weir", status: 503, reason: "UH", text: "default/orders has no endpoints" },
-])("$host without endpoints is answered $status with the way out", async (expected) => {
+])("a request to $host, which has no endpoints, gets a $status with an explanation", async (expected) => {
   const proxy = await proxyTo([]);
   const { status, headers, body } = await ask(proxy, { headers: { host: expected.host } });
   expect(status).toBe(expected.status);
@@ -246,7 +246,7 @@ test("a host name can be an endpoint", async () => {
   expect((await ask(proxy)).status).toBe(200);
 });
 
-test("retiring an endpoint finishes its request and closes what is idle", async () => {
+test("retiring an endpoint lets its in-flight request finish and closes its idle connections", async () => {
   let finish = (): void => {};
   const arrived = new Promise<void>((resolve) => {
     finish = resolve;
@@ -269,7 +269,7 @@ test("retiring an endpoint finishes its request and closes what is idle", async 
   expect(proxy.pools.http1.size).toBe(0);
   for (const answer of waiting) answer();
   expect((await slow).body).toBe("slow");
-  // Without the proxy's connections the server can close by itself.
+  // The server's close completes only if the proxy has closed all its connections.
   await new Promise<void>((resolve) => started.server.close(() => resolve()));
   expect((await ask(proxy)).status).toBe(502);
 });

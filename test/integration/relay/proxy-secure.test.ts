@@ -25,7 +25,7 @@ import { TestCa } from "../../support/security/certificates.ts";
 const TOKEN = "token-0123456789abcdef";
 const TOKENS = new TokenList([{ name: "app", token: TOKEN }]);
 
-/** A proxy to one endpoint that answers with what it saw. */
+/** Starts a proxy in front of one endpoint that echoes each request. */
 async function secureProxy(security: ListenerSecurity): Promise<TestProxy> {
   const backend = await startServer(echo);
   onTestFinished(() => backend.stop());
@@ -47,7 +47,7 @@ function askTls({ port }: TestProxy, options: RequestOptions): Promise<Answer> {
       });
     };
     httpsRequest(
-      // Node would take the name in the Host header for the server's.
+      // Without `servername`, Node would use the Host header as the TLS server name.
       {
         host: "127.0.0.1",
         servername: "localhost",
@@ -63,7 +63,7 @@ function askTls({ port }: TestProxy, options: RequestOptions): Promise<Answer> {
   });
 }
 
-/** Bytes over TLS, and what comes back until the other side closes. */
+/** Sends `bytes` over TLS. Resolves with everything received until the proxy closes the connection. */
 function sendTls({ port }: TestProxy, ca: string, bytes: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: "127.0.0.1", port, ca }, () => socket.write(bytes));
@@ -91,7 +91,7 @@ function withTls(wantsClients = false) {
 }
 
 describe("a proxy port with TLS", () => {
-  test("relays requests, and says https to the endpoint", async () => {
+  test("a TLS listener relays requests with x-forwarded-proto: https", async () => {
     const { ca, security } = withTls();
     const proxy = await secureProxy(security);
     const answer = await askTls(proxy, { ca: ca.pem, method: "POST", path: "/x" });
@@ -103,7 +103,7 @@ describe("a proxy port with TLS", () => {
     });
   });
 
-  test("speaks HTTP/2 to clients that offer it in their handshake", async () => {
+  test("a TLS listener uses HTTP/2 with clients that offer it through ALPN", async () => {
     const { ca, security } = withTls();
     const proxy = await secureProxy(security);
     const url = `https://localhost:${proxy.port}`;
@@ -118,21 +118,21 @@ describe("a proxy port with TLS", () => {
     });
   });
 
-  test("stays as strict as without", async () => {
+  test("a TLS listener rejects malformed requests like a plaintext listener", async () => {
     const { ca, security } = withTls();
     const proxy = await secureProxy(security);
     const twoHosts = "GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n";
     expect(await sendTls(proxy, ca.pem, twoHosts)).toContain("more than one Host header");
   });
 
-  test("lets nobody in who speaks plaintext, and serves on", async () => {
+  test("a TLS listener keeps serving after a plaintext client connects", async () => {
     const { ca, security } = withTls();
     const proxy = await secureProxy(security);
     await sendRaw(proxy.port, "GET / HTTP/1.1\r\nHost: orders.weir\r\n\r\n").catch(() => "");
     expect((await askTls(proxy, { ca: ca.pem })).status).toBe(200);
   });
 
-  test("asks for a client certificate when told to", async () => {
+  test("a TLS listener with a client CA requires a client certificate", async () => {
     const { ca, security } = withTls(true);
     const proxy = await secureProxy(security);
     await expect(askTls(proxy, { ca: ca.pem })).rejects.toThrow();
@@ -141,7 +141,7 @@ describe("a proxy port with TLS", () => {
     expect((await askTls(proxy, { ca: ca.pem, ...own })).status).toBe(200);
   });
 
-  test("gives new connections a replaced certificate, and leaves kept ones alone", async () => {
+  test("a reloaded certificate applies to new connections, and existing connections keep working", async () => {
     const { ca, live, security } = withTls();
     const proxy = await secureProxy(security);
     const serials: string[] = [];
@@ -173,7 +173,7 @@ describe("a proxy port with tokens", () => {
   test.each([
     ["Bearer", `Bearer ${TOKEN}`],
     ["the password of Basic, which is what http_proxy can say", basic(TOKEN)],
-  ])("takes one as %s, and keeps it from the endpoint", async (_how, value) => {
+  ])("the proxy accepts a token as %s, and does not forward it to the endpoint", async (_how, value) => {
     const proxy = await secureProxy({ tokens: TOKENS });
     const answer = await ask(proxy, { headers: { "proxy-authorization": value } });
     expect(answer.status).toBe(200);
@@ -186,7 +186,7 @@ describe("a proxy port with tokens", () => {
     ["a wrong one", { "proxy-authorization": "Bearer wrong-0123456789abcdef" }],
     ["a wrong password", { "proxy-authorization": basic("wrong-0123456789abcdef") }],
     ["one that is for the endpoint", { authorization: `Bearer ${TOKEN}` }],
-  ])("answers who shows %s with 407 and what to do", async (_what, headers) => {
+  ])("a request without a valid proxy token (%s) gets a 407 with instructions", async (_what, headers) => {
     const proxy = await secureProxy({ tokens: TOKENS });
     const answer = await ask(proxy, { headers });
     expect(answer.status).toBe(407);
@@ -194,7 +194,7 @@ describe("a proxy port with tokens", () => {
     expect(answer.body).toContain("send Proxy-Authorization: Bearer TOKEN");
   });
 
-  test("upgrades only who has one", async () => {
+  test("an upgrade request requires a proxy token", async () => {
     const proxy = await secureProxy({ tokens: TOKENS });
     const upgrade =
       "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: Upgrade, close\r\nUpgrade: x\r\n";
@@ -203,7 +203,7 @@ describe("a proxy port with tokens", () => {
     expect(await sendRaw(proxy.port, shown)).toMatch(/^HTTP\/1\.1 200 /);
   });
 
-  test("an endpoint's own Authorization passes", async () => {
+  test("the Authorization header is forwarded to the endpoint", async () => {
     const proxy = await secureProxy({ tokens: TOKENS });
     const headers = {
       "proxy-authorization": `Bearer ${TOKEN}`,

@@ -9,8 +9,8 @@ import { endpointAt, startProxy, startServer, type TestProxy } from "../../suppo
 const MIB = 1024 * 1024;
 
 /**
- * More than sockets and streams between two ends hold (a few MiB on loopback), and far less than
- * the whole body: reaching it would mean that somebody buffers.
+ * The limit above which the proxy must be buffering the body: more than the sockets and streams hold (a few MiB on
+ * loopback), and far less than the whole body.
  */
 const MAX_BUFFERED_BYTES = 32 * MIB;
 
@@ -30,7 +30,7 @@ async function proxyTo(listener: Parameters<typeof startServer>[0]): Promise<Tes
   return proxy;
 }
 
-/** Counts what was taken from it. */
+/** A stream of `total` bytes that counts how many bytes have been read. */
 class Source extends Readable {
   taken = 0;
   readonly #total: number;
@@ -51,7 +51,7 @@ class Source extends Readable {
   }
 }
 
-/** Resolves when `read` gave the same number for many turns of the event loop. */
+/** Resolves when `read` has returned the same number for 500 event loop turns. */
 async function settled(read: () => number): Promise<void> {
   let last = -1;
   for (let calm = 0; calm < 500; calm++) {
@@ -92,7 +92,7 @@ test("100 MB are uploaded without being buffered", async () => {
   expect(await answer).toBe(String(UPLOAD_BYTES));
 });
 
-test("a long response waits for a client that does not read", async () => {
+test("a client that does not read applies backpressure to a large response", async () => {
   const source = new Source(UPLOAD_BYTES);
   const proxy = await proxyTo((_request, response) => source.pipe(response));
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
@@ -108,7 +108,7 @@ test("a long response waits for a client that does not read", async () => {
   expect(bytes).toBe(UPLOAD_BYTES);
 });
 
-test("bytes arrive as they were sent", async () => {
+test("a large binary body is relayed unchanged in both directions", async () => {
   const proxy = await proxyTo((request, response) => {
     response.writeHead(200, { "content-type": "application/octet-stream" });
     request.pipe(response);
@@ -132,7 +132,7 @@ test("bytes arrive as they were sent", async () => {
   expect(hash(received)).toBe(hash(body));
 });
 
-test("events of a stream are passed on one by one, its head before the first", async () => {
+test("an event stream's headers and each of its events are forwarded immediately", async () => {
   const sends: ((text: string) => void)[] = [];
   const proxy = await proxyTo((_request, response) => {
     response.writeHead(200, { "content-type": "text/event-stream" });
@@ -169,7 +169,7 @@ test("a response before the upload's end leaves the connection usable", async ()
   expect(received).toContain("next");
 });
 
-test("an upload that is cut reaches the endpoint as a cut, not as a whole request", async () => {
+test("an upload that the client aborts is aborted at the endpoint, and does not look complete", async () => {
   let seen = (_outcome: string): void => {};
   const outcome = new Promise<string>((resolve) => {
     seen = resolve;

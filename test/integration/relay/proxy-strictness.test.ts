@@ -8,7 +8,7 @@ import {
   type TestProxy,
 } from "../../support/proxy/proxy.ts";
 
-/** What the endpoint was asked, in order. */
+/** The requests that the endpoint received, in order. */
 const asked: string[] = [];
 let proxy: TestProxy;
 let stopServer: () => Promise<void>;
@@ -42,8 +42,8 @@ const POST = "POST / HTTP/1.1\r\nHost: orders.weir\r\n";
 const CHUNKED = `${POST}Transfer-Encoding: chunked\r\n\r\n`;
 
 /**
- * Each class of messages that two readers could take for different ones, as the rule that refuses it.
- * The inputs are harmless: no second request hides in them.
+ * One case per class of request that two parsers could interpret differently, named by the rule it violates. The inputs
+ * are harmless: none contains a smuggled second request.
  */
 test.each([
   {
@@ -133,19 +133,19 @@ test.each([
     text: "not HTTP/2.0",
   },
   { rule: "a TLS hello is no request", bytes: "\x16\x03\x01\x02\x00\x01\x00", text: "" },
-])("$rule", async ({ bytes, status = 400, text }) => {
+])("the proxy rejects a request that violates the rule: $rule", async ({ bytes, status = 400, text }) => {
   const received = await sendRaw(proxy.port, Buffer.from(bytes, "latin1"));
   expect(received).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
   expect(received).toContain("x-weir-reason: BR");
   expect(received).toContain("connection: close");
   expect(received).toContain(text);
-  // One answer, and nothing that an endpoint took for a request.
+  // The client gets exactly one response, and the endpoint receives no request.
   expect(received.match(/HTTP\/1\.1 \d/g)).toHaveLength(1);
   expect(asked).toEqual([]);
   await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
-test("a head beyond the limit is a 431", async () => {
+test("a request head above the size limit gets a 431", async () => {
   const received = await sendRaw(proxy.port, `${POST}X: ${"y".repeat(40_000)}\r\n\r\n`);
   expect(received).toMatch(/^HTTP\/1\.1 431 /);
 });
@@ -156,13 +156,13 @@ test.each([
     head: "CONNECT a.weir:80 HTTP/1.1\r\nHost: a.weir\r\nContent-Length: 5\r\n",
     because: "no body",
   },
-])("a CONNECT that leaves open what follows it is refused: $because", async ({ head, because }) => {
+])("an ambiguous CONNECT request gets a 400 that mentions $because", async ({ head, because }) => {
   const received = await sendRaw(proxy.port, `${head}\r\nhello`);
   expect(received).toMatch(/^HTTP\/1\.1 400 /);
   expect(received).toContain(because);
 });
 
-test("a head that does not come is a 408", async () => {
+test("a request head that does not arrive in time gets a 408", async () => {
   const slow = await startProxy([], { listener: { headTimeoutMs: 20 } });
   const received = await sendRaw(slow.port, "GET / HTTP/1.1\r\nHost: orders.weir\r\nX-Slow: ");
   expect(received).toMatch(/^HTTP\/1\.1 408 /);

@@ -24,7 +24,7 @@ import { echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 const CONNECT = "CONNECT orders.weir:80 HTTP/1.1\r\nHost: orders.weir:80\r\n\r\n";
 const GET = "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n";
 
-test("Node's own fetch is balanced by request", async () => {
+test("Node's built-in fetch with http_proxy is load-balanced per request", async () => {
   const proxy = await proxyTo([await named("a"), await named("b")]);
   const script = `
     for (let i = 0; i < 4; i++) console.log(await (await fetch("http://orders.weir/")).text());`;
@@ -35,7 +35,7 @@ test("Node's own fetch is balanced by request", async () => {
 });
 
 test.runIf(hasTool("curl"))(
-  "curl reaches a service by --proxytunnel, also one that speaks TLS [full]",
+  "curl reaches plaintext and TLS services with --proxytunnel [full]",
   async () => {
     const { cert, key } = new TestCa(scratchFolder()).issue({ names: "DNS:orders.weir" });
     const pair = { cert: readFileSync(cert), key: readFileSync(key) };
@@ -49,7 +49,7 @@ test.runIf(hasTool("curl"))(
     expect(await curl(plain, "http://orders.weir/")).toBe("plain");
     expect(await curl(secure, "https://orders.weir/")).toBe("secret");
     await nothingIsLeft(secure);
-    // curl does not wait for the server's last bytes, so that its end may look like a broken connection.
+    // curl does not wait for the server's last bytes, so its close may be logged as a broken connection.
     expect(secure.accessLines).toContainEqual(
       expect.objectContaining({ method: "CONNECT", endpoint: "orders-0" }),
     );
@@ -72,13 +72,13 @@ test("a WebSocket goes through a tunnel", async () => {
   await nothingIsLeft(proxy);
 });
 
-test("what comes right behind the CONNECT is not lost", async () => {
+test("bytes sent immediately after the CONNECT request are not lost", async () => {
   const proxy = await proxyTo([await named("a")]);
   const received = await sendRaw(proxy.port, CONNECT + GET);
   expect(received).toMatch(/^HTTP\/1\.1 200 Connection established\r\n\r\nHTTP\/1\.1 200 OK\r\n/);
 });
 
-test("where a service is registered as tcp its server may speak first", async () => {
+test("in a tunnel to a tcp service, the server may send first", async () => {
   const service = await tcpService((socket) => socket.end("220 ready\r\n"));
   const proxy = await proxyTo([service.port], {}, "tcp");
   const { status, socket } = await connectThrough(proxy.port, "orders.weir:25");
@@ -95,7 +95,7 @@ test.each([
   { words: "a line of another protocol", sent: "PING\r\n" },
   { words: "bytes that no text begins with", sent: "\x00\x00\x00\x08" },
   { words: "what could become HTTP, and does not go on", sent: "PING" },
-])("$words are passed on by connection", async ({ sent }) => {
+])("a tunnel that starts with $words is relayed as plain TCP", async ({ sent }) => {
   const proxy = await proxyTo([(await tcpService(echo)).port]);
   const { socket } = await connectThrough(proxy.port, "orders.weir:6379");
   socket.write(sent);
@@ -104,8 +104,8 @@ test.each([
   await nothingIsLeft(proxy);
 });
 
-test("a tunnel out of the mesh is refused with what to do", async () => {
-  // A route that takes every path takes no tunnel.
+test("a CONNECT to a host outside the mesh is rejected with a no_proxy hint", async () => {
+  // Even a catch-all path route does not match a CONNECT.
   const route = { pathPrefix: "/", namespace: "default", service: "orders", stripPrefix: false };
   const proxy = await proxyTo([await named("a")], { routes: [route] });
   const answer = await connectThrough(proxy.port, "example.com:443");
@@ -117,7 +117,7 @@ test("a tunnel out of the mesh is refused with what to do", async () => {
 test.each([
   { host: "unknown.weir", because: "weir register unknown" },
   { host: "orders.weir", because: "no endpoint" },
-])("a request in a tunnel to $host is told why nobody answers", async ({ host, because }) => {
+])("a request in a tunnel to $host gets an error that explains why no instance is available", async ({ host, because }) => {
   const proxy = await proxyTo([]);
   const { status, socket } = await connectThrough(proxy.port, `${host}:80`);
   expect(status).toBe(200);
@@ -127,7 +127,7 @@ test.each([
   await nothingIsLeft(proxy);
 });
 
-test("a URL of a host outside the mesh is refused with what to set", async () => {
+test("an absolute URL with a host outside the mesh is rejected with a no_proxy hint", async () => {
   const proxy = await proxyTo([]);
   const ask = (head: string) => sendRaw(proxy.port, `${head}\r\nConnection: close\r\n\r\n`);
   const outside = await ask("GET http://example.com/x HTTP/1.1\r\nHost: example.com");
@@ -135,7 +135,7 @@ test("a URL of a host outside the mesh is refused with what to set", async () =>
   expect(await ask("GET /x HTTP/1.1\r\nHost: example.com")).toMatch(/^HTTP\/1\.1 404 /);
 });
 
-test("a tunnel to a server that must speak first, and is not there, is refused", async () => {
+test("a CONNECT to an unreachable tcp service gets a 502", async () => {
   const dead = await proxyTo([await closedPort()], {}, "tcp");
   expect(await connectThrough(dead.port, "orders.weir:1")).toMatchObject({
     status: 502,
@@ -144,7 +144,7 @@ test("a tunnel to a server that must speak first, and is not there, is refused",
   await nothingIsLeft(dead);
 });
 
-test("a client that has its 200 sees a failure as a cut connection", async () => {
+test("an upstream failure after the 200 response to CONNECT resets the client's connection", async () => {
   const proxy = await proxyTo([await closedPort()]);
   const { status, socket } = await connectThrough(proxy.port, "orders.weir:443");
   expect(status).toBe(200);
@@ -154,7 +154,7 @@ test("a client that has its 200 sees a failure as a cut connection", async () =>
   await nothingIsLeft(proxy);
 });
 
-test("the token of the CONNECT admits all that is asked in its tunnel, until it is removed", async () => {
+test("a CONNECT's token authorizes all requests in the tunnel, and revoking the token closes the tunnel", async () => {
   let right = "right";
   let changed = (): void => undefined;
   const tokens = {
@@ -175,7 +175,7 @@ test("the token of the CONNECT admits all that is asked in its tunnel, until it 
   await closed;
 });
 
-test("a tunnel that carries nothing ends like an idle connection", async () => {
+test("an unused tunnel is closed at shutdown like an idle connection", async () => {
   const proxy = await proxyTo([await named("a")]);
   const { socket } = await connectThrough(proxy.port, "orders.weir:80");
   const closed = new Promise((resolve) => socket.once("close", resolve));
@@ -195,7 +195,7 @@ async function proxyTo(
   return proxy;
 }
 
-/** A server that answers with its name. */
+/** Starts a server that responds with `name`, and returns its port. */
 async function named(name: string): Promise<number> {
   const { port, stop } = await startServer((_request, response) => response.end(name));
   onTestFinished(stop);

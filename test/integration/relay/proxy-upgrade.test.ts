@@ -25,7 +25,7 @@ async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Pr
   return proxy;
 }
 
-/** Sends back what it gets. */
+/** Starts a WebSocket echo server, and returns its port. */
 async function echoServer(): Promise<number> {
   const { server, port, stop } = await startServer((_request, response) => response.end("plain"));
   const sockets = new WebSocketServer({ server });
@@ -72,7 +72,7 @@ test("a WebSocket carries messages both ways and counts as in flight until it cl
   );
 });
 
-test("a connection that is refused is tried elsewhere", async () => {
+test("a WebSocket upgrade is retried on another endpoint if the connection is refused", async () => {
   const proxy = await proxyTo([await closedPort(), await echoServer()]);
   for (let i = 0; i < 2; i++) {
     const socket = open(proxy);
@@ -82,7 +82,7 @@ test("a connection that is refused is tried elsewhere", async () => {
   expect(proxy.service.stats.retries).toBeGreaterThan(0);
 });
 
-test("without an endpoint that accepts it is a 502 with a reason", async () => {
+test("a WebSocket upgrade gets a 502 with a reason if no endpoint accepts the connection", async () => {
   const proxy = await proxyTo([await closedPort()]);
   const answer = await new Promise<{ status: number; reason: unknown }>((resolve) => {
     open(proxy)
@@ -96,7 +96,7 @@ test("without an endpoint that accepts it is a 502 with a reason", async () => {
   expect(answer).toEqual({ status: 502, reason: "UF" });
 });
 
-test("an endpoint that declines is heard, and what is sent behind is a request of its own", async () => {
+test("a rejected upgrade is relayed to the client, and the bytes after it are parsed as a new request", async () => {
   const paths: string[] = [];
   const { port, stop } = await startServer((request, response) => {
     paths.push(request.url ?? "");
@@ -112,12 +112,12 @@ test("an endpoint that declines is heard, and what is sent behind is a request o
   expect(received).toMatch(/^HTTP\/1\.1 403 /);
   expect(received).toContain("x-why: no");
   expect(received).toContain("declined");
-  // Routed by its own host, not taken along by the connection before it.
+  // The second request is routed by its own Host header, not sent on the first request's upstream connection.
   expect(received).toContain("Service default/unknown is not known");
   expect(paths).toEqual(["/chat"]);
 });
 
-test("an offer of HTTP/2 is passed over", async () => {
+test("an h2c upgrade offer is ignored", async () => {
   const proxy = await proxyTo([await echoServer()]);
   const status = await new Promise((resolve, reject) => {
     const headers = {
@@ -133,7 +133,7 @@ test("an offer of HTTP/2 is passed over", async () => {
   expect(status).toBe(200);
 });
 
-test("an endpoint that says nothing is a 504", async () => {
+test("an upgrade request that the endpoint never answers gets a 504", async () => {
   const { server, port, stop } = await startServer(() => {});
   server.on("upgrade", (_request, socket) => {
     cleanups.push(async () => void socket.destroy());
@@ -148,7 +148,7 @@ test("an endpoint that says nothing is a 504", async () => {
   expect(proxy.path.inFlight).toBe(0);
 });
 
-test("the end of an endpoint ends the client's side", async () => {
+test("the client's WebSocket closes when the endpoint drops the connection", async () => {
   const { server, port, stop } = await startServer(() => {});
   const sockets = new WebSocketServer({ server });
   sockets.on("connection", (socket) => socket.terminate());
@@ -159,10 +159,10 @@ test("the end of an endpoint ends the client's side", async () => {
   await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
-test("WebSockets leave the connections for requests free", async () => {
+test("open WebSockets do not use up the connection limit for requests", async () => {
   const settings = { maxConnectionsPerEndpoint: 2, retryAttempts: 0, connectTimeoutMs: 10_000 };
   const proxy = await proxyTo([await echoServer()], { settings });
-  // More than the limit at once, so that some wait for a connection while others are upgraded.
+  // Opens more WebSockets than the limit, so that some wait for a connection while others are upgraded.
   const sockets = Array.from({ length: 6 }, () => open(proxy));
   await Promise.all(sockets.map((socket) => once(socket, "open")));
   const request = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";

@@ -16,7 +16,7 @@ import { type CallOptions, grpcStatusOf, startCall } from "../../support/proxy/r
 import { echoOnce, type Upgrades, webSocketInstance } from "../../support/proxy/web-sockets.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 
-/** Each client protocol to each instance protocol, through one agent and through two, with each event. */
+/** All combinations of client protocol, instance protocol and agents on the path (one, two, or two joined). */
 
 const WAYS = ([1, 2, "2 joined"] as const).flatMap((agents) =>
   (
@@ -34,7 +34,7 @@ const ORDERS = await (await testAuthority()).identity("orders");
 
 type Way = (typeof WAYS)[number];
 
-/** Node's two servers have the same interface, except for `stream`. */
+/** A response of Node's HTTP/1.1 or HTTP/2 server. Only an HTTP/2 response has `stream`. */
 type Response = ServerResponse & { readonly stream?: ServerHttp2Stream };
 type Listener = (request: IncomingMessage, response: Response) => void;
 
@@ -97,7 +97,7 @@ function resetFrame(id: number, code: number) {
   return frameBytes({ type: 3, flags: 0, id, payload: Buffer.from([0, 0, 0, code]) });
 }
 
-/** The socket behind the proxy that Node gives out. */
+/** Returns the session's real socket. Node's `session.socket` exposes only a Proxy object. */
 function rawSocketOf({ session }: ServerHttp2Stream) {
   const key = Object.getOwnPropertySymbols(session).find(
     ({ description }) => description === "socket",
@@ -108,7 +108,7 @@ function rawSocketOf({ session }: ServerHttp2Stream) {
 describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
   const isGrpc = way.client === "grpc";
 
-  test("a client that leaves ends its requests, before and during the response [full]", async () => {
+  test("a client can cancel its requests before and during the response [full]", async () => {
     const mesh = await meshOf(way, ({ headers }, response) => {
       if (headers["x-begin"] !== undefined) response.write("first");
     });
@@ -121,14 +121,14 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     expect(mesh.proxy.service.stats).toMatchObject({ cancelled: 2, failed: 0 });
   });
 
-  test("an instance that aborts before its response is an error of the gateway", async () => {
+  test("an instance that aborts before responding yields a 502, or INTERNAL for gRPC", async () => {
     const { call } = await meshOf(way, (_, response) => reset(response, 2));
     const result = await call().result;
     expect(result.headers["x-weir-reason"] ?? "UR").toBe("UR");
     expect(isGrpc ? grpcStatusOf(result) : result.status).toBe(isGrpc ? 13 : 502);
   });
 
-  // A reset's code reaches HTTP/2 clients, except for the two that would say that all is well.
+  // HTTP/2 clients receive the reset code, except NO_ERROR and REFUSED_STREAM, which would suggest no harm.
   const resets = [
     { code: 0, passed: 2, status: 13 },
     { code: 2, passed: 2, status: 13 },
@@ -138,7 +138,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     { code: 12, passed: 12, status: 7 },
   ].slice(0, way.instance === "http2" ? undefined : 1);
 
-  test("a response that its instance aborts is not taken for a complete one", async () => {
+  test("a response that the instance aborts does not look complete to the client", async () => {
     const responses: Response[] = [];
     const mesh = await meshOf(way, (_, response) => {
       responses.push(response);
@@ -155,7 +155,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     }
   });
 
-  test("trailers of a request arrive, except at gRPC servers, which refuse them", async () => {
+  test("request trailers are forwarded, except to gRPC servers, which reject them", async () => {
     const { call } = await meshOf(way, describing);
     const trailers = { "x-sum": "42" };
     const declared = { trailer: "x-sum", "content-length": "4" };
@@ -168,7 +168,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     }
   });
 
-  test("trailers of a response arrive", async () => {
+  test("response trailers are forwarded", async () => {
     const { call } = await meshOf(way, ({ headers }, response) => {
       const body = "x".repeat(Number(headers["x-size"]));
       response.setHeader("trailer", "x-sum");
@@ -183,7 +183,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     }
   });
 
-  test("an empty POST has a length for HTTP/1.1, and an empty response ends", async () => {
+  test("an empty POST has Content-Length: 0 if either side uses HTTP/1.1, and an empty response completes", async () => {
     const { call } = await meshOf(way, ({ headers }, response) => {
       response.setHeader("x-length", headers["content-length"] ?? "none");
       response.end();
@@ -214,7 +214,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
 });
 
 describe.each(WAYS.filter(({ client }) => client === "grpc"))("gRPC, $agents agents", (way) => {
-  test("a retry has only the time that is left", async () => {
+  test("a retried gRPC call carries only the remaining time in grpc-timeout", async () => {
     const timeouts: unknown[] = [];
     const { call } = await meshOf(way, ({ headers }, response) => {
       if (timeouts.push(headers["grpc-timeout"]) > 1) response.end();
@@ -225,7 +225,7 @@ describe.each(WAYS.filter(({ client }) => client === "grpc"))("gRPC, $agents age
     expect(Number.parseInt(String(timeouts[1]), 10)).toBeLessThan(99_810);
   });
 
-  test("a reset before the response gives the status of gRPC's protocol", async () => {
+  test("a stream reset before the response maps to the status that the gRPC protocol specifies", async () => {
     const { call } = await meshOf(way, ({ headers }, response) =>
       reset(response, Number(headers["x-code"])),
     );
@@ -258,7 +258,7 @@ describe.each(WAYS.filter(({ client }) => client === "http1"))(
   (way) => {
     const accepted: Upgrades[] = way.instance === "http1" ? ["http1"] : ["streams", "both"];
 
-    test.each(accepted)("carries messages and closes, if the port takes %s", async (upgrades) => {
+    test.each(accepted)("a WebSocket relays messages and closes cleanly if the instance's upgrade support is %s", async (upgrades) => {
       const proxy = await proxyTo(way, await webSocketInstance(upgrades));
       const text = "x".repeat(500_000);
       expect((await echoOnce(proxy, text)) === text).toBe(true);
@@ -266,7 +266,7 @@ describe.each(WAYS.filter(({ client }) => client === "http1"))(
       expect(proxy.service.stats).toMatchObject({ succeeded: 1, failed: 0 });
     });
 
-    test("is refused with the reason, if the port takes none", async () => {
+    test("a WebSocket is rejected with an explanation if the instance supports no upgrades", async () => {
       const proxy = await proxyTo(way, await webSocketInstance("none"));
       expect(await echoOnce(proxy, "hello")).toMatch(/^502: .*speaks only HTTP\/2.*RFC 8441/);
     });

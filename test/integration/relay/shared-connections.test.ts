@@ -17,7 +17,7 @@ import { endpointAt, startProxy, type TestProxyOptions } from "../../support/pro
 import { testAuthority } from "../../support/security/test-identity.ts";
 import { tcpService } from "../../support/tcp/tcp-service.ts";
 
-/** HTTP/1.1 between two joined agents, whose connections share one of TLS. */
+/** Tests HTTP/1.1 connections between two joined agents, multiplexed over a shared TLS connection. */
 
 const ca = await testAuthority();
 const identity = await ca.identity("orders");
@@ -29,7 +29,7 @@ async function proxyTo(port: number, settings: TestProxyOptions["settings"] = PA
   return proxy;
 }
 
-/** A TCP relay before `port`, whose connections a test can count and freeze. */
+/** Starts a TCP relay in front of `port`. Tests can count and freeze the relay's connections. */
 async function wireTo(port: number) {
   const inner: Socket[] = [];
   const wire = await tcpService((socket) => {
@@ -41,7 +41,7 @@ async function wireTo(port: number) {
   return { wire, freeze: () => inner.map((socket) => socket.unpipe()) };
 }
 
-test("300 requests at once take three handshakes", async () => {
+test("300 concurrent requests need only three TLS handshakes", async () => {
   const held: (() => void)[] = [];
   const { port } = await aServer((_, response) => {
     if (held.push(() => response.end("ok")) === 300) for (const answer of held) answer();
@@ -53,7 +53,7 @@ test("300 requests at once take three handshakes", async () => {
   expect(wire.acceptedCount).toBe(3);
 });
 
-test("bodies of any size stay apart, whatever the pace of their readers", async () => {
+test("multiplexed bodies of any size arrive intact, however slowly they are read", async () => {
   const { port } = await aServer((incoming, response) => incoming.pipe(response));
   const proxy = await proxyTo(await inboundTo(port, "http1", identity));
   const random = seededRandom(1);
@@ -70,7 +70,7 @@ test("bodies of any size stay apart, whatever the pace of their readers", async 
   expect(results).not.toContain(false);
 }, 60_000);
 
-test("a client that does not read stops its program, and no other request", async () => {
+test("a client that does not read applies backpressure to the server without blocking other requests", async () => {
   let sentBytes = 0;
   const piece = Buffer.alloc(64 * 1024);
   const { port } = await aServer(({ url }, response) => {
@@ -94,7 +94,7 @@ test("a client that does not read stops its program, and no other request", asyn
   expect(sentBytes).toBeLessThan(64 * 1024 * 1024);
 });
 
-test("a connection that has gone silent is left for a new one [full]", async () => {
+test("an unresponsive shared connection is replaced by a new connection [full]", async () => {
   const { port } = await aServer(
     ({ url }, response) => void (url === "/" ? response.end("ok") : response.write("x")),
   );
@@ -107,7 +107,7 @@ test("a connection that has gone silent is left for a new one [full]", async () 
   await waitUntil("a response", async () => (await ask(proxy)).body === "ok");
 }, 30_000);
 
-test("a program that takes mutual TLS itself gets ordinary connections", async () => {
+test("a server that terminates mutual TLS itself gets ordinary, non-multiplexed connections", async () => {
   const [svid] = identity.svids();
   const options = { ...svid, ca: ca.trust.roots, requestCert: true };
   const server = createServer(options, (_, response) => response.end("ok")).listen(0, "127.0.0.1");
@@ -122,7 +122,7 @@ test.each([
   ["an unknown type", [0, 0, 0, 99, 0, 0, 0, 0, 1]],
   ["a frame that is too long", [255, 0, 0, 0, 0, 0, 0, 0, 1]],
   ["a stream that is opened twice", [0, 0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 1]],
-])("%s ends the connection", async (_, bytes) => {
+])("the agent closes a multiplexed connection on %s", async (_, bytes) => {
   const port = await inboundTo(1, "http1", identity);
   const options = { rejectUnauthorized: false, ALPNProtocols: [MUX_PROTOCOL] };
   const socket = connectTls({ host: "127.0.0.1", port, ...options }).on("error", () => {});
@@ -130,7 +130,7 @@ test.each([
   await closed(socket);
 });
 
-test("no request fails while an agent stops, and its stop does not wait for its callers [full]", async () => {
+test("no request fails while an agent stops, and the agent does not wait for its callers to disconnect [full]", async () => {
   const mesh = await aJoinedMesh();
   const program = () =>
     aServer((incoming, response) => incoming.resume().on("end", () => response.end("ok")));

@@ -14,7 +14,7 @@ async function pass(ms: number): Promise<void> {
 }
 
 test.each(["http1", "tcp"] as const)(
-  "clients that close their %s connections eject a frozen primary, which closes none",
+  "a frozen primary is ejected when clients close their unanswered %s connections",
   async (protocol) => {
     let isFrozen = false;
     const serve = (socket: Socket) => socket.on("data", () => isFrozen || socket.write(RESPONSE));

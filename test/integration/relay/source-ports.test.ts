@@ -30,7 +30,7 @@ test("consecutive connections from a source address occupy few local ports", asy
   expect(ports.size).toBeLessThan(5);
 });
 
-test("a connection takes another port if a program has bound its previous one", async () => {
+test("a connection uses another source port if a program has bound the previous port", async () => {
   const { port } = await tcpService(echo);
   const first = await connectOnce(port, "127.0.0.22");
   const other = createServer().listen(first, "127.0.0.22");

@@ -13,10 +13,10 @@ import {
 import { allOf, echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
-/** More than all buffers on the way. */
+/** A payload size that exceeds all buffers between client and instance. */
 const MANY_BYTES = 10 * 1024 * 1024;
 
-test("connections go where the fewest are open, and what is refused goes elsewhere", async () => {
+test("TCP connections go to the instance with the fewest connections, and refused connections are retried", async () => {
   const services = [await tcpService(greet), await tcpService(greet)];
   const proxy = await proxyTo([await closedPort(), ...services.map(({ port }) => port)]);
   const { open } = await openListener(proxy);
@@ -42,16 +42,16 @@ test.each([
     ports: async () => [await closedPort(), await closedPort()],
     says: "ECONNREFUSED",
   },
-])("a client is cut off when $when, and the log says why", async ({ ports, says }) => {
+])("a TCP client is reset when $when, and the reason is logged", async ({ ports, says }) => {
   const proxy = await proxyTo(await ports());
   const { open, warnings } = await openListener(proxy);
   for (let i = 0; i < 2; i++) await expect(allOf(open())).rejects.toThrow("ECONNRESET");
-  // Once: nobody reads thousands of lines.
+  // The warning is logged only once, to avoid flooding the log.
   expect(warnings).toEqual([expect.objectContaining({ why: expect.stringContaining(says) })]);
   await nothingIsLeft(proxy);
 });
 
-test("each side may end first, and hears the rest of the other", async () => {
+test("either side of a TCP connection may half-close and still receive the other side's data", async () => {
   const answering = await tcpService((socket) => {
     allOf(socket).then((all) => socket.end(`heard ${all}`), raise);
   });
@@ -71,7 +71,7 @@ test("each side may end first, and hears the rest of the other", async () => {
   await nothingIsLeft(proxy);
 });
 
-test("an instance that dies in the middle is a failure for its client, and none elsewhere", async () => {
+test("a TCP connection that the instance resets is reset at the client and not retried", async () => {
   const service = await tcpService(greet);
   const proxy = await proxyTo([service.port]);
   const socket = (await openListener(proxy)).open();
@@ -84,7 +84,7 @@ test("an instance that dies in the middle is a failure for its client, and none 
   expect(proxy.accessLines).toEqual([expect.objectContaining({ flags: "UR", attempts: 1 })]);
 });
 
-test("an instance hears that its client broke off", async () => {
+test("a client's TCP reset is propagated to the instance", async () => {
   const endings: string[] = [];
   const service = await tcpService((socket) => {
     greet(socket);
@@ -98,7 +98,7 @@ test("an instance hears that its client broke off", async () => {
   await nothingIsLeft(proxy);
 });
 
-test("10 MB each way wait for slow readers", async () => {
+test("slow readers receive 10 MB intact in both directions", async () => {
   const bytes = Buffer.alloc(MANY_BYTES, "0123456789");
   const received: Buffer[] = [];
   const service = await tcpService((socket) => {
@@ -114,7 +114,7 @@ test("10 MB each way wait for slow readers", async () => {
   await nothingIsLeft(proxy);
 });
 
-test("a connection outlives its instance's place in the mesh", async () => {
+test("a TCP connection stays open after its instance is removed from the service", async () => {
   const service = await tcpService(echo);
   const proxy = await proxyTo([service.port]);
   const socket = (await openListener(proxy)).open();
@@ -136,7 +136,7 @@ test("a connection that its instance has closed completely is released, although
   socket.allowHalfOpen = true;
   expect(String(await allOf(socket))).toBe("bye");
   expect(proxy.service.stats.inFlight).toBe(1);
-  // The kernel answers a keep-alive probe like this a minute after a server has closed its socket.
+  // Simulates the kernel's reset in reply to a keep-alive probe, a minute after a server has closed its socket.
   for (const one of service.sockets) one.resetAndDestroy();
   await waitUntil(() => expect(proxy.service.stats).toMatchObject({ inFlight: 0, failed: 0 }));
 });
@@ -158,7 +158,7 @@ test("with an explicit connect timeout, a connection beyond the limit is reset",
   await textOf(open(), "ready");
 });
 
-test("who stops closes the port at once, and lets connections end", async () => {
+test("a stopping TCP listener closes its port immediately and lets open connections finish", async () => {
   const proxy = await proxyTo([(await tcpService(echo)).port]);
   const listener = await openListener(proxy);
   const socket = listener.open();
@@ -172,7 +172,7 @@ test("who stops closes the port at once, and lets connections end", async () => 
   await stopped;
 });
 
-test("who stops cuts what does not end", async () => {
+test("a stopping TCP listener closes the remaining connections after the grace period", async () => {
   const proxy = await proxyTo([(await tcpService(greet)).port]);
   const listener = await openListener(proxy);
   const socket = listener.open();
@@ -184,7 +184,7 @@ test("who stops cuts what does not end", async () => {
   await nothingIsLeft(proxy);
 });
 
-test.runIf(process.platform === "linux")("a successor takes the port over", async () => {
+test.runIf(process.platform === "linux")("a new TCP listener takes over the port of a running listener", async () => {
   const old = await openListener(await proxyTo([(await tcpService(greet)).port]));
   const proxy = await proxyTo([(await tcpService(greet)).port]);
   const listen = `127.0.0.1:${old.port}`;
@@ -201,7 +201,7 @@ function greet(socket: Socket): void {
   socket.on("end", () => socket.end());
 }
 
-/** Pauses after each piece, so that everything before it fills up. */
+/** Reads all data, pausing after each chunk so that the buffers along the path fill up. */
 function readSlowly(socket: Socket): Promise<Buffer> {
   socket.on("data", () => {
     socket.pause();

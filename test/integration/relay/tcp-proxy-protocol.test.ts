@@ -14,7 +14,7 @@ import { allOf, echo, tcpService, textOf } from "../../support/tcp/tcp-service.t
 import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 import { findNginx } from "../../support/third-party/nginx.ts";
 
-/** Some proxy's header for a client. */
+/** Builds the PROXY protocol header that a load balancer would send for `client`. */
 function headerOf(client: string, port = 4_711): Buffer {
   return proxyHeader({
     source: { address: client, port },
@@ -22,14 +22,14 @@ function headerOf(client: string, port = 4_711): Buffer {
   });
 }
 
-test("a client behind a proxy is known by its own address", async () => {
+test("source hashing uses the client address from the PROXY protocol header", async () => {
   const services = [await tcpService(echo), await tcpService(echo), await tcpService(echo)];
   const proxy = await proxyTo(services.map(({ port }) => port));
   const { open } = await openListener(proxy, { acceptProxyProtocol: true });
   const chosen = async (client: string) => {
     const before = services.map(({ acceptedCount }) => acceptedCount);
     const socket = open();
-    // In pieces, and with the client's first bytes right behind it.
+    // Sends the header in two pieces, followed immediately by the client's first bytes.
     const bytes = Buffer.concat([headerOf(client), Buffer.from("hello")]);
     socket.write(bytes.subarray(0, 7));
     socket.write(bytes.subarray(7));
@@ -50,7 +50,7 @@ test.each([
   { says: "did not come", bytes: "" },
   { says: "ended before", bytes: "\r\n\r\n", isEnding: true },
 ])(
-  "a connection without a whole header is refused: it $says",
+  "a connection without a complete PROXY header is reset, with a warning that contains $says",
   async ({ bytes, says, isEnding = false }) => {
     const service = await tcpService(echo);
     const proxy = await proxyTo([service.port]);
@@ -64,7 +64,7 @@ test.each([
   },
 );
 
-test.skipIf(findNginx() === undefined)("nginx hears who the client is [full]", async () => {
+test.skipIf(findNginx() === undefined)("nginx receives the client's address through the PROXY protocol [full]", async () => {
   const proxy = await proxyTo([await nginxThatTells()]);
   const direct = await openListener(proxy, { sendProxyProtocol: true });
   const behind = await openListener(proxy, { acceptProxyProtocol: true, sendProxyProtocol: true });
@@ -87,7 +87,7 @@ async function proxyTo(ports: readonly number[]): Promise<TestProxy> {
   return proxy;
 }
 
-/** Answers with what the PROXY header told it, and takes no connection without one. */
+/** Starts an nginx that requires a PROXY header and responds with the header's addresses. Returns its port. */
 async function nginxThatTells(): Promise<number> {
   const folder = scratchFolder();
   const port = await freePort();

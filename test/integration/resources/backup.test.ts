@@ -10,7 +10,7 @@ import { aTerminal } from "../../support/programs/commands.ts";
 const policy = (balancing: string) =>
   `kind: Policy\nname: orders\nspec: { balancing: ${balancing} }\n`;
 
-test("a single server's backup restores it, and never replaces state or takes a damaged file", async () => {
+test("a single server is restored from its backup, and restore rejects existing state and damaged files", async () => {
   const { server, run, write, folder } = aTerminal();
   const first = await server("--state-dir", "state", "--replica-id", "one");
   write("p.yaml", policy("random"));
@@ -33,7 +33,7 @@ test("a single server's backup restores it, and never replaces state or takes a 
 });
 
 describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
-  test("waits for the agents of every replica; after a total loss, its backup brings everything back [full]", async () => {
+  test("apply waits for the agents of every replica, and a backup restores the cluster after a total loss [full]", async () => {
     const nats = await natsServer({ hasJetStream: true });
     const terminal = aTerminal();
     const { run, write, folder } = terminal;

@@ -11,7 +11,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsCluster } from "../../support/nats/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** A replica's copy of the policies that is damaged, and a stream that was restored from an old backup. */
+/** Tests a damaged local copy of the policies, and a JetStream stream restored from an old backup. */
 
 const orders = serviceKey("default", "orders");
 const balancing = (store: NatsStore): string | undefined => balancingIn(store, orders);
@@ -21,7 +21,7 @@ async function write(store: NatsStore, wanted: string): Promise<void> {
   await store.write(policyChange(orders, wanted));
 }
 
-/** With its streams in a folder that a test may copy. */
+/** Starts a NATS server that stores its streams in `folder`, so that a test can copy them. */
 async function natsWithStreamsIn(folder: string, port?: number): Promise<NatsServerProcess> {
   const config = `jetstream { store_dir: "${folder}" }`;
   const server = await NatsServerProcess.start({ config, ...(port !== undefined && { port }) });
@@ -35,7 +35,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     { what: "empty", damage: (path: string) => truncateSync(path, 0) },
     { what: "flipped in one bit", damage: flipOneBit },
   ])(
-    "a last good copy that is $what is set aside and told, and NATS fills it again",
+    "a last good copy that is $what is set aside, reported, and rebuilt from NATS",
     async ({ damage }) => {
       const server = await natsWithStreamsIn(join(scratchFolder(), "streams"));
       const path = join(scratchFolder(), "policies-last-good");
@@ -50,7 +50,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
       expect(problems).toEqual([
         expect.stringMatching(/cannot be used: .*set aside as .*last-good/),
       ]);
-      // Nothing is known, which is said and not filled with half of what was there.
+      // The store starts empty instead of loading part of the damaged copy.
       expect(balancing(second)).toBeUndefined();
       await server.start();
       await waitUntil("NATS told", () => balancing(second) === "random");
@@ -59,7 +59,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     },
   );
 
-  test("a stream that three made at once is the same one after every election and restart [full]", async () => {
+  test("a stream that three replicas created concurrently keeps its identity across elections and restarts [full]", async () => {
     const servers = await natsCluster();
     const urls = servers.map(({ url }) => url);
     const stores = servers.map((server) =>
@@ -85,7 +85,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     }
   });
 
-  test("a stream that is behind, as an old backup brings it, rolls nothing back and takes nothing", async () => {
+  test("a stream restored from an old backup does not roll back policies, and makes the store read-only", async () => {
     const folder = scratchFolder();
     const streams = join(folder, "streams");
     const path = join(folder, "policies-last-good");

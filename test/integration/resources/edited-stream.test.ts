@@ -46,7 +46,7 @@ async function stage() {
   };
 }
 
-test("both of NATS' codes for a stale write mean that another write came first", async () => {
+test("ifFresh treats both NATS error codes for a stale write as a conflict", async () => {
   const refusal = (code: number) =>
     Promise.reject(
       Object.assign(new NatsError("", ""), {
@@ -60,9 +60,9 @@ test("both of NATS' codes for a stale write mean that another write came first",
   await expect(ifFresh(refusal(10077))).rejects.toBeInstanceOf(NatsError);
 });
 
-describe.skipIf(findNatsServer() === undefined)("JetStream that NATS' own tools changed", () => {
+describe.skipIf(findNatsServer() === undefined)("JetStream data modified with the NATS tools", () => {
   test.each(["delete", "purge"] as const)(
-    "a key's %s deletes the resource at old and new replicas",
+    "a %s of a KV key deletes the resource on running and newly started replicas",
     async (verb) => {
       const { first, replica, kv } = await stage();
       await kv[verb]("default.orders");
