@@ -31,7 +31,7 @@ import type { WatchSessions } from "./watch/watch-sessions.ts";
 /** Agents are asked to leave this long before streams end, so that they do not all reconnect at once. */
 const DRAIN_NOTICE_MS = 500;
 
-/** When clients that were sent away may return to this address: a restart takes about as long. */
+/** The delay before drained clients may reconnect to this address, about the duration of a restart. */
 const RETRY_AFTER_MS = 1_000;
 
 /** How often a replica that is due to settle checks whether its peers' records have arrived. */
@@ -39,7 +39,7 @@ const SYNC_CHECK_MS = 250;
 
 /** One running replica without its listeners; simulations run the same code. */
 export interface ControlPlane extends StepResults<"assemble"> {
-  /** For protocols. Each call first checks its caller's rights. */
+  /** The APIs that protocol servers call. Each call first checks its caller's rights. */
   readonly access: GuardedPorts & Features["apis"];
   readonly replica: RegistryReplica;
   readonly registry: JournaledRegistry;
@@ -53,7 +53,7 @@ export interface ControlPlane extends StepResults<"assemble"> {
   readonly features: Features;
   /** Moves streams to a replica that joins. */
   readonly turnover: StreamTurnover;
-  /** Sends all clients away, then ends streams; writes the last snapshot. */
+  /** Drains all clients, ends their streams, and writes the final snapshot. */
   stop(): Promise<void>;
 }
 
@@ -114,7 +114,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   return { ...parts, access, admin, features, stop };
 }
 
-/** All protocols and features share one guard. */
+/** Opens the APIs of all protocols and features with one shared `Guard`. */
 function guarded(
   options: ControlPlaneOptions,
   parts: ReplicaParts,
@@ -142,13 +142,13 @@ function restoreLastRun(
 
 function keepSnapshots(
   { log, store }: ControlPlaneOptions,
-  // The cluster's clock dates the ends, so a restart must measure their age by it.
+  // Removals are timestamped with the cluster's clock, so a restart must measure their age with the same clock.
   { registry, cluster, discovery, sharedClock: clock }: ReplicaParts,
   { header }: LoadedState,
 ): SnapshotScheduler {
   const peers = () => {
     const known = cluster?.missing.peers();
-    // That there are no others is known only once this replica has settled.
+    // Until this replica has settled, an empty peer list may be incomplete, so keep the saved list.
     return known?.length === 0 && !discovery.isSettled ? header?.peers : known;
   };
   return new SnapshotScheduler({ clock, log, store, registry: registry.records, peers });
@@ -164,7 +164,7 @@ function newRebalancer(
   return new Rebalancer({ clock, log, turnover, members, isServing });
 }
 
-/** From now on this replica answers its peers and receives their changes. */
+/** Starts answering peers and receiving their changes. */
 function joinCluster(
   parts: ReplicaParts,
   rebalancer: Rebalancer,
@@ -182,7 +182,7 @@ function joinCluster(
   });
 }
 
-/** Streams end after a notice; peers receive every change until then. */
+/** Notifies clients of the shutdown, then ends their streams. Peers receive every change until then. */
 async function sendAway(
   clock: Clock,
   { replica, watches, cluster }: ReplicaParts,
@@ -197,7 +197,7 @@ async function sendAway(
   replica.sessions.end();
 }
 
-/** Settles after `delayMs`, or once the records of all peers have arrived. @returns cancels it */
+/** Settles the replica after `delayMs`, or later if peers' records are still missing. @returns a cancel function */
 function settleWhen(
   { discovery, cluster }: ReplicaParts,
   clock: Clock,

@@ -38,12 +38,12 @@ function turning(count: number, random: Random = seededRandom(1), hasElsewhere =
 const asked = (streams: readonly TestStream[]) =>
   streams.filter(({ drainedAtMs }) => drainedAtMs !== undefined);
 
-/** In steps short enough for each sweep. */
+/** Advances the clock in steps short enough for every sweep to run. */
 function advance(clock: FakeClock, ms: number): void {
   for (let passedMs = 0; passedMs < ms; passedMs += 1_000) clock.advance(1_000);
 }
 
-test("streams leave when they are old, each at a time of its own", () => {
+test("old streams are drained, each at a different time", () => {
   const { clock, streams } = turning(200);
   advance(clock, STREAM_AGE_MS / 2 - 1_000);
   expect(asked(streams)).toEqual([]);
@@ -55,7 +55,7 @@ test("streams leave when they are old, each at a time of its own", () => {
   expect(asked(streams)).toHaveLength(200);
 });
 
-test("a stream that stays after it was asked to leave is ended; one that left is not", () => {
+test("a stream that stays open after a drain request is ended, and a closed stream is not", () => {
   const { clock, turnover, streams } = turning(2, () => 0);
   advance(clock, STREAM_AGE_MS / 2);
   const [stays, leaves] = streams;
@@ -67,7 +67,7 @@ test("a stream that stays after it was asked to leave is ended; one that left is
   expect(leaves.endedAtMs).toBeUndefined();
 });
 
-test("without another replica streams stay, and leave when there is one", () => {
+test("streams are drained only when there is another replica", () => {
   let hasElsewhere = false;
   const { clock, turnover, streams } = turning(
     1,
@@ -83,7 +83,7 @@ test("without another replica streams stay, and leave when there is one", () => 
   expect(asked(streams)).toHaveLength(1);
 });
 
-test("a rebalance asks a share of the streams within 10 s, and the others stay", () => {
+test("a rebalance drains a share of the streams within 10 s, and leaves the others open", () => {
   const { clock, turnover, streams } = turning(1_000);
   const chosen = turnover.rebalance(1 / 3);
   expect(chosen).toBeGreaterThan(270);
@@ -96,21 +96,21 @@ test("a rebalance asks a share of the streams within 10 s, and the others stay",
   expect(asked(streams)).toHaveLength(chosen);
 });
 
-test("no stream is asked twice", () => {
+test("no stream is drained twice", () => {
   const { clock, turnover } = turning(10);
   expect(turnover.rebalance(1)).toBe(10);
   advance(clock, REBALANCE_WINDOW_MS);
   expect(turnover.rebalance(1)).toBe(0);
 });
 
-test("after a stop no stream is asked", () => {
+test("no stream is drained after the turnover has stopped", () => {
   const { clock, turnover, streams } = turning(10);
   turnover.stop();
   advance(clock, 2 * STREAM_AGE_MS);
   expect(asked(streams)).toEqual([]);
 });
 
-test("a replica that is cut off sends away clients that know no other one, and keeps longer those that come back", () => {
+test("a partitioned replica drains clients that know no other replica, and keeps returning clients longer", () => {
   const { clock, turnover } = turning(0, seededRandom(1), () => false);
   turnover.setCutOff(true);
   const staysMs = Array.from({ length: 10 }, () => {
@@ -125,7 +125,7 @@ test("a replica that is cut off sends away clients that know no other one, and k
   expect(staysMs.at(-1)).toBeLessThanOrEqual(300_000);
 });
 
-test("clients stay when the replica is in contact again", () => {
+test("clients are not drained if the replica's partition ends in time", () => {
   const { clock, turnover, streams } = turning(20);
   turnover.setCutOff(true);
   turnover.setCutOff(false);

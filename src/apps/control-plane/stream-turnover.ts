@@ -3,32 +3,35 @@ import type { StreamCounts, StreamKind } from "../../core/replication/stream-sha
 import type { Clock } from "../../ports/clock.ts";
 
 /**
- * Mean age of streams; each lives half of it more or less. After about an hour agents are spread evenly
- * again whatever happened, and 10,000 of them cost two or four reconnects a second.
+ * The mean lifetime of a stream, randomized by ±50 %. Any imbalance of agents evens out in about an hour, and 10,000
+ * agents cause two to four reconnects a second.
  */
 export const STREAM_AGE_MS = 45 * 60_000;
 
-/** Streams move to a replica that joined within this time, not all at once. */
+/** Streams that move to a new replica are spread over this time. */
 export const REBALANCE_WINDOW_MS = 10_000;
 
 /** A stream that is still open this long after its agent was asked to leave is ended. */
 export const LEAVE_WITHIN_MS = 5_000;
 
-/** Fewer streams than fit into that window at this rate move sooner. */
+/** A small number of streams moves at this rate, and so finishes before `REBALANCE_WINDOW_MS`. */
 const MOVES_PER_SECOND = 100;
 
-/** A younger stream may not have its first answer, and gRPC's xDS clients take its end for a failure then. */
+/** A younger stream may not have had its first response, and gRPC's xDS clients would treat its end as a failure. */
 const MIN_MOVED_AGE_MS = 2_000;
 
 const SWEEP_MS = 1_000;
 
-/** Behind one address, a client comes back to a replica that is cut off by chance. More often, it has found no better one. */
+/**
+ * Behind a load balancer, a client may return to a partitioned replica this often by chance. After that, it stays
+ * longer.
+ */
 const QUICK_VISITS = 3;
 
-/** While all replicas are cut off, 10,000 agents then cost some 40 reconnects a second. */
+/** The longest a partitioned replica keeps a stream. If all are partitioned, 10,000 agents cause 40 reconnects a second. */
 const MAX_CUT_OFF_STAY_MS = 300_000;
 
-/** Three times the streams that a replica takes. */
+/** The number of clients whose returns are counted: three times the streams that a replica accepts. */
 const MAX_VISITORS = 120_000;
 
 /** A stream that can be asked to move to another replica. */
@@ -37,7 +40,7 @@ export interface MovableStream {
   readonly isPinned?: boolean;
   /** @param moveTo the id of the replica that its client should try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
-  /** Ends it with status OK. */
+  /** Ends the stream with status OK. */
   end(): void;
 }
 
@@ -55,21 +58,21 @@ interface Stay {
 export interface TurnoverOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** Mean age of streams, varied by half. Default: `STREAM_AGE_MS`. */
+  /** The mean lifetime of a stream, randomized by ±50 %. Default: `STREAM_AGE_MS`. */
   readonly streamAgeMs?: number | undefined;
-  /** Whether there is another replica; without one streams stay. */
+  /** Whether another replica exists. If not, streams are not moved. */
   readonly hasElsewhere: () => boolean;
 }
 
 /**
- * Asks streams to move to another replica: each when it is old, some when a replica joins, and all while this one is cut off.
- * Clients of xDS never move for their age: they choose their replica themselves, and a drain waits for each one that left.
+ * Asks streams to move to another replica: when they are old, when a replica joins, and while this one is partitioned.
+ * xDS streams never move for age: their clients choose the replica, and a drain waits for each client that left.
  */
 export class StreamTurnover {
   readonly #options: TurnoverOptions;
   readonly #stays = new Map<MovableStream, Stay>();
   readonly #counts = { watch: 0, attach: 0, xds: 0 };
-  /** How often each client was sent away since this replica was cut off; `undefined` while it is not. */
+  /** How often each client was drained since this replica was partitioned; `undefined` without a partition. */
   #visits: Map<string, number> | undefined;
   #cancelSweep: () => void;
 
@@ -82,7 +85,7 @@ export class StreamTurnover {
     return { ...this.#counts };
   }
 
-  /** @param client the same when it connects again */
+  /** @param client identifies the client across reconnects */
   opened(stream: MovableStream, kind: StreamKind, client = ""): void {
     this.closed(stream);
     const { isPinned = false } = stream;
@@ -112,7 +115,7 @@ export class StreamTurnover {
 
   /**
    * Asks randomly chosen streams to move, within 10 s.
-   * @param moves a replica's id for each of them
+   * @param moves one target replica id per stream to move
    */
   move(kind: StreamKind, moves: readonly string[]): { asked: number; withinMs: number } {
     const { clock, random } = this.#options;
@@ -136,7 +139,7 @@ export class StreamTurnover {
     return { asked, withinMs };
   }
 
-  /** Sets where streams should go when this replica stops. @param moves a replica's id for each of them */
+  /** Sets the replicas that streams move to when this replica stops. @param moves one replica id per stream */
   direct(kind: StreamKind, moves: readonly string[]): void {
     let next = 0;
     for (const stay of this.#stays.values())
@@ -171,8 +174,8 @@ export class StreamTurnover {
   }
 
   /**
-   * A replica that is cut off sends every client away, also one that knows no other address: a load balancer may stand
-   * behind it. It cannot tell whether the others are better off, so it serves on, and keeps those longer that come back.
+   * A partitioned replica drains every client, even a client with a single address, which may be a load balancer. The
+   * other replicas may be partitioned too, so this replica keeps serving, and keeps returning clients longer.
    */
   setCutOff(isCutOff: boolean): void {
     if (isCutOff === (this.#visits !== undefined)) return;

@@ -13,7 +13,7 @@ export function jsonBytes(message: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(message));
 }
 
-/** @returns `undefined` for a damaged message, or one that the schema refuses */
+/** @returns `undefined` if the message is malformed or fails the schema */
 export function fromJsonBytes<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | undefined {
   try {
     return schema.safeParse(JSON.parse(new TextDecoder().decode(bytes))).data;
@@ -23,8 +23,8 @@ export function fromJsonBytes<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | u
 }
 
 /**
- * Soft state, which each replica repeats to all others as JSON; a replica that runs alone sends and receives nothing.
- * The rule for upgrades: unknown fields are dropped, and so is a message that the schema refuses.
+ * A JSON topic on which each replica periodically broadcasts soft state. It does nothing on a standalone replica. For
+ * compatibility across releases, unknown fields are dropped, and so are messages that fail the schema.
  */
 export class Topic<Message> {
   readonly #kind: SubjectKind;

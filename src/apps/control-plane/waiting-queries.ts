@@ -1,6 +1,6 @@
 import { MeshError } from "../../core/model/mesh-error.ts";
 
-/** Limits the queries that wait for a change at one port. Each holds a connection, which heartbeats and probes need, too. */
+/** Limits the long-polling queries on one port, because each holds a connection that heartbeats and probes also need. */
 export class WaitingQueries {
   readonly #max: number;
   #count = 0;

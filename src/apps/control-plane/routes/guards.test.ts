@@ -66,7 +66,7 @@ test("whenever a request matches a guarded rule and is served without its guard,
   expect(bypassCount).toBeGreaterThan(50);
 });
 
-test("a guard applies whichever rule routes a request, and clients that cannot apply it fail the request", () => {
+test("a guard applies regardless of which rule routes a request, and clients that cannot apply it fail the request", () => {
   const someRules = fc.array(fc.record({ matches: someMatches }), { maxLength: 4 });
   const property = fc.property(someLocations, someRules, (matches, specs) => {
     const route = { guards: [{ matches, networks }], rules: specs };
@@ -129,7 +129,7 @@ test.each<[MatchSpec, string | undefined]>([
   [{ path: { regex: "/api/(a|b)" } }, undefined],
   [{ host: "shop.test", path: { prefix: "/administrator" } }, undefined],
   [{}, undefined],
-])("a rule for %j takes this request from a guarded /admin: %s", (match, example) => {
+])("a rule for %j bypasses the guarded /admin rule with this example request: %s", (match, example) => {
   const rules = compiled({
     rules: [
       { name: "office", matches: [ADMIN], networks },
@@ -150,7 +150,7 @@ test("neither a guard that is repeated for the host nor a catch-all response cau
   expect(bypassedGuards(compiled({ rules }))).toEqual([]);
 });
 
-test("an earlier release keeps serving what it can protect, and removes the headers of all issuers", () => {
+test("the Route form for an earlier release still serves the rules it can protect, and removes all issuers' claim headers", () => {
   const otherIssuers = [{ ...jwt, issuer: "c", claimHeaders: { user: "sub" } }];
   const route: RouteSpec = {
     errorPages: [{ body: "Sorry" }],
@@ -219,7 +219,7 @@ test.each([
   ["/caf%c3%a9", "/CAF%C3%A9", true],
   ["/[A-C]\\D", "/a1", false],
   ["/[A-C]\\D", "/dx", false],
-])("a guard for the expression %s applies to %s: %s", (regex, path, isGuarded) => {
+])("a guard for the regular expression %s applies to %s: %s", (regex, path, isGuarded) => {
   const rules = compiled({ guards: [{ matches: [{ path: { regex } }], networks }] });
   expect(guardsFor(rules, { host: "a", path })).toEqual(isGuarded ? ["guard-1"] : []);
 });
@@ -232,7 +232,7 @@ test.each<RouteSpec>([
       { matches: [{ path: { regex: "/\\admin|/[[:digit:]]" }, headers: { v: { regex: "\\z" } } }] },
     ],
   },
-])("the forms of %j for earlier releases are valid and closed", (route) => {
+])("the forms of %j for earlier releases are valid and fail closed", (route) => {
   for (const kind of ["FilteredRoute", "Route"]) {
     const { backend } = decisionFor(compiled(formOf(kind, route)), {
       host: "a",

@@ -45,7 +45,7 @@ import {
 import type { RouteService } from "./ports/route-service.ts";
 import { ROUTE } from "./route-kind.ts";
 
-/** A thousand rules with the same mistake need no thousand lines. */
+/** Limits the output when many rules have the same mistake. */
 const MAX_WARNINGS = 50;
 
 interface Parts {
@@ -55,7 +55,7 @@ interface Parts {
   readonly watches: Pick<WatchSessions, "peers">;
 }
 
-/** Explains requests and reviews documents, with access checks. Of other services, it tells only what the caller may list. */
+/** Creates the API that explains requests and reviews Routes. It reveals only services that the caller may list. */
 export function routeAccess(
   guard: Guard,
   { discovery, xds, watches, replicaId }: Parts,
@@ -122,7 +122,7 @@ export function routeAccess(
   };
 }
 
-/** These are never shortened, because each one may be an unprotected path. */
+/** Returns the guard bypass warnings. They are never truncated, because each may reveal an unprotected path. */
 function bypassWarnings(rules: ServiceRules): string[] {
   const lines = bypassedGuards(rules);
   const advice =
@@ -158,7 +158,7 @@ function explained(
     request,
     isTcpOnly(endpointsOf(service)) ? undefined : { path, strippedPrefix: "" },
     {
-      // The first backend that can serve: only a sticky split has one answer.
+      // Pick the first backend that can serve, because only a sticky split has a deterministic result.
       random: () => 1,
       caller: () => (asked.caller === "" ? "" : serviceNamed(asked.caller, service)),
       appliesFilters: () => true,

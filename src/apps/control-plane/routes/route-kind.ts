@@ -28,7 +28,7 @@ export const ROUTE: ResourceKind<RouteSpec> = {
     if (hasFilterFields(spec) || usesGroups(spec)) return "route-filters";
     return hasLaterFields(spec) ? "route-backends" : undefined;
   },
-  // Agents save all forms, so that an earlier release also finds the guarded rules closed when it starts from that file.
+  // Agents save all forms, so an earlier release that starts from the saved file also fails closed on guarded rules.
   deliveredAs(json) {
     const { data } = routeSchema.safeParse(JSON.parse(json));
     if (data === undefined || !(hasFilterFields(data) || hasGuardFields(data))) return undefined;
@@ -45,8 +45,8 @@ export const ROUTE: ResourceKind<RouteSpec> = {
 };
 
 /**
- * The form removes every spelling of a guard's headers, such as `proxy-user` for `proxy_user`. An agent would refuse a form that
- * names a protected header, and keep the rules that it had before the guard.
+ * Serializes a Route for an earlier release, dropping protected headers (such as `proxy-user`) from `remove` lists.
+ * Otherwise an agent would reject the Route and keep its previous, unguarded rules.
  */
 function earlierForm(route: RouteSpec): string {
   return JSON.stringify(route, (key, value: unknown) =>

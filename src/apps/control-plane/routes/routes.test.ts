@@ -25,7 +25,7 @@ function apply(plane: ControlPlane, spec: object, name = "orders") {
   return plane.resources.apply([{ ...resource, spec: JSON.stringify(spec) }], ANY);
 }
 
-/** Instances at 10.0.0.1 and so on, with these versions. */
+/** Starts a control plane with one `orders` instance per version, at 10.0.0.1 and so on. */
 function withOrders(...versions: string[]) {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { settleAfterMs: 0 });
@@ -45,7 +45,7 @@ test.each([
   [{ backends: [v("v3", 90), v("v2", 10)] }, "0 10.0.0.3:80*1000000"],
   [{ backends: [v("v3")] }, "0 10.0.0.1:80*100, 0 10.0.0.2:80*100, 0 10.0.0.3:80*100"],
   [{ backends: [v("v3")], whenEmpty: "fail" }, ""],
-])("an xDS client gets %j as weights of endpoints", async (spec, expected) => {
+])("an xDS client receives the Route %j as endpoint weights", async (spec, expected) => {
   const { plane } = withOrders("v1", "v1", "v2");
   await apply(plane, spec);
   const client = new XdsTestClient(plane).ask("endpoints", ORDERS);
@@ -64,7 +64,7 @@ test("Envoy gets a route to a new cluster only after it has that cluster's endpo
   expect(envoy.resourcesOf("route")).toHaveLength(2);
 });
 
-test("a review names what each connected kind of xDS client would ignore", () => {
+test("a Route review lists what each connected kind of xDS client would ignore", () => {
   const { plane, warnings } = withOrders("v1", "v2");
   const spec = { rules: [{ name: "a", timeout: "1s", requestHeaders: { set: { a: "1" } } }] };
   expect(warnings(spec)).toEqual([]);
@@ -87,13 +87,13 @@ test.each([
   [{ headers: { a: { prefix: "1" } } }, { headers: { a: { prefix: "12" } } }, true],
   [{ headers: { a: "1" } }, { headers: { a: { prefix: "1" } } }, false],
   [{ host: "*.example" }, { host: "a.example" }, false],
-])("after %j, %j is unreachable: %s", (first, second, isHidden) => {
+])("after a rule for %j, a rule for %j is unreachable: %s", (first, second, isHidden) => {
   const rules = [first, second].map((match) => ({ matches: [match] }));
   const expected = isHidden ? ["rule rule-2 is unreachable: rule-1 takes all of its requests"] : [];
   expect(withOrders("v1").warnings({ rules })).toEqual(expected);
 });
 
-test("a name exists for as long as its Route needs no instances", async () => {
+test("a service without instances exists for as long as it has a Route that needs none", async () => {
   const { plane } = withOrders("v1");
   const api = "default/api" as ServiceKey;
   await apply(plane, { rules: [{ backends: [{ service: "orders" }] }] }, "api");
@@ -102,7 +102,7 @@ test("a name exists for as long as its Route needs no instances", async () => {
   expect(plane.discovery.find(api)).toBeUndefined();
 });
 
-test("a rollout names an agent that cannot apply it, and waits for it", async () => {
+test("a rollout reports an agent that cannot apply it, and waits for that agent", async () => {
   const { plane } = withOrders("v1", "v2");
   const agent = new TestAgent(plane, "old");
   agent.watch();
@@ -122,7 +122,7 @@ test("a rollout names an agent that cannot apply it, and waits for it", async ()
   ]);
 });
 
-test("a Route is refused while a replica does not know the kind", async () => {
+test("a Route is rejected while a replica does not support the Route kind", async () => {
   const pair = new ReplicaPair();
   const plane = aControlPlane(pair.clock, {
     cluster: pair.join("one"),
@@ -134,7 +134,7 @@ test("a Route is refused while a replica does not know the kind", async () => {
   await expect(apply(plane, {})).rejects.toThrow(/\(routes\) waits .*: old$/);
 });
 
-test("only a Route with later fields waits for a replica that does not know them", async () => {
+test("a Route with newer fields is rejected while a replica does not support them, but other Routes are accepted", async () => {
   const pair = new ReplicaPair();
   const plane = aControlPlane(pair.clock, {
     cluster: pair.join("one"),
@@ -158,7 +158,7 @@ test("only a Route with later fields waits for a replica that does not know them
   );
 });
 
-test("agents also get a guarded Route in a form that an earlier release reads, and fails", async () => {
+test("agents also receive a guarded Route in a form that makes an earlier release fail closed", async () => {
   const { plane, warnings } = withOrders("v1");
   const spec = { rules: [{ name: "a", networks: { allow: [] } }] };
   expect(warnings(spec)).toEqual([expect.stringContaining("the guards of a do not hold")]);
@@ -172,7 +172,7 @@ test("agents also get a guarded Route in a form that an earlier release reads, a
   ]);
 });
 
-test("xDS clients get a guard as a closed rule, and an explanation names the guard", async () => {
+test("xDS clients receive a guard as a rule that returns 503, and the route explanation lists the guard", async () => {
   const { plane } = withOrders("v1");
   await apply(plane, { guards: [{ name: "office", networks: { allow: [] } }] });
   expect(guardlessRulesOf(plane.replica.resolve(ORDERS))?.spec.rules).toMatchObject([
@@ -184,7 +184,7 @@ test("xDS clients get a guard as a closed rule, and an explanation names the gua
   ]);
 });
 
-test("a review names fields that have less effect than they seem to", () => {
+test("a Route review warns about fields that have less effect than they seem to", () => {
   const cors = { allowOrigins: [], allowCredentials: true, exposeHeaders: ["*"] };
   expect(withOrders("v1").warnings({ cors, errorPages: [{ body: "" }] })).toEqual([
     expect.stringContaining("exposeHeaders"),
@@ -201,7 +201,7 @@ test.each(EXAMPLES)("the example %s is valid", async (_, text) => {
   expect(withOrders().warnings(parse(text).spec).join()).not.toContain("requests from rule");
 });
 
-test("rules of a service that takes only TCP get a warning, and explain no connection", async () => {
+test("rules of a TCP-only service cause a warning, and the route explanation shows the default rule", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   registerOrders(plane, 1, { ports: [{ name: "db", port: 5432, protocol: "tcp" }] });

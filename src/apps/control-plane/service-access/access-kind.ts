@@ -8,7 +8,7 @@ import { SECURITY_MODES } from "../../../core/identity/trust.ts";
 import { normalPath } from "../../../core/model/normal-path.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
-/** Of each list: a request is compared with all entries of its caller's rules. */
+/** The limit for each list, because a request is compared with all entries of its caller's rules. */
 const MAX_ENTRIES = 1_000;
 
 const listOf = <Item extends z.ZodType>(item: Item, description: string) =>

@@ -5,10 +5,10 @@ import type { Discovery } from "../discovery/discovery.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import { transportRulesOf } from "./transport-rules.ts";
 
-/** Enough to find them; a service may have thousands. */
+/** The maximum number of plaintext instances listed. A service may have thousands. */
 const MAX_NAMED = 10;
 
-/** What an operator needs to know of a service before strict mode or rules apply to it. */
+/** Reports a service's callers and plaintext instances, for review before enabling strict mode or access rules. */
 export function serviceCallers(
   key: ServiceKey,
   discovery: Discovery,

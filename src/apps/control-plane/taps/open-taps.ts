@@ -3,14 +3,14 @@ import { TAP_ENDS_AFTER_MS } from "../../../core/tap/tap.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { pause } from "../../../timing/pause.ts";
 
-/** With 100 agents and two looks a second each, 8,000 messages a second. */
+/** With 100 agents and two polls a second per tap, this allows 8,000 messages a second. */
 const MAX_TAPS = 20;
 
-/** A poll that comes sooner after the start of the last one waits. */
+/** The minimum interval between the starts of a tap's polls. An earlier poll is delayed. */
 const POLL_EVERY_MS = 500;
 
 interface OpenTap {
-  /** Of the last poll. */
+  /** The target of the last poll. */
   readonly target: string;
   readonly startedAtMs: number;
   isLooking: boolean;
@@ -26,8 +26,8 @@ export class OpenTaps {
   }
 
   /**
-   * Runs one poll when it is due.
-   * @param poll is told whether the tap is new, or looks at another target than before
+   * Runs one poll, delayed if necessary to respect the minimum interval.
+   * @param poll receives whether the tap is new or has changed its target
    * @throws MeshError LIMIT_REACHED
    */
   async paced<T>(tapId: string, target: string, poll: (isNew: boolean) => Promise<T>): Promise<T> {

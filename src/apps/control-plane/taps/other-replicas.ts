@@ -7,10 +7,10 @@ import type { TopicPeers } from "../topic.ts";
 import { ANSWER_MS } from "./own-agents.ts";
 import type { TapCodec } from "./ports/tap-service.ts";
 
-/** Added to the time that the other replica waits for its agents. */
+/** The allowance for the bus round trip, added to the time that the other replica waits for its agents. */
 const BUS_MS = 1_000;
 
-/** The taps of five replicas. */
+/** The limit on concurrent polls from other replicas: enough for all taps of five replicas. */
 const MAX_ANSWERING = 100;
 
 export interface OtherReplicasOptions extends TopicPeers {
@@ -21,7 +21,7 @@ export interface OtherReplicasOptions extends TopicPeers {
   readonly members: () => readonly ClusterMember[];
 }
 
-/** Takes a poll to the agents of the other replicas, and theirs to the agents of this one. */
+/** Forwards tap polls to the other replicas, and answers their polls from this replica's agents. */
 export class OtherReplicas {
   readonly #options: OtherReplicasOptions;
   #answering = 0;
@@ -30,7 +30,7 @@ export class OtherReplicas {
     this.#options = options;
   }
 
-  /** Never rejects: what cannot be seen becomes a gap. */
+  /** Never rejects: an unreachable replica is reported as a gap in the batch. */
   async poll(query: TapQuery): Promise<TapBatch[]> {
     const { replicaId, contact, members } = this.#options;
     const others = members().filter(({ isSelf }) => !isSelf);
@@ -45,7 +45,7 @@ export class OtherReplicas {
     ];
   }
 
-  /** Answers the other replicas, which have checked their callers' rights. @returns stops that */
+  /** Answers polls from other replicas, which have already authorized their callers. @returns a stop function */
   serve(pollHere: (query: TapQuery) => Promise<TapBatch>): () => void {
     const { bus, subjects, replicaId, log } = this.#options;
     const subscription = bus.subscribe(subjects.of("tap", replicaId), (message) => {

@@ -14,16 +14,16 @@ import type { WatchHello } from "../../../ports/watch-service.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { Watcher } from "../watch/watcher.ts";
 
-/** Each costs two messages a poll. */
+/** The maximum number of agents polled per replica. Each agent costs two messages per poll. */
 const MAX_ASKED = 100;
 
-/** Names enough of them to show the pattern. */
+/** The maximum number of unobservable agents listed individually. */
 const MAX_NAMED_GAPS = 10;
 
-/** Agents share a batch's limit, but one busy agent among many idle ones gets this part of it. */
+/** Each agent's minimum share of a batch's limit, so that a busy agent among many idle agents is not starved. */
 const LEAST_SHARE = 1 / 20;
 
-/** With the way to another replica and the pause between looks, less than the time after which a tap ends. */
+/** The timeout for an agent's response. With the bus hop and the poll interval, it stays below a tap's expiry. */
 export const ANSWER_MS = 1_500;
 
 export interface OwnAgentsOptions {
@@ -33,7 +33,7 @@ export interface OwnAgentsOptions {
   readonly xds: Pick<Follower, "agentsOf"> & { readonly size: number };
 }
 
-/** One poll of the agents of this replica. It names those that it cannot see. */
+/** Polls this replica's agents once, and reports unobservable agents as gaps. */
 export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery): Promise<TapBatch> {
   const { replicaId, watches, discovery } = options;
   const chosen = [...watches.watchers].filter(({ hello }) => isChosen(query, hello));
@@ -42,7 +42,7 @@ export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery):
   const asked = able.slice(0, MAX_ASKED);
   const share = Math.max(1 / Math.max(1, asked.length), LEAST_SHARE);
   const limit = Math.ceil((query.counts ? MAX_ROWS : MAX_REQUESTS) * share);
-  // An agent subscribes with its first request, which it only keeps if the tap is open already.
+  // Also poll agents that have not subscribed yet: they record their first request only if the tap is already open.
   const bystanders = chosen
     .filter((watcher) => watcher.can("tap") && !uses(query, watcher.hello, watcher.subscriptions))
     .slice(0, query.counts ? 0 : MAX_ASKED - asked.length);
@@ -88,7 +88,7 @@ function uses(
   subscribed: { has(key: ServiceKey): boolean },
 ): boolean {
   const key = serviceKey(namespace, service);
-  // Counts are those of callers.
+  // Request counts come only from calling agents.
   return service === "" || subscribed.has(key) || (!counts && served.includes(key));
 }
 
@@ -109,7 +109,7 @@ async function pollAgent(
   return { ...tapped, requests, agentIds: [agentId], gaps: [] };
 }
 
-/** They go on sending requests without a control plane. */
+/** Reports disconnected agents as gaps, because they keep sending requests without a control plane. */
 function lostAgents({ replicaId, watches }: OwnAgentsOptions, query: TapQuery): TapBatch[] {
   return watches
     .lostAgents()

@@ -19,7 +19,7 @@ export interface TapAccessOptions {
   readonly replica: RegistryReplica;
 }
 
-/** Taps for callers with the right. Each poll is judged, so a tap ends with its right. */
+/** Creates the tap API. Each poll is authorized, so a tap ends when its caller loses the right. */
 export function tapAccess(
   { guard, clock, log, replica }: TapAccessOptions,
   pollEverywhere: (query: TapQuery) => Promise<TapBatch>,
@@ -32,7 +32,7 @@ export function tapAccess(
       const key = serviceKey(namespace, service);
       if (service === "") guard.allowAll(caller, "tap", namespace);
       else guard.allow(caller, "tap", key);
-      // With the caller in it, no other identity can take the requests of this tap.
+      // The id includes the caller's name, so that no other identity can read this tap's requests.
       const tapId = hash64(`${caller.name} ${query.tapId}`).toString(36);
       const target = `${namespace || "*"}/${service || "*"}`;
       const batch = await open.paced(tapId, target, (isNew) => {

@@ -25,7 +25,7 @@ beforeEach(async () => {
   await cluster.pass(5_000, 50);
 });
 
-/** An agent that calls `orders`, and has a request for every question. */
+/** Connects an agent that answers every tap poll with one request. `calling()` subscribes it to `orders`. */
 function agentAt(plane: ControlPlane, agentId: string, hello: Partial<WatchHello> = {}) {
   const about = { isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1", peer: "p" };
   const nothing = (): void => undefined;
@@ -78,7 +78,7 @@ async function ended<T>(running: Promise<T>): Promise<T> {
 const poll = (query: Partial<TapQuery> = {}): Promise<TapBatch> => ended(start(query));
 const gaps = async (): Promise<string[]> => (await poll()).gaps.map(({ message }) => message);
 
-test("a look has the callers and the servers of all replicas, or one of them", async () => {
+test("a tap poll returns requests from calling and serving agents at all replicas, or from one chosen agent", async () => {
   agentAt(one, "a").calling();
   const refused = aTappedRequest({ outcome: "refused", refusedBy: "access" });
   agentAt(two, "b", { served: ["default/orders"] }).answer = { requests: [refused] };
@@ -88,7 +88,7 @@ test("a look has the callers and the servers of all replicas, or one of them", a
   expect((await poll({ agentId: "b" })).agentIds).toEqual(["b"]);
 });
 
-test("counts are the sums of the callers of all replicas", async () => {
+test("tap counts are summed over the calling agents of all replicas", async () => {
   agentAt(one, "a").calling().answer = { services: [aTappedService({ "o-1": 10 })] };
   agentAt(two, "b").calling().answer = { services: [aTappedService({ "o-1": 5, "o-2": 1 })] };
   expect((await poll({ service: "", counts: true })).services).toMatchObject([
@@ -96,7 +96,7 @@ test("counts are the sums of the callers of all replicas", async () => {
   ]);
 });
 
-test("an agent that does not call the service yet is asked, but neither listed nor missed", async () => {
+test("an agent that does not call the service yet is polled, but neither listed nor reported as a gap", async () => {
   agentAt(one, "a").calling();
   const [idle, silent] = [agentAt(two, "idle"), agentAt(two, "silent")];
   idle.answer = {};
@@ -105,7 +105,7 @@ test("an agent that does not call the service yet is asked, but neither listed n
   expect(idle.questions).toMatchObject([{ query: { namespace: "default", service: "orders" } }]);
 });
 
-test("agents that cannot be seen are named", async () => {
+test("a tap reports the agents that it cannot observe", async () => {
   const old = agentAt(one, "old", { capabilities: [] }).calling();
   agentAt(two, "silent").calling().answer = undefined;
   agentAt(two, "full").calling().answer = { problem: "it has 20 taps already" };
@@ -119,7 +119,7 @@ test("agents that cannot be seen are named", async () => {
   expect(old.questions).toEqual([]);
 });
 
-test("a partition is a gap for as long as it lasts", async () => {
+test("a tap reports a partition as a gap for as long as it lasts", async () => {
   agentAt(two, "b").calling();
   cluster.network.partition(["one"], ["two"]);
   one.replica.register(anInput());
@@ -133,14 +133,14 @@ test("a partition is a gap for as long as it lasts", async () => {
   expect((await gaps()).join()).not.toContain("replica");
 });
 
-test("a replica that has just started says that its agents may be missing", async () => {
+test("a tap reports that agents may be missing at a replica that has just started", async () => {
   cluster.replica("new", "new", { settleAfterMs: 30_000 });
   await cluster.pass(1_500);
   agentAt(one, "a").calling();
   expect(await gaps()).toEqual([expect.stringMatching(/^replica new has not settled/)]);
 });
 
-test("an agent cannot exceed its share of a look", async () => {
+test("an agent cannot exceed its share of a tap poll's request limit", async () => {
   const requests = Array.from({ length: 1_000 }, () => aTappedRequest());
   agentAt(one, "a").calling().answer = { requests };
   agentAt(one, "b").calling();
@@ -148,7 +148,7 @@ test("an agent cannot exceed its share of a look", async () => {
   expect([seen.requests.length, seen.leftOut]).toEqual([101, 900]);
 });
 
-test("a tap looks twice a second at most, and once at a time", async () => {
+test("a tap polls at most twice a second, and never concurrently", async () => {
   agentAt(one, "a").calling();
   const startMs = cluster.clock.nowMs();
   for (let i = 0; i < 4; i++) await poll();
@@ -158,7 +158,7 @@ test("a tap looks twice a second at most, and once at a time", async () => {
   await ended(running);
 });
 
-test("a replica has 20 taps, and those of clients that gave up end by themselves", async () => {
+test("a replica allows 20 taps, and abandoned taps expire", async () => {
   agentAt(one, "a").calling();
   await ended(Promise.all(Array.from({ length: 20 }, (_, i) => start({ tapId: `t${i}` }))));
   await expect(poll()).rejects.toMatchObject({ code: "LIMIT_REACHED" });
@@ -172,7 +172,7 @@ test.each([
   [{ service: "Or ders" }, "INVALID_ARGUMENT", "is not a name"],
   [{ tapId: "" }, "INVALID_ARGUMENT", "tap_id"],
   [{ agentId: "a b" }, "INVALID_ARGUMENT", "agent_id"],
-])("%o is refused with %s", async (query, code, text) => {
+])("the tap query %o is rejected with %s", async (query, code, text) => {
   const error = await poll(query).catch((refusal: MeshError) => refusal);
   expect(error).toMatchObject({ code, message: expect.stringContaining(text) });
 });

@@ -28,7 +28,7 @@ const REPORT = aReport({
   unavailable: 0,
 });
 
-test("replicas tell each other what their agents saw, once", async () => {
+test("replicas share their agents' traffic reports, and count each report once", async () => {
   const pair = new ReplicaPair();
   const planes = [pair.start("one"), pair.start("two")];
   await pair.pass(3_000);

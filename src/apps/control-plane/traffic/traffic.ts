@@ -16,17 +16,17 @@ import type { TrafficCodec } from "../../../ports/traffic-codec.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type { TopicPeers } from "../topic.ts";
 
-/** How often agents' reports are added up and told to the other replicas. */
+/** How often agents' reports are summed and sent to the other replicas. */
 const SHARE_MS = 1_000;
 
 type Services = Pick<Registry, "services" | "retentionMs" | "missed">;
 
-/** How replicas tell each other. */
+/** The bus and codec with which replicas exchange traffic sums. */
 export interface TrafficPeers extends TopicPeers {
   readonly codec: TrafficCodec;
 }
 
-/** The mesh's traffic during the last hour, as agents and instances see it. Replicas share sums, so that each knows everything. */
+/** The mesh's traffic of the last hour, as reported by agents and instances. Replicas exchange sums for a full view. */
 export class Traffic {
   readonly store = new TrafficStore();
   readonly clock: Clock;
@@ -38,7 +38,7 @@ export class Traffic {
   readonly #unreported = new UnreportedTraffic();
   readonly #listeners: ((sum: ServiceTraffic) => void)[] = [];
 
-  /** @param peers none for a replica that runs alone */
+  /** @param peers `undefined` for a standalone replica */
   constructor(
     clock: Clock,
     replicaId: string,
@@ -52,7 +52,7 @@ export class Traffic {
     this.#peers = peers;
   }
 
-  /** @returns how to stop */
+  /** @returns a function that stops the timers and the subscription */
   start(): () => void {
     const ends = [
       repeat(this.clock, SHARE_MS, () => this.#share()),
@@ -64,14 +64,14 @@ export class Traffic {
     };
   }
 
-  /** An agent tells what it saw since its last report. */
+  /** Records the traffic that an agent has observed since its last report. */
   reported(traffic: ServiceTraffic): void {
     this.#own.add(
       isToUnknown(traffic) ? this.store.unknown.bounded(traffic, this.clock.nowMs()) : traffic,
     );
   }
 
-  /** `listener` gets the sums of all replicas: those of callers, and those of instances. */
+  /** Calls `listener` with the traffic sums of all replicas, from both the calling and the serving side. */
   listen(listener: (sum: ServiceTraffic) => void): void {
     this.#listeners.push(listener);
   }
@@ -81,7 +81,7 @@ export class Traffic {
     return this.store.of(key, this.clock.nowMs());
   }
 
-  /** Services that are called and that only a Route defines, such as that of a gateway. */
+  /** Lists the services that receive calls but are defined only by a Route, such as a gateway's service. */
   routedOnly(): ServiceKey[] {
     const nowMs = this.clock.nowMs();
     const called = this.store
@@ -90,7 +90,7 @@ export class Traffic {
     return called.filter((key) => !this.#registry.services.has(key)).sort();
   }
 
-  /** Records what the agents of other replicas saw. @returns how to stop */
+  /** Records the traffic sums of other replicas. @returns a function that unsubscribes */
   #hear({ bus, subjects, codec, unreadable }: TrafficPeers): () => void {
     const subscription = bus.subscribe(subjects.all("traffic"), ({ payload }) => {
       const sums = codec.decode(payload);
@@ -100,7 +100,7 @@ export class Traffic {
     return () => subscription.close();
   }
 
-  /** A service's history and metric series end with it. */
+  /** Drops the history and metric series of idle services that no longer exist. */
   #forget(): void {
     const exists = (key: ServiceKey): boolean => this.#registry.services.has(key);
     this.store.forgetSilent(this.clock.nowMs(), exists, this.#registry.retentionMs);
@@ -119,7 +119,7 @@ export class Traffic {
     for (const message of codec.encode(sums)) bus.publish(subject, message);
   }
 
-  /** A service stays listed while callers still miss its instances. */
+  /** Keeps a service listed while callers still fail to find instances of it. */
   #noteMissed(sum: OutboundTraffic): void {
     const { namespace, service, hadInstances } = sum;
     const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));

@@ -4,9 +4,9 @@ export const ACK_BOUNDS_MS: readonly number[] = [
   ...[1_000, 2_500, 5_000, 10_000, 30_000],
 ];
 
-/** How long agents take to acknowledge what they are sent: counters only. */
+/** A histogram of the time that agents take to acknowledge updates. */
 export class AckTimes {
-  /** Count per bucket, not cumulative; the last one is above every bound. */
+  /** The count per bucket, not cumulative. The last bucket holds the times above every bound. */
   readonly counts = new Uint32Array(ACK_BOUNDS_MS.length + 1);
   sumMs = 0;
 

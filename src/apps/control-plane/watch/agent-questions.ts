@@ -7,7 +7,7 @@ interface Asked {
   readonly end: (answer: TapAnswer | undefined) => void;
 }
 
-/** The questions of taps that wait for their agents' answers. */
+/** Tracks the tap polls that were sent to agents and await a response. */
 export class AgentQuestions {
   readonly #clock: Clock;
   readonly #asked = new Map<number, Asked>();
@@ -23,7 +23,7 @@ export class AgentQuestions {
     question: Omit<TapQuestion, "number">,
     timeoutMs: number,
   ): Promise<TapAnswer | undefined> {
-    // Nothing is queued for a stream that does not read.
+    // Nothing is queued for a stream under backpressure.
     if (!watcher.isWritable) return Promise.resolve(undefined);
     this.#lastNumber = (this.#lastNumber + 1) >>> 0;
     const number = this.#lastNumber;

@@ -65,19 +65,19 @@ function overlapsIn(matches: readonly Match<Rule>[]): { overlaps: Overlap[]; isC
   return { overlaps, isComplete: true };
 }
 
-/** The guarding fields of a rule, as comparable text. Any fixed response keeps requests from the backends as well as another. */
+/** Serializes a rule's guard fields for comparison. All fixed responses are equal, since each blocks the backends. */
 function protectionOf({ spec }: Rule): Map<FilterField, string> {
   return new Map(
     guardsOf(spec).map((field) => [field, field === "response" ? "" : JSON.stringify(spec[field])]),
   );
 }
 
-/** A fixed response for all paths, such as a 404 page, is meant for the requests that no other rule takes. */
+/** Whether the match selects every path. A fixed response there, such as a 404 page, is a fallback and not a guard. */
 function isCatchAll({ path, conditions }: Match<Rule>): boolean {
   return path === "" && conditions.length === 0;
 }
 
-/** @param overlaps of the same two rules. @returns `undefined` if other rules take all the requests in question */
+/** @param overlaps all between the same two rules. @returns `undefined` if other rules capture all affected requests */
 function describe(overlaps: readonly Overlap[], index: ServiceRules["index"]): string | undefined {
   let doubt: string | undefined;
   for (const { guarded, rival, lost } of overlaps) {

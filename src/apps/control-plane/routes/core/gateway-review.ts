@@ -11,7 +11,7 @@ import { type EndpointsOf, namesOf } from "./review.ts";
 
 const PLACEHOLDER = /\{\{ {0,9}[\w.-]{1,64} {0,9}\}\}/g;
 
-/** Hosts of guards that no rule serves, as after a typing error. */
+/** Warns about guard hosts that no rule serves, which suggests a typo. */
 export function unservedGuards(
   { spec, index, service }: ServiceRules,
   known: EndpointsOf,
@@ -29,7 +29,7 @@ export function unservedGuards(
   );
 }
 
-/** Required scopes that contain a space, at which a token's scopes are split. */
+/** Warns about required scopes that contain a space. They never match, because a token's scopes are split at spaces. */
 export function joinedScopes({ guards, rules }: ServiceRules): string[] {
   return [...guards, ...rules].flatMap(({ name, spec: { jwt } }) =>
     [jwt, ...(jwt?.otherIssuers ?? [])].flatMap((issuer) =>
@@ -52,7 +52,7 @@ function valuesOf(required: ClaimRequirement = {}): ClaimValue[] {
     : [required];
 }
 
-/** Error pages whose statuses and locations are all taken by earlier pages. */
+/** Warns about error pages whose statuses and locations are all covered by earlier pages. */
 export function unreachablePages(
   { spec, service }: ServiceRules,
   { regExp }: SpecReaders,
@@ -76,7 +76,7 @@ export function unreachablePages(
   });
 }
 
-/** Text in error pages that looks like a placeholder, but is not replaced. */
+/** Warns about text in error pages that looks like a placeholder, but is not replaced. */
 export function unknownPlaceholders({ spec }: ServiceRules): string[] {
   return (spec.errorPages ?? []).flatMap(({ body }, i) => {
     const unknown = [...new Set(filledPage(body, 500, "").match(PLACEHOLDER))];

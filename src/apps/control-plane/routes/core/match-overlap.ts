@@ -13,16 +13,16 @@ import { literalStart, samplesOf } from "./pattern-samples.ts";
 
 type AnyMatch = Match<unknown>;
 
-/** A request that two matches both select. */
+/** A request that satisfies two route matches. */
 export interface ExampleRequest extends RouteRequest {
-  /** With its query. */
+  /** Includes the query string. */
   readonly path: string;
   readonly caller: string;
-  /** The request in one line, for people. */
+  /** A human-readable, one-line description of the request. */
   readonly text: string;
 }
 
-/** Further paths are needed only if other rules take the first ones. */
+/** The number of example paths to try. More than one is needed only if other rules capture the first. */
 const MAX_PATHS = 4;
 
 const literalStarts = new WeakMap<AnyMatch, string>();
@@ -45,7 +45,7 @@ export function mayOverlap(one: AnyMatch, other: AnyMatch): boolean {
   );
 }
 
-/** Whether `wide` is known to select every request that all of `matches` select together. */
+/** Whether `wide` is known to select every request that satisfies all of `matches`. */
 export function coversOverlap(wide: AnyMatch, matches: readonly AnyMatch[]): boolean {
   const conditions = matches.flatMap((match) => match.conditions);
   return (
@@ -55,7 +55,7 @@ export function coversOverlap(wide: AnyMatch, matches: readonly AnyMatch[]): boo
   );
 }
 
-/** Some requests that both matches select. With regular expressions, there may be none although the matches overlap. */
+/** Generates example requests that satisfy both matches. With regular expressions, it may find none despite an overlap. */
 export function examplesOf(one: AnyMatch, other: AnyMatch): ExampleRequest[] {
   const fields = [
     ...Map.groupBy(
@@ -124,7 +124,7 @@ function hasPath({ pathKind, path: own, pattern }: AnyMatch, path: string): bool
   return pattern?.test(path) ?? (pathKind === "exact" ? own === path : isUnderPrefix(own, path));
 }
 
-/** What every path of the match begins with, after a slash has been appended to the path. */
+/** Returns the literal prefix shared by all paths of the match, each taken with a trailing slash. */
 function startOf(match: AnyMatch): string {
   const known = literalStarts.get(match);
   if (known !== undefined) return known;

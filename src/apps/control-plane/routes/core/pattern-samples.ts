@@ -4,20 +4,20 @@ const TOKEN = /\\.|\[(?:\\.|[^\]\\])*\]|\((?:\?:|\?<\w+>)?|(?:[*+?]|\{\d+,?\d*\}
 
 const QUANTIFIER = /^(?:[*+?]|\{\d)/;
 
-/** In the order in which they make readable examples. */
+/** Candidate characters for examples, most readable first. */
 const CHARACTERS = [
   ..."abcdefghijklmnopqrstuvwxyz1234567890ABCDEFGHIJKLMNOPQRSTUVWXYZ/.-_~ +*()$?=:,;@%",
 ];
 
-/** Alternatives multiply, and one example is enough. */
+/** Limits the combinations of alternatives, because one matching example is enough. */
 const MAX_SAMPLES = 8;
 
-/** A few short texts that the expression probably matches. */
+/** Generates a few short strings that the regular expression probably matches. */
 export function samplesOf(source: string): string[] {
   return alternatives([...(source.match(TOKEN) ?? [])]);
 }
 
-/** Text with which every match of the expression begins. */
+/** Returns the literal prefix of every match of the regular expression. */
 export function literalStart(source: string): string {
   let depth = 0;
   for (const token of source.match(TOKEN) ?? []) {

@@ -32,7 +32,7 @@ test.each([
     ],
   ],
   ["100ms", []],
-])("a backend's own timeout of %s is named if it extends the rule's", (timeout, warnings) => {
+])("a backend's own timeout of %s causes a warning only if it exceeds the rule's timeout", (timeout, warnings) => {
   const edge = rulesOf("edge", {
     rules: [{ name: "short", timeout: "500ms", backends: [{ service: "orders" }] }],
   });
@@ -40,7 +40,7 @@ test.each([
   expect(extendedTimeouts(edge, () => orders)).toEqual(warnings);
 });
 
-test("a port that no instance has is named", () => {
+test("a backend port that no instance has causes a warning", () => {
   const endpoint = {
     ports: [{ name: "main", port: 80, protocol: "http1" }],
   } as unknown as Endpoint;
@@ -56,14 +56,14 @@ test.each([
   ["v3", "fail", 1],
   ["v1", "fail", 0],
   ["v3", undefined, 0],
-])("a backend of version %s with whenEmpty %s fails %i times", (version, whenEmpty, count) => {
+])("a backend of version %s with whenEmpty %s causes %i warnings about failing requests", (version, whenEmpty, count) => {
   const metadata = new Map([["version", "v1"]]);
   const endpoint = { state: "healthy", weight: 100, metadata, ports: [] } as unknown as Endpoint;
   const rules = rulesOf("web", { backends: [{ subset: { version } }], whenEmpty });
   expect(failingBackends(rules, () => [endpoint])).toHaveLength(count);
 });
 
-test("a rule whose only service does not exist is named", () => {
+test("a rule whose only backend service does not exist causes a warning", () => {
   const rules = rulesOf("edge", { rules: [{ name: "shop", backends: [{ service: "ordrs" }] }] });
   expect(unknownBackends(rules, () => true)).toEqual([]);
   expect(unknownBackends(rules, () => false)).toEqual([
@@ -71,7 +71,7 @@ test("a rule whose only service does not exist is named", () => {
   ]);
 });
 
-test("a group that a match lacks, and a class of another engine, are named", () => {
+test("a rewrite with a missing capture group, and a POSIX character class, cause warnings", () => {
   const matches = [{ path: { regex: "/([[:digit:]]+)" } }];
   const rules = rulesOf("edge", { rules: [{ matches, rewrite: { path: "/$1/$2" } }] });
   expect(mistakenSyntax(rules)).toEqual([
@@ -102,7 +102,7 @@ test.each([
   expect(unservedGuards(rules, () => [{} as Endpoint])).toEqual([]);
 });
 
-test("a required scope with a space is named for every issuer", () => {
+test("a required scope with a space causes a warning for each issuer", () => {
   const issuer = { issuer: "a", audiences: ["api"], jwksUri: "https://a.test/keys" };
   const otherIssuers = [
     { ...issuer, issuer: "b", requiredClaims: { scp: { anyOf: ["a", "b c"] } } },
@@ -125,7 +125,7 @@ test.each([
   expect(unreachablePages(rulesOf("edge", { errorPages }), SPEC_READERS)).toHaveLength(count);
 });
 
-test("unknown placeholders are named", () => {
+test("unknown placeholders in error pages cause a warning", () => {
   const errorPages = [
     { body: '{"a":{{status}}} {{reason}}' },
     { body: "{{ status }} {{requestId}}" },

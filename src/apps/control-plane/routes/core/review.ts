@@ -11,14 +11,14 @@ import type { XdsClientKind } from "../../../../core/xds/client-kind.ts";
 import { ignoredBy, type RoutedClient } from "../../xds/core/client-routes.ts";
 import { implies } from "./match-overlap.ts";
 
-/** What is valid in a Route, but probably not meant. */
+/** Looks up a service's endpoints for the checks below, which find valid but probably unintended Route settings. */
 
 export type EndpointsOf = (service: ServiceKey) => readonly Endpoint[] | undefined;
 
-/** Expressions that match every path. They come before all prefixes. */
+/** Regular expressions that match every path. They take precedence over all prefix matches. */
 const ANY_PATH = /^\^?\/?\.\*\$?$/;
 
-/** Matches that an earlier one always takes. Precedence puts the narrower first, so only its equals can hide it. */
+/** Warns about matches that an earlier match shadows: one with the same host and path, or a catch-all expression. */
 export function unreachable({ index }: ServiceRules): string[] {
   const catchAlls: Match<Rule>[] = [];
   const byPath = new Map<string, Match<Rule>[]>();
@@ -42,7 +42,7 @@ export function unreachable({ index }: ServiceRules): string[] {
   });
 }
 
-/** Text in rules that looks like syntax, and is none. */
+/** Warns about capture group references and regular expression syntax that are treated as literal text. */
 export function mistakenSyntax({ rules, index }: ServiceRules): string[] {
   const groups = index.matches.flatMap(({ target: { name, spec }, pattern }) => {
     const lacking = namedGroups(spec).find((number) => number > groupCount(pattern));
@@ -56,7 +56,7 @@ export function mistakenSyntax({ rules, index }: ServiceRules): string[] {
   return [...new Set(groups), ...foreign];
 }
 
-/** Filters that protect less than they seem to, or fail all requests. @param judged as for `emptyBackends` */
+/** Warns about filters that protect less than they seem to, or fail all requests. @param judged as in `emptyBackends` */
 export function looseGuards(
   rules: ServiceRules,
   known: EndpointsOf,
@@ -88,7 +88,7 @@ export function looseGuards(
   return lines;
 }
 
-/** Fields that have less effect than they seem to. */
+/** Warns about fields that have less effect than they seem to. */
 export function ineffectiveFields(
   { service, spec: route }: ServiceRules,
   known: EndpointsOf,
@@ -109,7 +109,7 @@ export function ineffectiveFields(
   return lines;
 }
 
-/** Whether all that reaches these instances is connections, which no rule takes. */
+/** Whether all ports of these instances are plain TCP, to which route rules do not apply. */
 export function isTcpOnly(endpoints: readonly Endpoint[] = []): boolean {
   return (
     endpoints.length > 0 &&
@@ -141,7 +141,7 @@ function effectOfEmpty(backend: Backend, { split }: Rule, own: ServiceKey): stri
     : "its requests fail with 503";
 }
 
-/** @param endpointsOf gives `undefined` for a service that is not to be judged */
+/** Warns about backends without a healthy instance. @param endpointsOf returns `undefined` to skip a service */
 export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
   const own = rules.spec.backends === undefined ? [] : [rules.fallback];
   const uses = [...own, ...rules.rules].flatMap((rule) => {
@@ -169,7 +169,7 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): st
   });
 }
 
-/** Ports that backends name and that none of their instances has. */
+/** Warns about backend ports that none of the backend's instances has. */
 export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
   const mirrors = rules.rules.flatMap((rule) =>
     rule.handling.mirror ? { rule, backend: rule.handling.mirror.backend } : [],
@@ -188,7 +188,7 @@ export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsOf): str
   return [...new Set(lines)];
 }
 
-/** Backends whose requests fail, although their service has healthy instances. */
+/** Warns about backends whose requests fail, although their service has healthy instances. */
 export function failingBackends(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
   const lines = backendsIn(rules).flatMap(({ rule, backend }) => {
     if (!rule.split.failsWhenEmpty || backend.status !== undefined) return [];
@@ -200,7 +200,7 @@ export function failingBackends(rules: ServiceRules, endpointsOf: EndpointsOf): 
   return [...new Set(lines), ...missingPorts(rules, endpointsOf)];
 }
 
-/** Rules that send all their requests to other services which do not exist, as after a typing error. */
+/** Warns about rules that send all requests to services that do not exist, which suggests a typo. */
 export function unknownBackends(
   { fallback, rules, service: own }: ServiceRules,
   exists: (service: ServiceKey) => boolean,
@@ -212,7 +212,7 @@ export function unknownBackends(
   });
 }
 
-/** Timeouts that a backend's own rules replace with a longer one. */
+/** Warns about timeouts that a backend's own Route overrides with a longer timeout. */
 export function extendedTimeouts(
   rules: ServiceRules,
   rulesOf: (service: ServiceKey) => ServiceRules | undefined,
@@ -244,7 +244,7 @@ const CLIENT_NAMES: Readonly<Record<XdsClientKind, string>> = {
   java: "gRPC for Java",
 };
 
-/** What these xDS clients would ignore. */
+/** Warns about the parts of the rules that these xDS clients would ignore. */
 export function ignoredParts(rules: ServiceRules, clients: readonly RoutedClient[]): string[] {
   const kinds = Map.groupBy(clients, ({ kind, takesRoutes }) => `${kind} ${takesRoutes}`);
   return [...kinds.values()].flatMap((those) => {

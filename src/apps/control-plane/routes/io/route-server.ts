@@ -5,10 +5,10 @@ import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import { serviceKeyFromWire } from "../../../../io/grpc/services/lease-keys.ts";
 import type { RouteService } from "../ports/route-service.ts";
 
-/** Of path and headers together, as in an agent. Expressions run over them. */
+/** The limit on path and headers together, as in an agent, because regular expressions run over them. */
 const MAX_HEAD_LENGTH = 64 * 1024;
 
-/** `weir.v1.RouteService`. */
+/** Implements `weir.v1.RouteService`. */
 export function routeService(routes: RouteService): GrpcService {
   const handlers: RouteServiceServer = {
     explainRoute: unary((request, { principal }) => {

@@ -6,13 +6,13 @@ import type {
 } from "../../../../gen/weir/v1/route.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 
-/** `weir.v1.RouteService`. Methods throw MeshError. */
+/** The API behind `weir.v1.RouteService`. Methods throw MeshError. */
 export interface RouteService {
   explain(
     caller: Principal,
     service: ServiceKey,
     request: ExplainRouteRequest,
   ): ExplainRouteResponse;
-  /** @param spec of a Route, as JSON */
+  /** @param spec a Route's spec as JSON */
   review(caller: Principal, service: ServiceKey, spec: string): ReviewRouteResponse;
 }

@@ -2,7 +2,7 @@ import { TapRequest, TapResponse } from "../../../../gen/weir/v1/tap.ts";
 import { batchFromWire, batchToWire } from "../../../../io/wire/tap.ts";
 import type { TapCodec } from "../ports/tap-service.ts";
 
-/** Replicas use the messages of the public call. */
+/** Replicas exchange the same protobuf messages as the public Tap RPC. */
 export const tapCodec: TapCodec = {
   encodeQuery: (query) => TapRequest.encode(query).finish(),
   decodeQuery: (bytes) => TapRequest.decode(bytes),

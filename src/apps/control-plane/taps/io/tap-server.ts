@@ -4,7 +4,7 @@ import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import { batchToWire } from "../../../../io/wire/tap.ts";
 import type { TapService } from "../ports/tap-service.ts";
 
-/** `weir.v1.TapService`. */
+/** Implements `weir.v1.TapService`. */
 export function tapService(taps: TapService): GrpcService {
   const handlers: TapServiceServer = {
     tap: unary(async (request, { principal }) => batchToWire(await taps.poll(principal, request))),

@@ -1,12 +1,12 @@
 import type { TapBatch, TapQuery } from "../../../../core/tap/tap.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 
-/** `weir.v1.TapService`, which documents it. */
+/** The API behind `weir.v1.TapService`; see the proto file for its documentation. */
 export interface TapService {
   poll(caller: Principal, query: TapQuery): Promise<TapBatch>;
 }
 
-/** What replicas send each other. Decoding throws for a damaged message. */
+/** Encodes the tap messages between replicas. Decoding throws for a malformed message. */
 export interface TapCodec {
   encodeQuery(query: TapQuery): Uint8Array;
   decodeQuery(bytes: Uint8Array): TapQuery;
