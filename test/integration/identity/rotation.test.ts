@@ -25,7 +25,7 @@ async function rotate(cluster: Cluster, step: string, own = { cert: "", key: "" 
   if (step !== "compromised") await isBack(cluster, cluster.operator);
 }
 
-/** The replica changes its own certificate a moment after the CA. */
+/** Waits until the replica serves `member`. The replica replaces its own certificate shortly after the CA changes. */
 function isBack(cluster: Cluster, member: Cluster["operator"]) {
   return waitUntil("the member is served", async () => {
     await catchUp(member);
@@ -33,7 +33,7 @@ function isBack(cluster: Cluster, member: Cluster["operator"]) {
   });
 }
 
-/** Whether OpenSSL lets each verify the other. */
+/** Whether the two identities verify each other in a TLS handshake. */
 async function trustEachOther(one: MeshIdentity, other: MeshIdentity): Promise<boolean> {
   const options = (of: MeshIdentity) => ({
     ...of.svids()[0],
@@ -59,7 +59,7 @@ async function trustEachOther(one: MeshIdentity, other: MeshIdentity): Promise<b
   return isTrusted;
 }
 
-/** An intermediate CA of OpenSSL below a root, with its chain. */
+/** Uses OpenSSL to create a root and an intermediate CA. @returns the intermediate's chain and key */
 function ownCa(constraints = "CA:TRUE,pathlen:1", more = "") {
   skipWithout("openssl");
   const folder = scratchFolder();
@@ -78,7 +78,7 @@ function ownCa(constraints = "CA:TRUE,pathlen:1", more = "") {
   return { cert: read("ca.crt") + read("root.crt"), key: read("ca.key"), alone: read("ca.crt") };
 }
 
-test("during a rotation, a member that has not heard of it talks with one that has renewed", async () => {
+test("during a rotation, a member with the old root and a renewed member trust each other", async () => {
   const cluster = await secureCluster();
   const [cutOff, renewed] = [
     await cluster.member("service", ORDERS),
@@ -103,7 +103,7 @@ test("during a rotation, a member that has not heard of it talks with one that h
   ).rejects.toThrow(/root|not signed/);
 });
 
-test("a member and a token that slept through two rotations find their way back [full]", async () => {
+test("a member and a token that missed two rotations can still renew and join [full]", async () => {
   const cluster = await secureCluster();
   const sleeper = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);
@@ -114,7 +114,7 @@ test("a member and a token that slept through two rotations find their way back 
   expect(await trustEachOther(sleeper, await cluster.joinWith(token))).toBe(true);
 });
 
-test("after a compromise nothing of the former root is renewed, and the state directory gives a new operator [full]", async () => {
+test("after a compromise, certificates of the old root cannot renew, and the state directory can issue a new operator [full]", async () => {
   const cluster = await secureCluster();
   const member = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);
@@ -127,7 +127,7 @@ test("after a compromise nothing of the former root is renewed, and the state di
   await isBack(cluster, await cluster.identityIn(join(cluster.folder, "again")));
 });
 
-test("a team's own CA is the root, and is replaced by the next one [full]", async () => {
+test("a user-supplied CA becomes the root, and can be rotated to another user-supplied CA [full]", async () => {
   const first = ownCa();
   const cluster = await secureCluster({ own: first });
   const member = await cluster.member("service", ORDERS);
@@ -151,7 +151,7 @@ test("a CA with name constraints and a long chain works with the names that it p
   await isBack(cluster, await cluster.member("service", ORDERS));
 }, 120_000);
 
-test("a CA that cannot be used is refused with the reason [full]", async () => {
+test("an unusable CA is rejected with the reason [full]", async () => {
   const cluster = await secureCluster();
   const good = ownCa();
   const refusals = [
@@ -168,7 +168,7 @@ test("a CA that cannot be used is refused with the reason [full]", async () => {
     await expect(rotate(cluster, "root", own)).rejects.toThrow(reason);
 }, 120_000);
 
-test("a root that has expired is replaced on the replica's machine, and members come back by themselves [full]", async () => {
+test("an expired root can be replaced on the replica's machine, and members recover automatically [full]", async () => {
   const key = newKey();
   const notAfterMs = Date.now() + 8_000;
   const cert = await signCertificate({
@@ -184,7 +184,7 @@ test("a root that has expired is replaced on the replica's machine, and members 
   await isBack(cluster, cluster.operator);
 }, 120_000);
 
-test("a cluster with certificates of its own keeps those clients beside its members [full]", async () => {
+test("a cluster with its own TLS certificates accepts both their clients and mesh members [full]", async () => {
   const ca = new TestCa(scratchFolder());
   const { cert: tlsCert, key: tlsKey } = ca.issue();
   const cluster = await secureCluster(

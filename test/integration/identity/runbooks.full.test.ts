@@ -12,7 +12,7 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const RUNBOOKS = fencesIn("docs/tasks/security.md", "runbook");
 
-/** Runs the page's commands in one folder, with its paths and addresses replaced by local ones. */
+/** Runs the commands of docs/tasks/security.md in one folder, with paths and addresses replaced by local ones. */
 class Site {
   readonly cwd = scratchFolder();
   readonly #nats: string;
@@ -26,7 +26,7 @@ class Site {
     this.#address = address;
   }
 
-  /** @param machine the replica whose machine it is */
+  /** Runs the named runbook, and returns its output. @param machine the replica on whose machine the commands run */
   async follow(name: string, machine = "cp-1"): Promise<string> {
     const lines = (RUNBOOKS.get(name) ?? "missing").trim().split("\n");
     let said = "";
@@ -48,7 +48,7 @@ class Site {
       return "";
     }
     if (args[0] === "server" || args[0] === "agent") return this.#serve(args, machine);
-    // A replica that has just started may not have reached NATS yet. Two commands exit with 1 for what they find.
+    // Retry, because a new replica may not have reached NATS yet. `check` and `backup` exit with 1 to report findings.
     const weir = await waitUntil(line, async () => {
       const one = this.#start(args);
       const code = await one.exited;
@@ -85,7 +85,7 @@ async function writeCa(folder: string): Promise<void> {
   writeFileSync(join(folder, "mesh-ca.key"), key);
 }
 
-test("the commands of every runbook do what the page says", async () => {
+test("the commands of every security runbook work as documented", async () => {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   onTestFinished(() => nats.stop());
   const site = new Site(nats.url, `127.0.0.1:${await freePort()}`);

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { trustFromWire } from "../../../src/io/grpc/client/identity-client.ts";
 import { replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
 
-/** A member that has heard of a rotation, and whose first address is a replica that has not. */
+/** Creates a member that knows of a rotation, and whose first address is a stale replica that does not. */
 async function afterRotation() {
   const cluster = await secureCluster();
   const [copy, folder] = [join(cluster.folder, "copy"), join(cluster.folder, "member")];
@@ -18,14 +18,14 @@ async function afterRotation() {
   return { cluster, member };
 }
 
-test("a member renews at a replica that has heard of the rotation", async () => {
+test("a member skips a stale replica, and renews at a replica that knows of the rotation", async () => {
   const { member } = await afterRotation();
   expect(member.isDue).toBe(true);
   await member.renew();
   expect(member.isDue).toBe(false);
 });
 
-test("a member takes a certificate from before the rotation only when it needs one", async () => {
+test("a member accepts a certificate from a stale replica only after its own certificate was rejected", async () => {
   const { cluster, member } = await afterRotation();
   const [former] = member.svids();
   await cluster.stop();

@@ -33,7 +33,7 @@ function holderOf(identity: KeptIdentity): string {
 }
 
 describe("a pod", () => {
-  it("is the service of its account, unless the replicas give that another role", async () => {
+  it("a pod's identity is the service named after its account, unless the replicas assign another role", async () => {
     const { pod, joinAs } = await aMesh({ kubernetesRoles: "weir/controller=operator" });
     const ids = [];
     for (const account of ["shop/orders", "weir/controller", "shop/controller"])
@@ -45,7 +45,7 @@ describe("a pod", () => {
     ]);
   });
 
-  it("on a shared account calls as that, serves as its service, and hears the kubelet's verdict", async () => {
+  it("a pod on a shared account has both the account's and its service's identity, and follows its kubelet readiness", async () => {
     const { pod, joinAs, cluster, server } = await aMesh();
     const [stock, other] = [pod("shop/default", "stock-1"), pod("shop/default", "cart-1")];
     stock.put("stock");
@@ -69,7 +69,7 @@ describe("a pod", () => {
     await until("unavailable false");
   });
 
-  it("with the role controller may copy instances and write Routes, and nothing else", async () => {
+  it("a pod with the controller role may only register instances and write Routes", async () => {
     const { pod, joinAs, cluster } = await aMesh({ kubernetesRoles: "weir/controller=controller" });
     const instance = anInstance({ address: { kind: "ip", value: "192.0.2.1" } });
     const registration = { instance, defaults: undefined, leaseToken: new Uint8Array() };
@@ -98,7 +98,7 @@ describe("a pod", () => {
     await expect(api.identity.getAuthority({})).rejects.toThrow("lacks the right inspect");
   });
 
-  it("with the role of an operator gets that identity from weir join", async () => {
+  it("a pod with the operator role gets that identity from weir join", async () => {
     const { pod, cluster } = await aMesh({ kubernetesRoles: "ci/deployer=operator" });
     const { folder, tokenFile } = pod("ci/deployer");
     const own = ["--identity", join(folder, "id"), "--server", cluster.address];
@@ -110,7 +110,7 @@ describe("a pod", () => {
     expect(asking.stdout).toContain("operator/ci.deployer");
   });
 
-  it("without an agent is a finding of weir check in a strict mesh", async () => {
+  it("a pod without an agent is reported to weir check as plaintext in a strict mesh", async () => {
     const { cluster } = await aMesh();
     const api = cluster.api();
     await api.registry.register({
@@ -125,7 +125,7 @@ describe("a pod", () => {
     expect(await seen()).toMatchObject([{ isStrict: false, plaintextCount: 1 }]);
   });
 
-  it("renews with its present token, also after a rotation, and no longer once it is gone", async () => {
+  it("a pod renews with its current token, even after a rotation, but not after the pod is deleted", async () => {
     const { pod, joinAs, cluster } = await aMesh();
     const orders = pod("shop/orders");
     const identity = await joinAs(orders);
@@ -147,7 +147,7 @@ describe("a pod", () => {
     await expect(copy.renew()).rejects.toThrow("a pod renews with its --join-token-file");
   });
 
-  it("keeps its identity through a restart while the API server is away, and renews afterwards", async () => {
+  it("a pod keeps its identity across a restart while the API server is down, and renews afterwards", async () => {
     const { pod, joinAs, server } = await aMesh();
     const orders = pod("shop/orders");
     const [{ cert }] = (await joinAs(orders)).svids();
@@ -160,7 +160,7 @@ describe("a pod", () => {
     expect(restarted.problem).toBe("");
   });
 
-  it("can be revoked alone, or with all pods of its account", async () => {
+  it("a pod can be revoked alone, or with all pods of its account", async () => {
     const { pod, joinAs, cluster } = await aMesh();
     const [first, second] = [await joinAs(pod("shop/orders")), await joinAs(pod("shop/orders"))];
     await cluster.api().identity.revoke({ name: holderOf(first), all: false, validateOnly: false });
@@ -174,14 +174,14 @@ describe("a pod", () => {
     await expect(joinAs(pod("shop/orders"))).rejects.toThrow("was revoked");
   });
 
-  it("is refused with a token for another audience, and sends none to another CA", async () => {
+  it("a pod with a token for another audience is rejected, and a pod sends no token to the wrong CA", async () => {
     const { pod, joinAs, server } = await aMesh();
     await expect(joinAs(pod("shop/orders"), "x".repeat(43))).rejects.toThrow("nothing was sent");
     expect(server.requests).toEqual([]);
     await expect(joinAs(pod("shop/orders", "pod-1", "api"))).rejects.toThrow("Kubernetes refused");
   });
 
-  it("is told when the replicas accept no accounts, or its settings are incomplete", async () => {
+  it("a pod gets a clear error if the replicas accept no service accounts, or if its settings are incomplete", async () => {
     const { pod, joinAs, cluster } = await aMesh({
       kubernetesAccounts: false,
       kubeconfig: undefined,
@@ -204,6 +204,6 @@ it.each([
     { kubernetesAccounts: true, stateDir: "s", kubernetesFounder: "a" },
     "kubernetesPinMap: is missing",
   ],
-])("a replica refuses the settings %j", (flags, message) => {
+])("a replica rejects the settings %j", (flags, message) => {
   expect(() => serverConfigFrom({ flags, env: {} })).toThrow(message);
 });

@@ -44,8 +44,8 @@ async function following(
   return { server, followed, changes, until };
 }
 
-describe("a followed kind", () => {
-  test("is listed in pages, and then watched", async () => {
+describe("following a Kubernetes resource kind", () => {
+  test("follow lists a resource kind in pages, and then watches it", async () => {
     const { server, followed, changes, until } = await following(
       Array.from({ length: 250 }, (_, i) => `p${i}`),
     );
@@ -67,7 +67,7 @@ describe("a followed kind", () => {
     expect(changes.slice(250)).toEqual(["shop/p1=broken", "shop/p2=undefined"]);
   });
 
-  test("stays whole while the server is away, and gets only the differences after a 410", async () => {
+  test("follow keeps all objects while the API server is down, and reports only the differences after a 410", async () => {
     const { server, followed, changes, until } = await following(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
@@ -86,7 +86,7 @@ describe("a followed kind", () => {
     ["a lost right", failure(403, "forbidden")],
     ["a removed kind", failure(404, "not found")],
     ["another server's 200", [200, {}] as const],
-  ])("loses nothing to %s", async (_, reply) => {
+  ])("follow loses no objects after %s", async (_, reply) => {
     const { server, followed, until } = await following(
       Array.from({ length: 101 }, (_, i) => `p${i}`),
     );
@@ -102,7 +102,7 @@ describe("a followed kind", () => {
     expect(followed.problem).toBeDefined();
   });
 
-  test("replaces a silent watch", async () => {
+  test("follow replaces a silent watch", async () => {
     const { server, followed, until } = await following(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.silenceWatches();
@@ -111,7 +111,7 @@ describe("a followed kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/a", "shop/b"]);
   });
 
-  test("is not listed again after a quiet watch, unless the server's versions went back", async () => {
+  test("follow does not relist after an idle watch, unless the server's resource versions went backwards", async () => {
     const { server, followed, until } = await following(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.endWatches();
@@ -123,7 +123,7 @@ describe("a followed kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/new"]);
   });
 
-  test("follows a restore whose versions have overtaken its own", async () => {
+  test("follow detects a restored API server whose resource versions have overtaken the client's", async () => {
     const { server, followed, until } = await following(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
@@ -135,7 +135,7 @@ describe("a followed kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/b", "shop/c"]);
   });
 
-  test("is found when it is installed later", async () => {
+  test("follow finds a resource kind that is installed later", async () => {
     const { server, followed, until } = await following(["a"], (fake) => {
       fake.intercept = () => failure(404, "not found");
     });
@@ -147,8 +147,8 @@ describe("a followed kind", () => {
   });
 });
 
-describe("a call", () => {
-  test("waits as long as a 429 asks, and gives up on a server that hangs", async () => {
+describe("a Kubernetes API request", () => {
+  test("an API request waits as long as a 429 specifies, and times out if the server hangs", async () => {
     const [server, clock] = [await aFakeApiServer(), new FakeClock()];
     const times: number[] = [];
     server.intercept = () => (times.push(clock.nowMs()) < 3 ? failure(429, "slow down") : "hang");
@@ -168,7 +168,7 @@ describe("a call", () => {
     expect((times[1] ?? 0) - (times[0] ?? 0)).toBeGreaterThanOrEqual(2_000);
   });
 
-  test("changes an object only if it is the one that the caller saw", async () => {
+  test("replace and remove fail if the object has changed since the caller read it", async () => {
     const api = (await aFakeApiServer()).client();
     const first = await api.create<KubernetesObject>(PODS, pod("a"), "shop");
     await api.patch(PODS, first.metadata, { status: { phase: "Running" } }, "status");
@@ -200,7 +200,7 @@ describe("a kubeconfig", () => {
     return api;
   }
 
-  test("has its token file read for each request", async () => {
+  test("a kubeconfig's token file is read for each request", async () => {
     const [server, folder] = [await aFakeApiServer(), scratchFolder()];
     writeFileSync(join(folder, "token"), "old\n");
     const api = opened(folder, { server: server.url }, { tokenFile: "token" });
@@ -210,7 +210,7 @@ describe("a kubeconfig", () => {
     expect(server.requests.map(({ token }) => token)).toEqual(["old", "new"]);
   });
 
-  test("has its plugin run once, and again when the token is refused", async () => {
+  test("a kubeconfig's exec plugin runs once, and again when its token is rejected", async () => {
     const [server, folder] = [await aFakeApiServer(), scratchFolder()];
     const script = `echo >> "$RUNS"; echo "{\\"status\\": {\\"token\\": \\"t$(/usr/bin/wc -l < "$RUNS")\\"}}"`;
     const env = [{ name: "RUNS", value: join(folder, "runs") }];
@@ -227,7 +227,7 @@ describe("a kubeconfig", () => {
     expect(server.requests.map(({ token }) => token)).toEqual(["t1", "t1", "t1", "t2"]);
   });
 
-  test("has its plugin's prompt shown while that waits", async () => {
+  test("the prompt of a kubeconfig's exec plugin is shown while the plugin waits", async () => {
     const [server, folder] = [await aFakeApiServer(), scratchFolder()];
     const signedIn = join(folder, "signed-in");
     const shown = vi.spyOn(process.stderr, "write").mockImplementation((text) => {
@@ -247,11 +247,11 @@ describe("a kubeconfig", () => {
     ["https://10.1.2.3:6443", "10.0.0.0/8", undefined],
     ["https://10.1.2.3:6443", "10.2.0.0/16", "http://proxy:3128"],
     ["https://127.0.0.1:6443", "", undefined],
-  ])("for %s with NO_PROXY=%s has the proxy %s", (server, NO_PROXY, proxy) => {
+  ])("the API server %s with NO_PROXY=%s uses the proxy %s", (server, NO_PROXY, proxy) => {
     expect(proxyFromEnvironment(server, { HTTPS_PROXY: "proxy:3128", NO_PROXY })).toBe(proxy);
   });
 
-  test("gives a client certificate, the CA that the server must have, and a proxy", async () => {
+  test("a kubeconfig supplies the client certificate, the server's CA and a proxy", async () => {
     const folder = scratchFolder();
     const ca = new TestCa(folder);
     const [own, client] = [ca.issue(), ca.issue({ commonName: "operator" })];
@@ -299,7 +299,7 @@ describe("a kubeconfig", () => {
     [{ server: "a" }, {}, "x", "the cluster c cannot be used: server"],
     [{ server: "https://a", "proxy-url": "ftp://b" }, {}, "x", "http, https or socks5"],
     [{ server: "https://a" }, { tokenFile: "none" }, "x", "cannot read"],
-  ])("is refused with its cause: %j %j %s", (cluster, user, context, message) => {
+  ])("an invalid kubeconfig is rejected with the reason: %j %j %s", (cluster, user, context, message) => {
     expect(() => opened(scratchFolder(), cluster, user, context)).toThrow(message);
   });
 });

@@ -27,7 +27,7 @@ async function aCluster() {
   return { server, findings };
 }
 
-test("weir check --kubernetes names missing rights, and the pods that lack the agent that they ask for", async () => {
+test("weir check --kubernetes reports missing permissions, and pods that request an agent but lack one", async () => {
   const { server, findings } = await aCluster();
   expect([await findings(""), server.requests]).toEqual([[], []]);
   expect(await findings("--kubernetes")).toEqual([
@@ -40,7 +40,7 @@ test("weir check --kubernetes names missing rights, and the pods that lack the a
   expect(await findings("--context other -n shop")).toEqual([]);
 });
 
-test("a user that may not review rights is told so, and pods are still checked", async () => {
+test("weir check --kubernetes reports that the user may not review permissions, and still checks pods", async () => {
   const { server, findings } = await aCluster();
   server.intercept = ({ method }) => (method === "POST" ? failure(403, "forbidden") : undefined);
   expect((await findings("--kubernetes")).join()).toMatch(/403: forbidden.*missed/);

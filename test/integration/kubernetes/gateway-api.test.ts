@@ -28,7 +28,7 @@ import { TestCa } from "../../support/security/certificates.ts";
 
 const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
 
-/** The controller's pauses take a hundredth of their time. */
+/** A clock that runs 100 times faster, to shorten the controller's delays. */
 const hurried: Clock = {
   nowMs: () => systemClock.nowMs() * 100,
   wallMs: () => systemClock.wallMs(),
@@ -80,7 +80,7 @@ async function aCluster() {
         required.push([...keys]),
       );
       onTestFinished(() => part.stop());
-      /** Waits until it has looked at everything several times. */
+      /** Waits for several reconciliation passes. */
       const turns = async () => {
         const from = required.length;
         await waitUntil(() => expect(required.length).toBeGreaterThan(from + 2));
@@ -90,7 +90,7 @@ async function aCluster() {
   };
 }
 
-test("CRDs that come later are served, and two controllers write nothing once all is in place", async () => {
+test("CRDs that are installed later are served, and two controllers stop writing once the state has converged", async () => {
   const { server, routes, controller, writes } = await aCluster();
   server.put(KINDS.HTTPRoute, aRoute("web", [to("a")]));
   server.intercept = ({ plural }) =>
@@ -131,7 +131,7 @@ test("CRDs that come later are served, and two controllers write nothing once al
   );
 });
 
-test("what users wrote stays, in Weir and in Kubernetes, and the status says so", async () => {
+test("the controller does not overwrite user-created Routes and Services, and reports the conflict in the status", async () => {
   const { server, routes, controller, applyRoute } = await aCluster();
   await applyRoute("a", { sticky: "ip" });
   await applyRoute("elsewhere", { managedBy: "weir.mesh/gateway in another-cluster" });
@@ -148,7 +148,7 @@ test("what users wrote stays, in Weir and in Kubernetes, and the status says so"
   );
 });
 
-test("a controller that cannot list one kind removes nothing, and names it", async () => {
+test("a controller that cannot list a resource kind removes nothing, and reports that kind", async () => {
   const { server, routes, controller, applyRoute } = await aCluster();
   await applyRoute("a", { managedBy: "weir.mesh/gateway in kubernetes" });
   server.intercept = ({ plural }) => (plural === "grpcroutes" ? failure(503, "away") : undefined);
@@ -164,7 +164,7 @@ test("a controller that cannot list one kind removes nothing, and names it", asy
   await waitUntil(async () => expect(Object.keys(await routes())).toEqual(["edge-weir-80"]));
 });
 
-test("a certificate is copied while it is usable", async () => {
+test("the controller copies a TLS Secret only while its certificate is valid", async () => {
   const { server, controller } = await aCluster();
   const ca = new TestCa(scratchFolder());
   const put = (days: number) => {
@@ -189,7 +189,7 @@ test("a certificate is copied while it is usable", async () => {
   expect(copy()).toBeUndefined();
 });
 
-test("settings that are missing or without effect are named", async () => {
+test("the controller reports missing and ineffective gateway settings", async () => {
   const flags = { gatewayReplicas: "3" };
   expect(() => controllerConfigFrom({ flags, env: {} })).toThrow(
     "has no effect without --gateway-api",

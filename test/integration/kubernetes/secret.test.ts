@@ -8,7 +8,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-test("the chart's Secret is made once", async () => {
+test("the chart's TLS Secret is created only once", async () => {
   const server = await aFakeApiServer();
   const run = async (): Promise<Record<string, string>> => {
     const args = "kubernetes-secret tls --namespace weir --host a.weir.svc";
@@ -23,7 +23,7 @@ test("the chart's Secret is made once", async () => {
   expect(certificate("tls.crt").checkHost("a.weir.svc")).toBe("a.weir.svc");
 });
 
-test("the webhook's CA returns to a configuration that was replaced", async () => {
+test("the webhook's CA bundle is restored after its configuration is replaced", async () => {
   const [server, clock] = [await aFakeApiServer(), new FakeClock()];
   const bare = { metadata: { name: "hook" }, webhooks: [{ name: "a", clientConfig: {} }] };
   const trusting = [{ webhooks: [{ name: "a", clientConfig: { caBundle: btoa("CA") } }] }];

@@ -7,7 +7,7 @@ import { systemClock } from "../../../src/io/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 
-test("a pod that follows its Service is out while that selects others", async () => {
+test("a pod with weir.mesh/while-selected is out of rotation while its Service does not select it", async () => {
   const server = await aFakeApiServer();
   const putPod = (name: string, color: string, annotations: Record<string, string>) =>
     server.put(POD, {

@@ -23,11 +23,14 @@ import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { aCaller } from "../../support/security/rights.ts";
 
-/** The controller between a real control plane and a fake API server. `test:conformance -- kubernetes-services` has a real one. */
+/**
+ * Tests the controller with a real control plane and a fake API server. `test:conformance -- kubernetes-services` uses
+ * a real API server.
+ */
 
 const EXPORTED = { "weir.mesh/export": "true" };
 
-/** Short waits are twenty times shorter, and the time can jump. */
+/** A clock that makes delays of up to 2 s twenty times shorter, and can jump forward. */
 class HastyClock implements Clock {
   #skippedMs = 0;
   #tickCount = 0;
@@ -41,7 +44,7 @@ class HastyClock implements Clock {
     });
   }
 
-  /** Lets controllers look, skips their patience, and lets them look again. */
+  /** Lets controllers reconcile, skips past their grace period, and lets them reconcile again. */
   async outlastPatience(): Promise<void> {
     for (const ms of [0, 31_000]) {
       this.#skippedMs += ms;
@@ -115,7 +118,7 @@ async function aFixture() {
   return { ...parts, aController, inWeir, inKubernetes, register, lease };
 }
 
-test("pods and machines of one service reach both lists, with two controllers at work, and nothing is copied back", async () => {
+test("two controllers sync a service's pods and machines in both directions, without copying any back", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
     await aFixture();
   kubernetes.put(SERVICE, aService("shop", { "weir.mesh/import": "true", ...EXPORTED }));
@@ -134,7 +137,7 @@ test("pods and machines of one service reach both lists, with two controllers at
   await inWeir("p1:draining p2:healthy p3:healthy vm:draining");
   await inKubernetes("192.0.2.50!");
 
-  // A new pod with the name and address of the one that ended; an operator's drain stays.
+  // A new pod reuses the name and address of the terminated pod. The operator's drain remains in effect.
   await api.registry.drain({ lease: lease("p3@kubernetes"), deadlineMs: 0 });
   kubernetes.put(SLICE, aSlice("shop-a", "p1 p3"));
   await api.registry.deregister({ lease: lease("vm") });
@@ -146,7 +149,7 @@ test("pods and machines of one service reach both lists, with two controllers at
   await inWeir("");
 });
 
-test("a controller removes what ended while none ran, and leaves another cluster's instances alone [full]", async () => {
+test("a controller removes instances that ended while no controller ran, and keeps those of another cluster [full]", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
     await aFixture();
   for (const name of ["shop", "cart"]) {
@@ -166,7 +169,7 @@ test("a controller removes what ended while none ran, and leaves another cluster
   kubernetes.put(SLICE, aSlice("shop-a", "p2 p3"));
   kubernetes.delete(SERVICE, "default/cart");
   await api.registry.deregister({ lease: lease("vm") });
-  // Of a service that Weir has never heard of.
+  // Adds a leftover slice for a service that is unknown to Weir.
   const [slice] = kubernetes.all<SliceObject>(SLICE).filter((one) => one.metadata.ownerReferences);
   const labels = { ...slice?.metadata.labels, "kubernetes.io/service-name": "old" };
   kubernetes.put(SERVICE, aService("old", EXPORTED));
@@ -183,7 +186,7 @@ test("a controller removes what ended while none ran, and leaves another cluster
   await inKubernetes("");
 });
 
-test("without the API server nothing is removed, and a control plane that lost its state gets the pods back [full]", async () => {
+test("nothing is removed while the API server is down, and pods are registered again after the control plane loses its state [full]", async () => {
   const { kubernetes, plane, clock, aController, inWeir } = await aFixture();
   kubernetes.put(SERVICE, aService("shop"));
   kubernetes.put(SLICE, aSlice("shop-a", "p1 p2"));
@@ -204,7 +207,7 @@ test("without the API server nothing is removed, and a control plane that lost i
   await inWeir("p2:healthy p3:healthy");
 });
 
-test("slices stay while the control plane is away or has not settled, and while a name does not resolve [full]", async () => {
+test("EndpointSlices are kept while the control plane is down or unsettled, and while a name does not resolve [full]", async () => {
   const { kubernetes, plane, clock, hosts, warnings, aController, inKubernetes, register } =
     await aFixture();
   kubernetes.put(SERVICE, aService("shop", EXPORTED));
@@ -225,7 +228,7 @@ test("slices stay while the control plane is away or has not settled, and while 
   await inKubernetes("192.0.2.50");
 });
 
-test("the setting creates Services and later deletes them, but never touches one that others made", async () => {
+test("exportServices creates Services and later deletes them, but never modifies a Service that others created", async () => {
   const { kubernetes, clock, warnings, aController, inKubernetes, register } = await aFixture();
   const theirs = kubernetes.put(SERVICE, aService("cart", {}));
   await register("vm", "192.0.2.50");
@@ -246,7 +249,7 @@ test("the setting creates Services and later deletes them, but never touches one
   await inKubernetes("");
 });
 
-test("a slice stays until the one that replaces it could be written [full]", async () => {
+test("an EndpointSlice is kept until its replacement has been written [full]", async () => {
   const { kubernetes, warnings, aController, inKubernetes, register, clock } = await aFixture();
   kubernetes.put(SERVICE, aService("shop", EXPORTED));
   await register("vm", "192.0.2.50");
@@ -262,7 +265,7 @@ test("a slice stays until the one that replaces it could be written [full]", asy
   await inKubernetes("2001:db8::50");
 });
 
-test("a required Service stays imported until the next controller knows what is required [full]", async () => {
+test("a required Service stays imported until a restarted controller knows which Services are required [full]", async () => {
   const { kubernetes, clock, aController, inWeir } = await aFixture();
   kubernetes.put(SERVICE, aService("shop", {}));
   kubernetes.put(SLICE, aSlice("shop-a", "p1"));
@@ -279,10 +282,10 @@ test("a required Service stays imported until the next controller knows what is 
   await inWeir("");
 });
 
-test("without a controller, the leases of a service's pods run out, but its list does not empty", () => {
+test("without a controller, the leases of a service's pods expire, but its endpoint list does not become empty", () => {
   const clock = new FakeClock();
   const { registry } = aControlPlane(clock).access;
-  // Pods came during the minute after the last renewal.
+  // The pods register during the minute after the last renewal.
   const records = Array.from({ length: 6 }, (_, i) => {
     clock.advance(10_000);
     const address = { kind: "ip", value: `192.0.2.${i + 1}` } as const;
@@ -296,7 +299,7 @@ test("without a controller, the leases of a service's pods run out, but its list
   expect([countAfter(13), countAfter(30)]).toEqual([6, 1]);
 });
 
-test("a pattern without a namespace is refused with the right form", () => {
+test("an exportServices pattern without a namespace is rejected, and the error shows the expected form", () => {
   const flags = { exportServices: "billing" };
   expect(() => controllerConfigFrom({ flags, env: {} })).toThrow("write NAMESPACE/SERVICE");
 });

@@ -10,7 +10,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-test("the webhook patches a pod that comes before its Service, and refuses what cannot work", async () => {
+test("the webhook patches a pod that is created before its Service, and rejects invalid requests", async () => {
   const ca = new TestCa(scratchFolder());
   const { cert: webhookCert, key: webhookKey } = ca.issue();
   const webhook = `127.0.0.1:${await freePort()}`;
@@ -68,6 +68,6 @@ test.each([
   [{ agentResources: "{ limits: [" }, "agent-resources"],
   [{ agentVolume: "none" }, "has no effect without --webhook"],
   [{ webhookKey: "key.pem" }, "has no effect without --webhook"],
-])("the controller refuses the settings %j", (flags, message) => {
+])("the controller rejects the settings %j", (flags, message) => {
   expect(() => controllerConfigFrom({ flags, env: {} })).toThrow(message);
 });

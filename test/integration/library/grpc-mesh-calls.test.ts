@@ -29,7 +29,7 @@ test.each([
   expect(mesh.inFlight()).toEqual({ a: 0 });
 });
 
-test("a cancelled call and one past its deadline are not in flight any more", async () => {
+test("cancelled and timed-out calls no longer count as in flight", async () => {
   const { a, mesh, client } = await oneServer();
   const answer = new Promise<string>((resolve) => {
     const call = client.start("hold", resolve);
@@ -60,7 +60,7 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])(
   },
 );
 
-test("calls that are open when their client closes end, and are counted out", async () => {
+test("calls that are open when their client closes still complete, and leave the in-flight count", async () => {
   const { a, mesh, client } = await oneServer();
   const answer = client.say("hold");
   await waitUntil("it arrived", () => a.heldCount === 1);
@@ -71,7 +71,7 @@ test("calls that are open when their client closes end, and are counted out", as
   expect(mesh.inFlight()).toEqual({ a: 0 });
 });
 
-test("a server that is killed leaves nothing in flight", async () => {
+test("no call remains in flight after its server is killed", async () => {
   const { a, mesh, client } = await oneServer();
   const answers = Array.from({ length: 3 }, () => client.say("hold"));
   const stream = client.serverStream("hold");
@@ -107,7 +107,7 @@ test("an endpoint that drains while credentials are fetched is not called", asyn
   mesh.has([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
   const before = b.callCount;
   for (const fetched of fetches.splice(0)) fetched();
-  // The one that was meant for b is picked again, and fetches its credentials again.
+  // The call that was assigned to b is picked again, and fetches its credentials again.
   await waitUntil("one waits again", () => fetches.length === 1);
   for (const fetched of fetches.splice(0)) fetched();
   expect(await Promise.all(answers)).toEqual(["a", "a"]);

@@ -4,7 +4,7 @@ import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
 
-/** Calls without a pause, side by side. */
+/** Makes calls continuously in 16 concurrent loops, and counts the responses. */
 class Load {
   readonly answers: Record<string, number> = {};
   readonly #loops: Promise<void>[];
@@ -14,7 +14,7 @@ class Load {
     this.#loops = Array.from({ length: 16 }, () => this.#call(client));
   }
 
-  /** Until the server of that name answered that many more calls. */
+  /** Waits until the server `name` has answered `more` additional calls. */
   async until(name: string, more: number): Promise<void> {
     const target = (this.answers[name] ?? 0) + more;
     await waitUntil(`${name} answers`, () => (this.answers[name] ?? 0) >= target);
@@ -34,7 +34,7 @@ class Load {
   }
 }
 
-test("under load one instance after the other drains, is killed and comes back, and no call fails", async () => {
+test("no call fails under load while instances are drained, killed and restarted one at a time", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh("least_request");
   mesh.open();
@@ -58,7 +58,7 @@ test("under load one instance after the other drains, is killed and comes back, 
   expect(mesh.upstream().stats).toMatchObject({ inFlight: 0, failed: 0 });
 });
 
-test("under load an instance is killed without a word, and calls that may be repeated do not fail", async () => {
+test("retryable calls do not fail under load when an instance is killed without a drain", async () => {
   const [a, b, c] = await echoServers("a", "b", "c");
   const mesh = new ChannelMesh("peak_ewma");
   mesh.open("default", { retryUnavailable: true });

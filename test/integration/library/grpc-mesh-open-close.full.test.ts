@@ -9,7 +9,7 @@ import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
 
-test("a client that was made before the mesh says so, and works once it is open", async () => {
+test("a gRPC client created before the mesh fails with a clear error, and works once the mesh is open", async () => {
   const [a] = await echoServers("a");
   const client = new EchoClient("weir:orders");
   expect(await client.say()).toBe("14: no mesh is open in this process: call Mesh.connect first");
@@ -23,7 +23,7 @@ test("a client that was made before the mesh says so, and works once it is open"
   expect(await client.say()).toBe("a");
 });
 
-test("after its mesh closed a client fails at once, patient calls too, until one opens again", async () => {
+test("after the mesh closes, calls fail immediately, even with waitForReady, until a mesh is open again", async () => {
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   const close = mesh.open();
@@ -44,7 +44,7 @@ test("after its mesh closed a client fails at once, patient calls too, until one
   expect(await client.say()).toBe("a");
 });
 
-test("targets name one of several meshes; those that name none take the default one", async () => {
+test("a gRPC target can name one of several meshes, and otherwise uses the default mesh", async () => {
   const [a, b] = await echoServers("a", "b");
   const [one, two] = [new ChannelMesh(), new ChannelMesh()];
   const closeOne = one.open("one");
@@ -71,7 +71,7 @@ test("targets name one of several meshes; those that name none take the default 
   expect(await early.say()).toBe("b");
 });
 
-test("a namespace and a mesh's own namespace are two services", async () => {
+test("the same service name in another namespace resolves to a different service", async () => {
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -83,7 +83,7 @@ test("a namespace and a mesh's own namespace are two services", async () => {
   expect(await answer).toMatch(/^4:/);
 });
 
-test("a service that nobody registered is named, and works once somebody did", async () => {
+test("a call to an unregistered service fails with the service's name, and works once an instance registers", async () => {
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -96,7 +96,7 @@ test("a service that nobody registered is named, and works once somebody did", a
   expect(await client.say()).toBe("a");
 });
 
-test("a service whose endpoints are all unhealthy says so", async () => {
+test("a call to a service whose endpoints are all unhealthy fails with that reason", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -111,7 +111,7 @@ test("a service whose endpoints are all unhealthy says so", async () => {
   expect(b.connectionCount).toBe(0);
 });
 
-test("without an answer of the control plane calls fail after 5 s, and work when it comes", async () => {
+test("calls fail after 5 s without a response from the control plane, and work once it responds", async () => {
   const [a] = await echoServers("a");
   const clock = new FakeClock();
   const mesh = new ChannelMesh("round_robin", clock);
@@ -126,7 +126,7 @@ test("without an answer of the control plane calls fail after 5 s, and work when
   expect(await client.say()).toBe("a");
 });
 
-test("where only draining endpoints are left, they take the calls", async () => {
+test("draining endpoints receive calls if no other endpoints remain", async () => {
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -134,7 +134,7 @@ test("where only draining endpoints are left, they take the calls", async () => 
   expect(await new EchoClient("weir:orders").tally(3)).toEqual({ a: 3 });
 });
 
-test("an endpoint that restarted at its address starts clean", async () => {
+test("an endpoint that restarts at the same address starts with no calls in flight", async () => {
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -152,13 +152,13 @@ test("an endpoint that restarted at its address starts clean", async () => {
 });
 
 test.each(["weir:Orders", "weir:orders:8080", "weir://orders", "weir:/orders", "weir:a/b/c"])(
-  "%s names no service: the client is not made",
+  "creating a client for the invalid target %s throws",
   (target) => {
     expect(() => new EchoClient(target)).toThrow(/names no service: write weir:SERVICE, /);
   },
 );
 
-test("what the user says of methods counts, with the user's durations", async () => {
+test("the user's methodConfig applies, including its timeouts", async () => {
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -171,7 +171,7 @@ test("what the user says of methods counts, with the user's durations", async ()
   expect(await client.say("hold")).toMatch(/^4: Deadline exceeded/);
 });
 
-test("a channel that went idle wakes up with the endpoints of then", async () => {
+test("an idle channel uses the current endpoints when it wakes up", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -186,7 +186,7 @@ test("a channel that went idle wakes up with the endpoints of then", async () =>
   expect(await client.say()).toBe("b");
 });
 
-test("a process whose mesh is closed ends by itself, with clients that were never closed", async () => {
+test("a process exits after its mesh is closed, even if its gRPC clients were never closed", async () => {
   const [a] = await echoServers("a");
   const script = new URL("../../support/mesh/channel-mesh-program.ts", import.meta.url);
   const child = spawn(process.execPath, [script.pathname, String(a.port)], {

@@ -4,17 +4,17 @@ import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
 
-/** Until all servers are connected to, the first calls go to those that are. */
+/** Waits until the client is connected to all servers. Before that, calls go only to the connected servers. */
 async function connected(client: EchoClient, servers: readonly { connectionCount: number }[]) {
   client.client.getChannel().getConnectivityState(true);
   await waitUntil("all are connected to", () => {
     return servers.every(({ connectionCount }) => connectionCount > 0);
   });
-  // Connected is what the server sees; the client needs its settings frame too.
+  // The servers have accepted the connections, but the client must also receive their SETTINGS frames.
   for (let i = 0; i < 2 * servers.length; i++) await client.say();
 }
 
-test("every call is balanced, not every connection", async () => {
+test("gRPC channels balance per call, not per connection", async () => {
   const servers = await echoServers("a", "b", "c");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -27,7 +27,7 @@ test("every call is balanced, not every connection", async () => {
   expect(mesh.inFlight()).toEqual({ a: 0, b: 0, c: 0 });
 });
 
-test("weights are respected, and changing them makes no connection", async () => {
+test("gRPC channels respect weights, and a weight change opens no new connection", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh("weighted_round_robin");
   mesh.open();
@@ -43,7 +43,7 @@ test("weights are respected, and changing them makes no connection", async () =>
   expect([a.connectionCount, b.connectionCount]).toEqual([1, 1]);
 });
 
-test("least_request sees the calls that start together", async () => {
+test("least_request counts calls that start concurrently", async () => {
   const servers = await echoServers("a", "b", "c");
   const mesh = new ChannelMesh("least_request_full_scan");
   mesh.open();
@@ -63,7 +63,7 @@ test("least_request sees the calls that start together", async () => {
   expect(mesh.inFlight()).toEqual({ a: 0, b: 0, c: 0 });
 });
 
-test("a removed endpoint ends its calls and its streams, and costs none", async () => {
+test("a removed endpoint completes its calls and streams, and no call fails", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -87,7 +87,7 @@ test("a removed endpoint ends its calls and its streams, and costs none", async 
   expect(mesh.idle).toEqual(["b"]);
 });
 
-test("an endpoint that drains gets no call, finishes its own, and is killed without loss", async () => {
+test("a draining endpoint receives no new calls, completes its open calls, and can be killed without failures", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -109,7 +109,7 @@ test("an endpoint that drains gets no call, finishes its own, and is killed with
   expect(await client.tally(20)).toEqual({ a: 20 });
 });
 
-test("a drain that is taken back needs no new connection", async () => {
+test("undoing a drain opens no new connection", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -123,7 +123,7 @@ test("a drain that is taken back needs no new connection", async () => {
   expect([a.connectionCount, b.connectionCount]).toEqual([1, 1]);
 });
 
-test("an instance that is killed costs only the calls that it had", async () => {
+test("killing an instance fails only the calls that were in flight there", async () => {
   const [a, b, c] = await echoServers("a", "b", "c");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -147,7 +147,7 @@ test("an instance that is killed costs only the calls that it had", async () => 
   expect(mesh.inFlight()).toEqual({ a: 0, b: 0, c: 0 });
 });
 
-test("with retries of UNAVAILABLE a kill costs nothing", async () => {
+test("with retryUnavailable, killing an instance fails no call", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open("default", { retryUnavailable: true });
@@ -164,7 +164,7 @@ test("with retries of UNAVAILABLE a kill costs nothing", async () => {
 });
 
 test.each([false, true])(
-  "all four kinds of calls go through, with retries: %s",
+  "all four gRPC call types work, with retries: %s",
   async (retryUnavailable) => {
     const [a] = await echoServers("a");
     const mesh = new ChannelMesh();
@@ -187,7 +187,7 @@ test.each([false, true])(
   },
 );
 
-test("no connection outlives its client, whatever came and went", async () => {
+test("closing a client closes all its connections, even after endpoint changes", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();

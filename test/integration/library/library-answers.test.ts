@@ -9,7 +9,7 @@ async function ask(mesh: Mesh, init: RequestInit): Promise<SeenRequest> {
   return (await (await mesh.fetch("http://echo.weir/a%20b?c=%2F#d", init)).json()) as SeenRequest;
 }
 
-test("headers arrive as the program said them, beside those that every fetch sends", async () => {
+test("mesh.fetch sends the caller's headers along with fetch's default headers", async () => {
   const mesh = await aMeshOf({ echo });
   const headers = new Headers({ "X-One": " a ", accept: "text/*", "user-agent": "mine/1" });
   headers.append("x-many", "1");
@@ -31,7 +31,7 @@ test("headers arrive as the program said them, beside those that every fetch sen
   });
 });
 
-test("every method that fetch knows, and some of the program's own", async () => {
+test("mesh.fetch supports all standard methods and custom methods", async () => {
   const mesh = await aMeshOf({ echo });
   const methods = { get: "GET", post: "POST", PUT: "PUT", delete: "DELETE", PATCH: "PATCH" };
   for (const [said, sent] of Object.entries({ ...methods, options: "OPTIONS", REPORT: "REPORT" })) {
@@ -41,7 +41,7 @@ test("every method that fetch knows, and some of the program's own", async () =>
   expect([head.status, await head.text()]).toEqual([200, ""]);
 });
 
-test("what no fetch sends is a TypeError that names it, and reaches no service", async () => {
+test("an invalid fetch request fails with a descriptive TypeError, and reaches no service", async () => {
   let count = 0;
   const mesh = await aMeshOf({ echo: () => count++ });
   const url = "http://echo.weir/";
@@ -64,12 +64,12 @@ test("what no fetch sends is a TypeError that names it, and reaches no service",
   expect([count, mesh.inFlight]).toEqual([0, 0]);
 });
 
-test("a request that contradicts itself is the program's mistake, and no endpoint's", async () => {
+test("a request with invalid framing or Expect headers fails with a TypeError, not an endpoint error", async () => {
   const mesh = await aMeshOf({ silent: () => undefined });
   const cases: readonly [Record<string, string>, string][] = [
     [{ expect: "100-continue" }, "expect header not supported"],
     [{ "transfer-encoding": "chunked" }, "invalid transfer-encoding header"],
-    // The platform's fetch words it differently in each version.
+    // The wording of this error differs between Node versions.
     [{ "content-length": "3" }, ".* content-length header"],
   ];
   for (const [headers, message] of cases) {
@@ -81,7 +81,7 @@ test("a request that contradicts itself is the program's mistake, and no endpoin
   expect(mesh.inFlight).toBe(0);
 });
 
-test("an answer is the platform's Response, and its body is read in each way", async () => {
+test("mesh.fetch returns a standard Response whose body can be read by every method", async () => {
   const mesh = await aMeshOf({
     item: (_, response) => {
       response.writeHead(201, "Made", { "content-type": "text/css", "set-cookie": ["a=1", "b=2"] });
@@ -107,7 +107,7 @@ test("an answer is the platform's Response, and its body is read in each way", a
   expect(mesh.inFlight).toBe(0);
 });
 
-test("compressed answers are unpacked, and answers without a body have none [full]", async () => {
+test("mesh.fetch decompresses responses, and returns a null body for 204, 205 and 304 [full]", async () => {
   const codings = { gzip: gzipSync("hello"), br: brotliCompressSync("hello") };
   const mesh = await aMeshOf({
     packed: ({ url }, response) => {
@@ -125,10 +125,10 @@ test("compressed answers are unpacked, and answers without a body have none [ful
   }
 });
 
-/** Sends a head and a first part, and then nothing. */
+/** Sends the headers and a first chunk, and never ends the response. */
 const endless: RequestListener = (_, response) => void response.writeHead(200).write("first");
 
-test("a request is aborted before, while and after it is answered, with the program's reason [full]", async () => {
+test("a request can be aborted before it is sent, before the response and during the body, with the caller's reason [full]", async () => {
   let closed = 0;
   let begun = 0;
   const counted =
@@ -163,7 +163,7 @@ test("a request is aborted before, while and after it is answered, with the prog
   expect(mesh.inFlight).toBe(0);
 });
 
-test("a signal without a reason, and one of a time limit, give the platform's errors [full]", async () => {
+test("a timeout signal and a signal without a reason produce the standard TimeoutError and AbortError [full]", async () => {
   const mesh = await aMeshOf({ silent: () => undefined });
   const limited = mesh.fetch("http://silent.weir/", { signal: AbortSignal.timeout(20) });
   await expect(limited).rejects.toMatchObject({ name: "TimeoutError" });
@@ -171,7 +171,7 @@ test("a signal without a reason, and one of a time limit, give the platform's er
   await expect(aborted).rejects.toMatchObject({ name: "AbortError" });
 });
 
-test("a failure on the way says what happened; one in the body has that as its cause [full]", async () => {
+test("a transport failure rejects with a MeshError, which is the cause of the error if the body fails [full]", async () => {
   const mesh = await aMeshOf({
     reset: (request) => request.socket.destroy(),
     silent: () => undefined,
@@ -198,7 +198,7 @@ test("a failure on the way says what happened; one in the body has that as its c
   await expect(sent).rejects.toThrow("the disk is gone");
 });
 
-test("a program can put the mesh's fetch in the place of its own [full]", async () => {
+test("mesh.fetch can replace the global fetch [full]", async () => {
   const mesh = await aMeshOf({ echo });
   const before = globalThis.fetch;
   globalThis.fetch = mesh.fetch;

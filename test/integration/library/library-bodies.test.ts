@@ -6,13 +6,13 @@ import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service
 const URL_OF_ECHO = "http://echo.weir/";
 const POST = { method: "POST" };
 
-/** What a service needs of a body: [type, length, text]. Without a length it comes in chunks. */
+/** A request body as the service received it. A body without a length was sent with chunked encoding. */
 type Arrived = readonly [type: string | undefined, length: string | undefined, text: string];
 
 function arrived({ headers, body }: SeenRequest): Arrived {
   const { "content-type": type, "content-length": length } = headers;
   if (length !== undefined) expect(Number(length)).toBe(Buffer.byteLength(body));
-  // Each form has another boundary, and Node 22 ends it without a line break.
+  // Normalize the form: the boundary is random, and Node 22 omits the final line break.
   const boundary = /boundary=(.*)/.exec(type ?? "")?.[1] ?? "no boundary";
   const text = body
     .replaceAll(boundary, "B")
@@ -43,7 +43,7 @@ const ended = () => {
   return stream;
 };
 
-/** A stream as Node had them before version 4: events and `pipe`, nothing to iterate over. */
+/** A legacy stream, as before Node 4: it has events and `pipe`, but is not iterable. */
 function oldStream(): Stream {
   const stream = Object.assign(new Stream(), { readable: true, pause() {}, resume() {} });
   setImmediate(() => {
@@ -93,7 +93,7 @@ test("fetch sends each kind of body with its type and its length", async () => {
   }
 });
 
-test("fetch takes a Request of the platform and of undici, also as options and with others", async () => {
+test("mesh.fetch accepts a native or undici Request, as the input, as the options, or with overriding options", async () => {
   const mesh = await aMeshOf({ echo });
   const init = { method: "PUT", headers: { "x-a": "1" }, body: "one item" };
   const made = () => new Request(`${URL_OF_ECHO}a?b`, init);
@@ -101,7 +101,7 @@ test("fetch takes a Request of the platform and of undici, also as options and w
   const answers: readonly [string, Response, Arrived][] = [
     ["of the platform", await mesh.fetch(made()), [TEXT, "known", "one item"]],
     ["of undici", await mesh.fetch(another()), [TEXT, "known", "one item"]],
-    // The platform reads the options' body as a stream, and so do we.
+    // Like the native fetch, mesh.fetch reads the body as a stream when a Request is passed as options.
     ["as options", await mesh.fetch(made().url, made()), [TEXT, undefined, "one item"]],
     [
       "of undici as options",
@@ -141,7 +141,7 @@ test("undici's request sends each kind of body with its type and its length", as
   }
 });
 
-test("a stream goes out with the length that the program gives it", async () => {
+test("a stream body is sent with the caller's Content-Length", async () => {
   const mesh = await aMeshOf({ echo });
   const headers = { "content-length": "5" };
   const { dispatcher } = mesh;

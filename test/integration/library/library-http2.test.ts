@@ -55,7 +55,7 @@ const echo: Serve = (stream, headers) => {
   });
 };
 
-/** Node's `close` would send END_STREAM before the reset. */
+/** Resets the stream. Node's `close` is unsuitable, because it sends END_STREAM before the reset. */
 function cancel(stream: ServerHttp2Stream): void {
   addAbortSignal(AbortSignal.abort(), stream);
 }
@@ -79,7 +79,7 @@ test.each(["http2", "grpc"] as const)(
   },
 );
 
-test("headers of HTTP/1.1 are left out, and cost no connection", async () => {
+test("HTTP/1.1 connection headers are dropped from HTTP/2 requests without breaking the connection", async () => {
   const { dispatcher } = await meshOf([echo]);
   const headers = ["Connection", "close", "TE", "gzip, trailers", "ETag", "a", "etag", "b"];
   const { body } = await request(ORDERS, { dispatcher, headers });
@@ -102,7 +102,7 @@ test("bodies stream in both directions at once", async () => {
   expect(seen).toEqual(["first", "second"]);
 });
 
-test("a response that is read late is whole, and has its trailers", async () => {
+test("an HTTP/2 response that is read late is complete, and has its trailers", async () => {
   const closed = Promise.withResolvers<void>();
   const { dispatcher } = await meshOf([
     (stream, headers) => {
@@ -120,7 +120,7 @@ test("a response that is read late is whole, and has its trailers", async () => 
   expect(trailers).toMatchObject({ checksum: "abc" });
 });
 
-test("a response whose end undici drops unnoticed is an error [full]", async () => {
+test("an HTTP/2 response fails with an error if undici silently drops its last data [full]", async () => {
   const { dispatcher } = await meshOf([
     (stream) => {
       stream.respond({}, { waitForTrailers: true });
@@ -144,7 +144,7 @@ test("a response whose end undici drops unnoticed is an error [full]", async () 
   await expect(body.bytes()).rejects.toThrow("cannot tell whether an HTTP/2 response is whole");
 });
 
-test("a response that precedes the end of the upload is whole, and the upload is released [full]", async () => {
+test("a response that arrives before the upload ends is complete, and the upload stream is destroyed [full]", async () => {
   const closed = Promise.withResolvers<void>();
   const { dispatcher } = await meshOf([
     (stream, headers) => {
@@ -184,7 +184,7 @@ test.each<[string, (stream: ServerHttp2Stream, socket?: Socket) => unknown]>([
   ["NO_ERROR", (stream) => stream.destroy()],
   ["INTERNAL_ERROR", (stream) => stream.destroy(new Error("broken"))],
   ["a closed connection", (_, socket) => socket?.destroy()],
-])("a response that is cut by %s fails, although it has no length [full]", async (_, cut) => {
+])("a response that is truncated by %s fails, even without a Content-Length [full]", async (_, cut) => {
   const arrived = Promise.withResolvers<ServerHttp2Stream>();
   const { dispatcher, sockets } = await meshOf([
     (stream) => {
@@ -198,7 +198,7 @@ test.each<[string, (stream: ServerHttp2Stream, socket?: Socket) => unknown]>([
 });
 
 test.each(["aborted", "broken", "short"])(
-  "an upload that is %s is cancelled, never ended, and its connection stays [full]",
+  "an upload that is %s is cancelled instead of ended, and its connection stays open [full]",
   async (how) => {
     const arrived = Promise.withResolvers<ServerHttp2Stream>();
     const { mesh, dispatcher, sockets } = await meshOf([
@@ -246,7 +246,7 @@ test.each([
   ["resets", "PUT", resets, ["sent", "sent"]],
   ["resets", "POST", resets, ["ENDPOINT_FAILED", "sent"]],
 ])(
-  "beside an instance that %s, two of %s end as is safe [full]",
+  "if one of two instances %s streams, %s requests are retried only when that is safe [full]",
   async (_, method, serve, expected) => {
     const { mesh } = await meshOf([serve, echo]);
     const send = () =>
@@ -258,7 +258,7 @@ test.each([
   },
 );
 
-test("a POST that a GOAWAY excludes is sent again, and the one before it finishes [full]", async () => {
+test("a POST that a GOAWAY excludes is retried, and the earlier request completes [full]", async () => {
   const first = Promise.withResolvers<ServerHttp2Stream>();
   let seen = 0;
   const { mesh } = await meshOf([
@@ -289,7 +289,7 @@ test("after a timeout, requests use a new connection [full]", async () => {
   await waitUntil(() => expect(sockets[0]?.destroyed).toBe(true));
 });
 
-test("a server of HTTP/1.1 that is registered as http2 takes WebSockets, and fails requests [full]", async () => {
+test("an HTTP/1.1 server registered as http2 accepts WebSockets, but plain requests to it fail [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer((_, response) => response.end());
   new WebSocketServer({ server }).on("connection", (socket) => socket.close(1000, "hello"));

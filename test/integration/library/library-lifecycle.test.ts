@@ -26,7 +26,7 @@ async function states(address: string, service = "orders") {
   }
 }
 
-test("register keeps a lease, says how the instance is, and deregisters at the end", async () => {
+test("register holds a lease, reports the instance's health, and deregisters on close", async () => {
   const { address } = await aControlPlaneServer();
   await registered(address, "other", 9_999);
   const mesh = await aMesh(address);
@@ -40,7 +40,7 @@ test("register keeps a lease, says how the instance is, and deregisters at the e
   expect(await states(address)).toEqual(["other healthy"]);
 });
 
-test("close waits until a request of somebody else to its instance has ended", async () => {
+test("close waits until another client's request to the instance has finished", async () => {
   const { address } = await aControlPlaneServer();
   let finish = () => undefined as unknown;
   const { port } = await aServer((_, response) => {
