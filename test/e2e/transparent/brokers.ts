@@ -90,7 +90,7 @@ const natsClient = (code: string, pass = "secret") =>
 const nats = (): Subject => ({
   ...byRecipe("nats"),
   install: "",
-  // A server has a single address, so each way gets its own server.
+  // A NATS server listens on one address only, so direct and mesh clients get separate servers.
   servers: ["127.0.0.1", "10.0.0.7"].map(
     (ip) => `${findNatsServer()} --addr ${ip} --user web --pass secret`,
   ),
@@ -133,7 +133,7 @@ const socketIo = (): Subject => ({
   install: append("chat.cjs", CHAT),
   servers: ["127.0.0.1", "10.0.0.7"].map((ip) => `node chat.cjs ${ip}`),
   prelude: "",
-  // The port of an HTTP service stays open and answers with 503, so only a real client can tell.
+  // An HTTP service's port stays open and returns 503 while the server is down, so a real client must check.
   isUp: chatClient(""),
   query: chatClient('console.log(await echo("42"))'),
   hold: chatClient(HOLD),

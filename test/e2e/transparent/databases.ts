@@ -1,4 +1,4 @@
-/** The servers also listen on their machine's address, which the recipes do not need, for the direct clients. */
+/** Database test subjects. The servers also listen on their machine's address, for the direct clients only. */
 import { findPostgres } from "../../support/third-party/postgres.ts";
 import { accepts, append, byRecipe, recipe, type Subject } from "./subject.ts";
 
@@ -139,7 +139,7 @@ const redisCluster = (): Subject => ({
   install: NODES.map((n) =>
     append(`cache-${n}.conf`, forNode(recipe("settings", "cache"), n)),
   ).join(""),
-  // On one machine, a node must be told which address is its own.
+  // The nodes share one machine, so each needs an explicit source address.
   servers: NODES.map(
     (n) =>
       `redis-server cache-${n}.conf ${REDIS} --cluster-config-file nodes-${n}.conf --bind-source-addr 10.0.0.1${n}`,
@@ -178,7 +178,8 @@ export const databases = (): Subject[] => [
     "PGSSLMODE=verify-full PGSSLROOTCERT=billing-data/server.crt",
   ),
   mariadb(),
-  // An agent looks for a stopped server on loopback too, so the cluster must run whenever the single server has that port.
+  // Listed before `redis`: an agent also probes loopback for a stopped node, so the cluster must be running whenever
+  // the single server holds that port.
   redisCluster(),
   redis(),
 ];

@@ -1,4 +1,7 @@
-/** A network namespace with a strict mesh, in which the recipes' own addresses and ports are free. */
+/**
+ * The environment of the `transparent` run: a strict mesh in a network namespace, where the recipes' addresses are
+ * free.
+ */
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -9,7 +12,7 @@ import type { Stage, Started } from "../harness/stage.ts";
 export const PATIENCE_MS = 180_000;
 export const CERTIFICATE_SECONDS = 30;
 
-/** What the names mean without the mesh. */
+/** The hosts file entries for direct clients, which bypass the mesh. */
 const HOSTS = {
   "127.0.0.1": `localhost ${hostname()}`,
   "10.0.0.7": "postgres mariadb redis rabbitmq nats chat",
@@ -56,7 +59,7 @@ export async function openSite(stage: Stage) {
     { timeoutMs: PATIENCE_MS },
   );
 
-  /** A script differs between the two ways only in its hosts file, and in `$WAY`, which keeps its data apart. */
+  /** Starts a script. Direct and mesh runs differ only in the hosts file and in `$WAY`, which separates their data. */
   const start = (name: string, script: string, way: Way = "direct"): Shell => {
     const hosts = way === "direct" ? "hosts" : "web/hosts";
     const prelude = `mount --bind ${hosts} /etc/hosts || exit; exec 2>&1 </dev/null`;

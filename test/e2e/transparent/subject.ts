@@ -1,35 +1,35 @@
 import { fencesIn } from "../../support/docs/text-fences.ts";
 
-/** A client's shell script, and what it must print without the mesh, so that two equal failures do not pass. */
+/** A client's shell script and its expected output, which keeps two identical failures from passing. */
 export type Scenario = readonly [script: string, expected: RegExp];
 
-/** A server with its real clients. All texts are shell scripts. */
+/** A server under test, with its real clients. The commands are shell scripts. */
 export interface Subject {
   readonly service: string;
-  /** The commands of the agents beside its servers. */
+  /** The commands that start the servers' sidecar agents. */
   readonly agents: readonly string[];
-  /** Contains the `--upstream` flags of the application's agent. */
+  /** A command that contains the `--upstream` flags for the application's agent. */
   readonly client: string;
   readonly install: string;
-  /** Each replaces its shell, and stops on `stopSignal` (default: SIGTERM). */
+  /** The server commands. Each is run with `exec`, and stopped with `stopSignal` (default: SIGTERM). */
   readonly servers: readonly string[];
   readonly stopSignal?: NodeJS.Signals;
-  /** Repeated after the first start until it succeeds. */
+  /** A setup script that is retried after the first start until it succeeds. */
   readonly initialise?: string;
-  /** Precedes each client script. */
+  /** Shell code that is prepended to each client script. */
   readonly prelude: string;
-  /** Succeeds when a start script would consider the server up. */
+  /** A readiness check like that of a typical start script. */
   readonly isUp: string;
-  /** Prints `42`. */
+  /** A script that queries the server and prints `42`. */
   readonly query: string;
-  /** Sends `$COUNT` messages on one connection, `$GAP` seconds apart, and prints the number of answers. */
+  /** A script that sends `$COUNT` messages on one connection, `$GAP` seconds apart, and prints the reply count. */
   readonly hold: string;
-  /** Prints `connected`, and waits until the server stops. */
+  /** A scenario whose client prints `connected`, and then waits until the server stops. */
   readonly interrupted: Scenario;
   readonly scenarios: Readonly<Record<string, Scenario>>;
 }
 
-/** A code block of the manual, so that the run tests what readers see. */
+/** Returns a code block of docs/tasks/databases.md, so that the run tests the documented commands. */
 export function recipe(kind: "server" | "client" | "settings", name: string): string {
   const text = fencesIn("docs/tasks/databases.md", kind).get(name);
   if (text === undefined) throw new Error(`the manual has no ${kind} recipe for ${name}`);

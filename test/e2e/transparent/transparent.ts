@@ -21,7 +21,7 @@ const PACKAGES = [
   "openssl",
 ];
 
-/** Three certificate lifetimes, and the grace period after an expiry. */
+/** How long connections are held open: three certificate lifetimes, plus the grace period after expiry. */
 const HOLD_SECONDS = 3 * CERTIFICATE_SECONDS + 10;
 
 /** `ticks` repeats a line. `same` counts equal lines, so a client that reconnects prints two counts. */
@@ -71,7 +71,7 @@ export function transparent({ only }: Scale, say: (line: string) => void): Promi
   });
 }
 
-/** The scenarios of one program. */
+/** Runs the scenarios of one server directly and through the mesh, and compares the outputs. */
 class Trial {
   readonly #subject: Subject;
   readonly #site: Site;
@@ -122,7 +122,7 @@ class Trial {
         () => clients.every((one) => one.output().includes("connected")),
         { timeoutMs: PATIENCE_MS },
       );
-      // A client may announce its connection just before it sends the query that waits.
+      // A client may print `connected` just before it sends its blocking query.
       await sleep(1_000);
       await this.#stopServers();
     });
@@ -135,7 +135,7 @@ class Trial {
     await this.#stopServers();
   }
 
-  /** The query after the wait loop is not repeated, so it fails if the loop ends too early. */
+  /** Starts the servers, and checks that a single query succeeds as soon as the readiness check passes. */
   async #startServers(name: string, initialise = ""): Promise<void> {
     const { service, servers, prelude, query } = this.#subject;
     this.#servers = servers.map((command, i) =>
@@ -186,7 +186,7 @@ class Trial {
   }
 }
 
-/** Clients quote the address that a name resolved to, which differs by design. */
+/** Returns a client's output and exit code. Masks IP addresses, which differ between direct and mesh runs. */
 async function seenBy(client: Shell): Promise<string> {
   const exit = await Promise.race([
     client.exited,

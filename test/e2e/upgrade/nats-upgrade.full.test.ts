@@ -32,7 +32,7 @@ async function storedMessages(servers: string) {
 test
   .skipIf(![NATS_SERVER, OLD_NATS_SERVER].every((program) => findProgram(program)))
   .each(["one at a time", "all at once"])(
-  "resources survive an upgrade of NATS 2.10, %s",
+  "resources survive upgrading the NATS servers from 2.10 %s",
   async (order) => {
     await Stage.run(
       () => undefined,
@@ -70,7 +70,8 @@ test
           await addResource();
           expect(await findings()).toContain("Version 2.10.27 has known defects");
           for (const group of order === "all at once" ? [nats] : nats.map((server) => [server])) {
-            // The rolling upgrade follows docs/tasks/upgrading.md. The other order also covers the data of a crash.
+            // The rolling upgrade follows docs/tasks/upgrading.md. "all at once" kills the servers, to cover crash
+            // recovery.
             await Promise.all(
               group.map((server) => (group === nats ? server.kill() : server.shutDown())),
             );

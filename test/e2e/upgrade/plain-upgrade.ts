@@ -21,7 +21,7 @@ import { type Release, releaseAt } from "./upgrade-release.ts";
 /** How long a confirmed change may take to arrive everywhere, on a busy machine. */
 const SPREAD_LIMIT_MS = 20_000;
 
-/** Between two looks at the agents while a process is replaced. */
+/** The interval at which agents are checked while a process is replaced. */
 const POLL_EVERY_MS = 200;
 
 interface Fleet {
@@ -32,14 +32,14 @@ interface Fleet {
 }
 
 /**
- * Three replicas and two agents of the earlier release are replaced one by one under load, and back again. After each
- * replacement the mesh gets a further drain, policy or Consul registration, so that each release reads what the other stored.
+ * Upgrades three replicas and two agents one by one under load, and then downgrades them. Each replaced replica
+ * receives a drain, a policy and a Consul registration, so that each release reads the other's data.
  */
 export async function plainUpgrade(stage: Stage, earlier: Release, scale: Scale): Promise<Run> {
   const fleet = await startFleet(stage, earlier);
   const { ledger, replicas, agents } = fleet;
   const finish = startLoad(stage, scale, agents);
-  // The same order both ways: each release's agents then meet the other's replicas.
+  // Using the same order in both directions tests each release's agents against the other release's replicas.
   const order = inOrder(scale, replicas, agents);
   const shortfalls: string[] = [];
   for (const [way, release] of [
@@ -60,7 +60,7 @@ export async function plainUpgrade(stage: Stage, earlier: Release, scale: Scale)
   return finish(ledger, shortfalls);
 }
 
-/** Instances are registered by a program with the library, by the agents, and by Consul's API at each replica. */
+/** Starts the fleet. Instances register through the library, through the agents, and through each replica's Consul API. */
 async function startFleet(stage: Stage, release: Release): Promise<Fleet> {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   stage.onClose(() => nats.stop());
@@ -96,7 +96,7 @@ async function startFleet(stage: Stage, release: Release): Promise<Fleet> {
   return fleet;
 }
 
-/** A registration, a drain and a policy at the replica that was just replaced. */
+/** Makes a registration, a policy change and a drain at the replica that was just replaced. */
 async function change(fleet: Fleet, replica: UpgradedReplica, name: string): Promise<void> {
   const { ledger } = fleet;
   await ledger.registerWithConsul(replica, name);
@@ -114,7 +114,7 @@ async function missingAnywhere({ ledger, replicas, agents }: Fleet): Promise<[st
   return lists.flatMap(([id, missing]) => missing.map((what): [string, string] => [what, id]));
 }
 
-/** Waits until every process knows the latest changes. What does not arrive is lost. */
+/** Waits until every process has the latest changes. Changes that do not arrive are recorded as lost. */
 async function spread(fleet: Fleet): Promise<void> {
   const isEverywhere = async () =>
     (await missingAnywhere(fleet)).every(([what]) => fleet.ledger.lost.has(what));
@@ -123,13 +123,13 @@ async function spread(fleet: Fleet): Promise<void> {
   );
 }
 
-/** No waiting: a replica that says that it has settled must know everything. */
+/** Records all missing state as lost, without waiting, because a settled replica must have all state. */
 async function audit(fleet: Fleet, when: string): Promise<void> {
   for (const [what, id] of await missingAnywhere(fleet))
     fleet.ledger.lose(what, `missing at ${id} ${when}`);
 }
 
-/** Also counts what an agent loses for a moment only. */
+/** Polls the agents during `step`, so that even a brief loss of state is recorded. */
 async function watchingAgents(
   { ledger, agents }: Fleet,
   when: string,
@@ -140,7 +140,7 @@ async function watchingAgents(
     for (const agent of agents) {
       const { admin } = agent;
       const missing = await ledger.missingAtAgent(agent).catch((error: unknown) => {
-        // The process that was asked has just been replaced.
+        // Ignores the error if the queried process has just been replaced.
         if (agent.admin !== admin) return [];
         throw error;
       });
@@ -154,7 +154,7 @@ interface Members {
   readonly waiting: readonly { readonly replicaIds: readonly string[] }[];
 }
 
-/** An upgraded replica says which others its features wait for. */
+/** Checks that an upgraded replica lists the older replicas that block its new features. */
 async function waitingShortfalls(
   replica: UpgradedReplica,
   replicas: readonly UpgradedReplica[],
@@ -162,7 +162,7 @@ async function waitingShortfalls(
   const { members, waiting } = await ask<Members>(replica.admin, "/members");
   const older = replicas.slice(replicas.indexOf(replica) + 1).map(({ id }) => id);
   const [own, ...others] = members.map(({ capabilities }) => capabilities.join());
-  // A checkout of the same release lacks nothing.
+  // If both builds have the same capabilities, no feature is blocked.
   const expected = others.every((list) => list === own) ? [] : older;
   const named = [...new Set(waiting.flatMap(({ replicaIds }) => replicaIds))];
   return named.join() === expected.join()

@@ -19,18 +19,18 @@ import type { Release } from "./upgrade-release.ts";
 
 const SLOW_MS = 2_000;
 
-/** Of the service; each server has an instance of both. */
+/** The service's versions. Each serving agent has one instance of each. */
 const VERSIONS = ["v1", "v2"];
 
 export class SecuredFleet {
   readonly stage: Stage;
   readonly replicas: UpgradedReplica[] = [];
-  /** Agents of `web`, which the load goes through. */
+  /** The agents of `web`, through which the load is sent. */
   readonly callers: UpgradedAgent[] = [];
   /** Agents with the instances of the service. */
   readonly servers: UpgradedAgent[] = [];
   readonly instanceIds: string[] = [];
-  /** Whose command the operator uses. */
+  /** The release whose CLI the operator uses. */
   release: Release;
   #bearer: string | undefined;
 
@@ -39,7 +39,7 @@ export class SecuredFleet {
     this.release = release;
   }
 
-  /** As docs/tasks/security.md describes it. */
+  /** Sets up a strict cluster as described in docs/tasks/security.md. */
   static async start(stage: Stage, release: Release): Promise<SecuredFleet> {
     const fleet = new SecuredFleet(stage, release);
     await fleet.#startReplicas();
@@ -52,7 +52,7 @@ export class SecuredFleet {
     return this.#run([...args, "--server", at.map(({ grpc }) => grpc).join()]);
   }
 
-  /** Waits until all agents have them. */
+  /** Applies the resources, and waits until all agents have received them. */
   async apply(resources: readonly object[], at?: readonly UpgradedReplica[]): Promise<void> {
     await writeFile(join(this.stage.directory, "resources.json"), JSON.stringify(resources));
     await this.weir(["apply", "-f", "resources.json", "--wait"], at);
@@ -91,7 +91,7 @@ export class SecuredFleet {
 
   async #startAgents(): Promise<void> {
     const controlPlane = this.replicas.map(({ grpc }) => grpc);
-    // The token stays in the settings, although it is used up.
+    // The join token stays in the settings after its single use.
     const agent = async (id: string, service: string, settings: object) => {
       const join = await this.weir(["token", "create", "--service", service]);
       const one = await newAgent(this.stage, id, { controlPlane, join, ...settings });
@@ -106,7 +106,7 @@ export class SecuredFleet {
       this.callers.push(await agent(id, "web", { subscribe: [SERVICE] }));
   }
 
-  /** Starts a program. @returns its entry of an agent's `instances` */
+  /** Starts an HTTP server. @returns its entry for an agent's `instances` setting */
   async #instance(agent: string, version: string): Promise<object> {
     const id = `${version}-of-${agent}`;
     const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {

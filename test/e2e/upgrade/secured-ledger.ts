@@ -1,4 +1,4 @@
-/** What was confirmed to the operator of a strict cluster during an upgrade, and whether the mesh still holds it. */
+/** Tracks the changes confirmed during the upgrade of a strict cluster, and checks that they stay in effect. */
 import { HOST, SERVICE } from "../harness/scale.ts";
 import { type Answer, httpCall } from "../nemesis/http-call.ts";
 import type { SecuredFleet } from "./secured-fleet.ts";
@@ -6,7 +6,7 @@ import { ask, type UpgradedAgent, type UpgradedReplica } from "./upgrade-process
 
 const ANSWER_LIMIT_MS = 30_000;
 
-/** The rate for the load is shared, and never reached. That of `/limited` is used up by the first request. */
+/** The load never reaches the shared `all` limit. The first request to `/limited` exhausts that path's limit. */
 const LIMITS = {
   rates: [
     { name: "all", perSecond: 20_000, shared: true },
@@ -16,7 +16,7 @@ const LIMITS = {
 
 const ACCESS = { allow: [{ callers: ["web"], methods: ["GET", "POST"] }] };
 
-/** Each with whether it holds. */
+/** Pairs of a description and whether that condition holds. */
 type Facts = [what: string, holds: boolean][];
 
 interface RolloutView {
@@ -25,13 +25,13 @@ interface RolloutView {
 }
 
 export class SecuredLedger {
-  /** By what was lost: where and when it was first missed. */
+  /** Maps each lost item to where and when it was first found missing. */
   readonly lost = new Map<string, string>();
   readonly #fleet: SecuredFleet;
   readonly #checked = new Set<string>();
-  /** Whether each is to exist, by `KIND NAME`. */
+  /** Whether each resource is expected to exist, keyed by `KIND NAME`. */
   readonly #resources = new Map<string, boolean>();
-  /** The status that each is to get. */
+  /** Bearer tokens, each with the HTTP status that a request with it must get. */
   readonly #bearers = new Map<string, { readonly token: string; readonly status: number }>();
   readonly #revoked: string[] = [];
   #stamp = "";
@@ -56,12 +56,12 @@ export class SecuredLedger {
       this.#resources.set(`${kind} ${SERVICE}`, true);
     await this.change(fleet.replicas[0] as UpgradedReplica, "first");
     const steps = Array.from({ length: 20 }, (_, at) => 5 * (at + 1));
-    // On a busy machine, latency says nothing about a version.
+    // The latency threshold is relaxed, because a busy machine distorts latency.
     const plan = [`--steps=${steps}`, "--step-time=1m", "--latency-ratio=10"];
     await fleet.weir(["rollout", "start", SERVICE, "--to", "version=v2", ...plan]);
   }
 
-  /** At that replica: replaces the Route, adds and deletes an Access and a token each, and revokes a holder. */
+  /** Makes changes at `replica`: replaces the Route, adds and deletes Access rules and tokens, and revokes a holder. */
   async change(replica: UpgradedReplica, name: string): Promise<void> {
     const weir = (...args: string[]) => this.#fleet.weir(args, [replica]);
     for (const status of [200, 401]) {
@@ -95,7 +95,7 @@ export class SecuredLedger {
     return JSON.parse(text).rollout;
   }
 
-  /** @returns what is missing now, and where */
+  /** @returns each missing item, with the id of the process that lacks it */
   async missing(): Promise<[what: string, where: string][]> {
     const { replicas, callers } = this.#fleet;
     const step = this.#step;
@@ -106,7 +106,7 @@ export class SecuredLedger {
     return lists.flatMap(([id, missing]) => missing.map((what): [string, string] => [what, id]));
   }
 
-  /** Judged by what happens to requests. @returns what is missing */
+  /** Sends requests through the agent to check that each rule is enforced. @returns the missing rules */
   async atCaller({ origin }: UpgradedAgent): Promise<string[]> {
     const send = (path: string, method = "GET") =>
       httpCall(origin + path, {
@@ -114,7 +114,7 @@ export class SecuredLedger {
         headers: { host: HOST, connection: "close" },
       });
     const { headers, text } = await send("/");
-    // Two processes share the port during a take-over, and each has a bucket.
+    // Three requests, because two processes share the port during a takeover, and each has its own token bucket.
     const limited = await Promise.all([1, 2, 3].map(() => send("/limited")));
     return this.#broken([
       [`Route ${this.#stamp}`, headers["x-stamp"] === this.#stamp],
@@ -130,7 +130,7 @@ export class SecuredLedger {
     this.#fleet.stage.note(`lost: ${what}: ${where}`);
   }
 
-  /** @param step that the rollout had reached at an earlier look */
+  /** @param step the rollout step that an earlier check observed */
   async #atReplica(replica: UpgradedReplica, step: number): Promise<string[]> {
     const fleet = this.#fleet;
     const read = async (...args: string[]) =>

@@ -12,15 +12,16 @@ import { type Release, releaseAt } from "./upgrade-release.ts";
 /** How long a confirmed change may take to arrive everywhere, on a busy machine. */
 const SPREAD_LIMIT_MS = 20_000;
 
-/** Between two looks at the callers while a process is replaced. */
+/** The interval at which callers are checked while a process is replaced. */
 const POLL_EVERY_MS = 200;
 
-/** A step of the rollout takes a minute, and starts anew when its leader ends. */
+/** The timeout for a rollout step, which takes a minute and restarts when the leader exits. */
 const STEP_LIMIT_MS = 180_000;
 
 /**
- * Three replicas and four agents of a strict cluster are replaced one by one under load, and back again, while a rollout runs.
- * Each replica that was replaced gets changes of resources and of trust, so that each release reads what the other stored.
+ * Upgrades three replicas and four agents of a strict cluster one by one under load during a rollout, and then
+ * downgrades them. Each replaced replica receives resource and credential changes, so that each release reads the
+ * other's data.
  */
 export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scale): Promise<Run> {
   const fleet = await SecuredFleet.start(stage, earlier);
@@ -30,7 +31,7 @@ export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scal
   await spread(ledger);
   stage.note("a strict cluster runs the earlier release, with a rollout");
   const finish = startLoad(stage, scale, callers);
-  // Each release's callers meet the other's servers.
+  // Interleaves callers and servers, so that each release's callers are tested against the other release's servers.
   const agents = callers.flatMap((caller, at) => [caller, ...servers.slice(at, at + 1)]);
   const order = inOrder(scale, replicas, agents);
   for (const [way, release] of [
@@ -56,7 +57,7 @@ export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scal
   return finish(ledger, problems.flat());
 }
 
-/** The release that leads now goes on with the rollout that the other one left. */
+/** Checks that the current leader advances the rollout that the other release was running. */
 async function nextStep(fleet: SecuredFleet, ledger: SecuredLedger, when: string): Promise<void> {
   const step = async () => (await ledger.rollout(fleet.replicas[0] as UpgradedReplica))?.step ?? 0;
   const former = await step();
@@ -67,7 +68,7 @@ async function nextStep(fleet: SecuredFleet, ledger: SecuredLedger, when: string
   fleet.stage.note(`the rollout is at step ${(await step()) + 1}`);
 }
 
-/** Waits until every process knows the latest changes. What does not arrive is lost. */
+/** Waits until every process has the latest changes. Changes that do not arrive are recorded as lost. */
 async function spread(ledger: SecuredLedger): Promise<void> {
   const isEverywhere = async () =>
     (await ledger.missing()).every(([what]) => ledger.lost.has(what));
@@ -76,12 +77,12 @@ async function spread(ledger: SecuredLedger): Promise<void> {
   );
 }
 
-/** No waiting: a replica that says that it has settled must know everything. */
+/** Records all missing state as lost, without waiting, because a settled replica must have all state. */
 async function audit(ledger: SecuredLedger, when: string): Promise<void> {
   for (const [what, id] of await ledger.missing()) ledger.lose(what, `missing at ${id} ${when}`);
 }
 
-/** Also counts a rule that lapses for a moment only. */
+/** Polls the callers during `step`, so that even a brief lapse of a rule is recorded. */
 async function watchingCallers(
   { callers }: SecuredFleet,
   ledger: SecuredLedger,

@@ -1,4 +1,4 @@
-/** What was confirmed to users during an upgrade, and whether the mesh still has it. */
+/** Tracks the changes confirmed during an upgrade, and checks that the mesh does not lose them. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { SERVICE } from "../harness/scale.ts";
@@ -15,13 +15,13 @@ interface AgentEndpoints {
 }
 
 export class Ledger {
-  /** By what was lost: where and when it was first missed. */
+  /** Maps each lost item to where and when it was first found missing. */
   readonly lost = new Map<string, string>();
   readonly #stage: Stage;
   readonly #instances = new Set<string>();
   readonly #drained = new Set<string>();
   readonly #policies = new Map<string, string>();
-  /** The replica that keeps each registration of Consul's API. */
+  /** The replica that owns each Consul registration, by instance id. */
   readonly #kept = new Map<string, UpgradedReplica>();
 
   constructor(stage: Stage) {
@@ -32,7 +32,7 @@ export class Ledger {
     return this.#instances.size + this.#drained.size + this.#policies.size + this.#kept.size;
   }
 
-  /** Starts the program of an instance, which the caller registers. @returns its port */
+  /** Starts an instance's HTTP server without registering it. @returns its port */
   async instance(id: string): Promise<number> {
     const server = createServer((request, response) => {
       if (request.url !== "/healthz" && this.#drained.has(id))
@@ -42,7 +42,7 @@ export class Ledger {
         .resume()
         .on("end", () => (request.url === "/slow" ? setTimeout(answer, SLOW_MS) : answer()));
     });
-    // Its own idle timeout would race with requests, whatever the mesh does.
+    // Disables the idle timeout, which would race with requests regardless of the mesh.
     server.keepAliveTimeout = 0;
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     this.#stage.onClose(() => void server.close().closeAllConnections());
@@ -58,7 +58,7 @@ export class Ledger {
     this.#kept.set(id, replica);
   }
 
-  /** Waits until the drain is SAFE: from then on, a request to the instance is a loss. */
+  /** Drains the instance and waits for SAFE. Any later request to the instance is recorded as a lost drain. */
   async drain({ admin }: UpgradedReplica, instance: string): Promise<void> {
     const answer = await ask<{ outcome: string }>(admin, "/drain", "POST", {
       service: SERVICE,

@@ -13,7 +13,7 @@ import {
 import type { Stage } from "../harness/stage.ts";
 import type { UpgradedAgent } from "./upgrade-processes.ts";
 
-/** The instances run in this process, beside the checks. */
+/** The request rate limit, because the instances and the checks share this process. */
 const MAX_REQUESTS_PER_SECOND = 400;
 
 interface Losses {
@@ -22,7 +22,7 @@ interface Losses {
   readonly size: number;
 }
 
-/** Sends requests through the agents. @returns ends that, and judges the run */
+/** Starts a load through the agents. @returns a function that stops the load and builds the run's result */
 export function startLoad(
   stage: Stage,
   scale: Scale,

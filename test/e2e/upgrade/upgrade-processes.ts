@@ -7,7 +7,7 @@ import type { Scale } from "../harness/scale.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import type { Release } from "./upgrade-release.ts";
 
-/** A restarted replica settles after its longest restored lease; the rest is patience with a busy machine. */
+/** Covers the longest restored lease, after which a restarted replica settles, plus a margin for a busy machine. */
 const START_LIMIT_MS = 90_000;
 
 const ANSWER_LIMIT_MS = 30_000;
@@ -56,13 +56,13 @@ function until(program: Program, what: string, check: () => Promise<boolean>): P
 
 export interface Replaceable {
   readonly id: string;
-  /** Of the running process. */
+  /** The admin address of the running process. */
   readonly admin: string;
-  /** Starts it, or replaces the running process, and waits until the next one may be replaced. */
+  /** Starts `release`, replacing any running process, and waits until the upgrade can safely continue. */
   run(release: Release): Promise<void>;
 }
 
-/** @returns what is replaced, in order. A small run replaces one replica and two agents, so its cluster stays mixed. */
+/** @returns the processes in upgrade order. A small run upgrades only one replica and two agents. */
 export function inOrder(
   { isSmall, upgrade }: Scale,
   replicas: readonly Replaceable[],
@@ -78,10 +78,10 @@ export interface UpgradedReplica extends Replaceable {
   readonly stateDir: string;
 }
 
-/** What a replica of a strict cluster needs. */
+/** The credentials that a replica of a strict cluster needs. */
 interface Secured {
   readonly joinToken: string | undefined;
-  /** For its admin port. It may fail until the first replica runs. */
+  /** Gets a bearer token for the admin port. May fail until the first replica runs. */
   readonly bearer: () => Promise<string>;
 }
 
@@ -126,7 +126,7 @@ export async function newReplica(
   };
 }
 
-/** @returns what it could not read of its state, or had to set aside */
+/** @returns a line for each part of the replica's stored state that was unreadable or set aside as corrupt */
 export async function storageShortfalls(
   { id, admin, stateDir }: UpgradedReplica,
   bearer?: string,
@@ -161,7 +161,7 @@ export async function newAgent(stage: Stage, id: string, settings: object): Prom
       return admin;
     },
     async run({ main }) {
-      // An admin port of its own, because on a shared one the old process may answer for the new one.
+      // Each process gets its own admin port, because on a shared port the old process might answer for the new one.
       const next = await address();
       const args = [
         "agent",

@@ -1,4 +1,4 @@
-/** Builds the command of an earlier release. */
+/** Builds the CLI of an earlier release. */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
   cpSync,
@@ -18,11 +18,11 @@ const PROGRAM = "dist/apps/cli/main.js";
 
 export interface Release {
   readonly version: string;
-  /** The script of its command. */
+  /** The path of the CLI's entry script. */
   readonly main: string;
 }
 
-/** @param main the bundled command, below the folder of its package.json */
+/** @param main the path of the bundled CLI, at `dist/apps/cli/main.js` in its package */
 export function releaseAt(main: string): Release {
   const { version } = JSON.parse(
     readFileSync(join(dirname(main), "../../../package.json"), "utf8"),
@@ -30,7 +30,7 @@ export function releaseAt(main: string): Release {
   return { version, main };
 }
 
-/** @param checkout with its packages installed; it is not changed. Default: the release in the git history, built once. */
+/** @param checkout a checkout with its packages installed, which is not modified. Default: a cached build of `commit`. */
 export function earlierRelease(
   stage: Pick<Stage, "directory" | "note">,
   commit: string,
@@ -71,7 +71,7 @@ export function checkOut(commit: string, directory: string): void {
   });
 }
 
-/** False in a shallow clone. */
+/** Whether the git history contains the commit, which a shallow clone may lack. */
 export function isInHistory(commit: string): boolean {
   return spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT }).status === 0;
 }

@@ -4,10 +4,10 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { upgrade } from "./upgrade.ts";
 
 test.for(["plain", "secured"])(
-  "a part of a %s cluster goes from an earlier release to this one and back, and nothing fails or is lost",
+  "upgrading part of a %s cluster from an earlier release and rolling it back fails no request and loses no state",
   async (only, context) => {
     context.skip(findNatsServer() === undefined, "nats-server is not installed");
-    // The notes say which release it was.
+    // Prints the progress notes, which name the earlier release.
     const say = (line: string) => void process.stdout.write(`upgrade: ${line}\n`);
     const { result, shortfalls } = await upgrade(
       { ...SMALL_SCALE, requestsPerSecond: 80, only },

@@ -5,13 +5,13 @@ import { plainUpgrade } from "./plain-upgrade.ts";
 import { securedUpgrade } from "./secured-upgrade.ts";
 import { earlierRelease, isInHistory, releaseAt } from "./upgrade-release.ts";
 
-/** Each with the commit of the release that it starts from. */
+/** The upgrade scenarios, each with the commit of the release that it starts from. */
 const PARTS = [
   { name: "plain", commit: "97a7109", run: plainUpgrade },
   { name: "secured", commit: "696fd000", run: securedUpgrade },
 ] as const;
 
-/** Goes from earlier releases to this build and back, under load. The figures are the sums of the parts. */
+/** Upgrades from earlier releases to this build and back, under load. Sums the figures of all scenarios. */
 export async function upgrade(scale: Scale, say: (line: string) => void): Promise<Run> {
   const parts = PARTS.filter(({ name }) => name === (scale.only ?? name));
   if (parts.length === 0) throw new Error("--only must be plain or secured");
