@@ -39,7 +39,7 @@ export class AgentQuestions {
     });
   }
 
-  /** Drops an answer that is late, or that this stream was not asked for. */
+  /** Delivers an agent's response. Drops it if it is late, or if the poll was sent to another stream. */
   answered(watcher: Watcher, answer: TapAnswer): void {
     const asked = this.#asked.get(answer.number);
     if (asked?.watcher === watcher) asked.end(answer);

@@ -4,7 +4,7 @@ import type { AgentState, AgentView } from "../../../ports/registry-service.ts";
 import type { LostAgent } from "./lost-agents.ts";
 import type { StreamSubscription, Watcher } from "./watcher.ts";
 
-/** An agent as operators see it. */
+/** Builds the operator-facing status of a connected agent. */
 export function agentView(watcher: Watcher, nowMs: number): AgentView {
   const { hello, subscriptions } = watcher;
   let version = 0;
@@ -39,7 +39,7 @@ export function agentView(watcher: Watcher, nowMs: number): AgentView {
   };
 }
 
-/** An agent's port on loopback answers here only when the agent runs on this machine. */
+/** Resolves an agent's address as seen from this replica; `undefined` for a loopback port on another machine. */
 function reachable(address: string, peer: string): string | undefined {
   const host = withoutPort(address);
   if (host === "") return undefined;
@@ -47,7 +47,7 @@ function reachable(address: string, peer: string): string | undefined {
   return isLoopback(address) && !isLoopback(peer) ? undefined : address;
 }
 
-/** An agent whose stream broke a moment ago. */
+/** Builds the operator-facing status of a recently disconnected agent. */
 export function lostAgentView({ hello, lostAtMs, services }: LostAgent, nowMs: number): AgentView {
   return {
     id: hello.agentId,

@@ -39,7 +39,7 @@ beforeEach(() => {
 const agentThatSaw = (seen: readonly OriginPosition[]) =>
   new TestAgent(plane, "agent", true, seen).watch();
 
-test("an agent that saw nothing elsewhere is answered at once", () => {
+test("an agent that has seen no changes at other replicas is answered at once", () => {
   expect(agentThatSaw([]).told).toEqual(["snapshot>1 +a:healthy"]);
   expect(asked).toEqual([]);
 });
@@ -62,7 +62,7 @@ test("the settled answer includes changes that arrived a moment ago", async () =
   expect(agent.told).toEqual(["snapshot>3 +a:healthy +b:healthy", "snapshot>3 +c:healthy"]);
 });
 
-test("a replica that is still behind answers unsettled, and settles when it has caught up", async () => {
+test("a replica that is still behind sends an unsettled update, and a settled update once it has caught up", async () => {
   const agent = agentThatSaw(SEEN);
   const other = agentThatSaw([]);
   await asked[0]?.answer(false);
@@ -83,17 +83,17 @@ test("changes that never arrive do not leave an agent unsettled for ever", async
   expect(agent.told).toEqual(["snapshot>1 +a:healthy unsettled", "resumed>1"]);
 });
 
-test("a service that is unsubscribed during the wait is not answered", async () => {
+test("a service that is unsubscribed while the replica catches up receives no further updates", async () => {
   const agent = agentThatSaw(SEEN);
   agent.session.unsubscribe([{ namespace: "default", service: "orders", resume: undefined }]);
   await asked[0]?.answer(true);
-  // Answered, then unsubscribed: nothing follows any more.
+  // The held subscribe and unsubscribe have both run, so no further update follows.
   const count = agent.told.length;
   plane.replica.register(anInput({ id: "b", registrationId: "r-b" as never }));
   expect(agent.told).toHaveLength(count);
 });
 
-test("a stream that ended while it waited leaves nothing behind", async () => {
+test("a stream that ends while the replica catches up leaves no watch behind", async () => {
   const agent = agentThatSaw(SEEN);
   agent.session.closed(false);
   await asked[0]?.answer(false);
@@ -102,7 +102,7 @@ test("a stream that ended while it waited leaves nothing behind", async () => {
   expect(plane.admin.status().watchCount).toBe(0);
 });
 
-test("held subscriptions count towards the limit", () => {
+test("deferred subscriptions count towards the subscription limit", () => {
   const agent = agentThatSaw(SEEN);
   const thousand = Array.from({ length: 1_000 }, (_, i) => ({
     namespace: "default",

@@ -1,25 +1,25 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { OriginPosition } from "../../../core/model/version-vector.ts";
 
-/** How long subscriptions wait for changes that their agent saw elsewhere: replicas are milliseconds apart. */
+/** How long subscriptions wait for changes that their agent saw at another replica. Normal lag is milliseconds. */
 export const CATCH_UP_MS = 2_000;
 
 /**
- * Changes that have not arrived by then are lost: their origin died with them, and no other replica has
- * them. While a replica is out of reach, the time starts again.
+ * Changes that have not arrived within this time are assumed lost with the replica that made them. The timeout restarts
+ * while any replica is unreachable.
  */
 export const GIVE_UP_MS = 30_000;
 
 /**
- * Resolves with true once this replica has received all of `seen`, and with false after the time;
- * never rejects. An origin that this replica has forgotten counts as received.
+ * Resolves with true once this replica has received all changes up to `seen`, or with false on timeout. Never rejects.
+ * An origin replica that this replica has forgotten counts as caught up.
  */
 export type WhenCaughtUp = (seen: readonly OriginPosition[], timeoutMs: number) => Promise<boolean>;
 
 /** The services that a request subscribes to. */
 type Wanted = readonly ServiceKey[] | "all";
 
-/** A stream's requests, held back until this replica has what the agent saw elsewhere. */
+/** Defers a stream's requests until this replica has the changes that the agent saw at another replica. */
 export class DeferredSubscriptions {
   #held: { readonly request: () => void; readonly wanted: Wanted }[] | undefined;
 
@@ -31,7 +31,7 @@ export class DeferredSubscriptions {
     this.#held ??= [];
   }
 
-  /** Runs a request at once, or when held requests are released. @param wanted the services that it subscribes to */
+  /** Runs a request at once, or queues it until `release`. @param wanted the services that it subscribes to */
   run(request: () => void, wanted: () => Wanted = () => []): void {
     if (this.#held === undefined) request();
     else this.#held.push({ request, wanted: wanted() });
@@ -55,7 +55,7 @@ export class DeferredSubscriptions {
     for (const { request } of held) request();
   }
 
-  /** The stream is gone, and its held requests with it. */
+  /** Discards the held requests of a closed stream. */
   drop(): void {
     this.#held = undefined;
   }

@@ -15,15 +15,15 @@ import type { StreamSubscription, Watcher } from "./watcher.ts";
 /** A watcher that acknowledges nothing for this long is disconnected, which frees its memory. */
 const MAX_SILENT_ACK_MS = 30_000;
 
-/** A large snapshot continues in the next turn of the event loop after this much: encoding it takes 40 ms. */
+/** After this many bytes, a large snapshot yields to the event loop. Encoding them takes 40 ms. */
 const CHUNK_BYTES_A_TURN = 512 * 1_024;
 
-/** Estimates the size of a list for flow control. */
+/** The typical size of an endpoint, used to estimate a list's size for flow control. */
 const USUAL_ENDPOINT_BYTES = 200;
 
 /**
- * Brings every watcher from its cursor to the present version. No watcher has a queue: one that
- * cannot take an update gets one merged delta later.
+ * Brings every watcher from its cursor to the current version. There are no queues: a watcher under backpressure
+ * receives one merged delta later.
  */
 export class FanOut {
   readonly watchers = new Set<Watcher>();
@@ -49,7 +49,7 @@ export class FanOut {
     this.#encoder = encoder;
   }
 
-  /** Most watchers are up to date, and get one write of shared bytes. @returns whether the service has watchers */
+  /** Sends a change to the service's watchers, in one shared frame where possible. @returns whether it has watchers */
   changed(view: ServiceView, before: number): boolean {
     const isWatched = this.#services.has(view.key) || (view.exists && this.#all.size > 0);
     if (!isWatched) return false;
@@ -82,14 +82,14 @@ export class FanOut {
     return true;
   }
 
-  /** Answers are complete from now on: agents may drop what is not listed. */
+  /** Notifies watchers that this replica is complete, so agents may drop unlisted endpoints. */
   completed(): void {
     inSlices(this.#clock, [...this.watchers], (watcher) => {
       if (this.watchers.has(watcher)) this.#settleFor(watcher);
     });
   }
 
-  /** This replica now has everything that the watcher's agent had seen elsewhere. */
+  /** Settles a watcher once this replica has all changes that its agent saw at other replicas. */
   caughtUp(watcher: Watcher): void {
     watcher.isBehind = false;
     this.#discovery.commit();
@@ -132,7 +132,7 @@ export class FanOut {
   }
 
   unsubscribe(watcher: Watcher, key: ServiceKey): void {
-    // Otherwise it would miss the service when that comes to exist.
+    // Ignored for a watcher of all services, which would otherwise miss the service's creation.
     if (this.#all.has(watcher)) return;
     const subscription = watcher.subscriptions.get(key);
     if (subscription !== undefined) this.#drop(watcher, subscription);
@@ -146,7 +146,7 @@ export class FanOut {
     }
   }
 
-  /** Sends what the watcher can take now: deltas, which carry drains and removals, before snapshots. */
+  /** Sends updates until the watcher's flow control stops it. Deltas, with drains and removals, go before snapshots. */
   pump(watcher: Watcher): void {
     let chunkBytes = 0;
     while (watcher.mayReceive) {
@@ -208,7 +208,7 @@ export class FanOut {
     else if (!isOurs) this.#resumeFromElsewhere(subscription, resume);
   }
 
-  /** All replicas receive the same changes: another one's set is mostly one that this replica had a moment ago. */
+  /** Resumes by digest, because a set from another replica usually equals a recent version of this replica. */
   #resumeFromElsewhere(subscription: StreamSubscription, { digest }: ResumeToken): void {
     const version = subscription.view.versionOf(digest);
     if (version === undefined) return;
@@ -225,7 +225,7 @@ export class FanOut {
     service.isJoinedByAll = view.exists;
   }
 
-  /** A stream that watches all services keeps none that it was told does not exist: it gets it again when it does. */
+  /** Drops a watch-all stream's subscription to a service reported as absent. It is re-added if the service appears. */
   #dropIfUnknown(subscription: StreamSubscription): void {
     const { watcher, view, lastSent } = subscription;
     if (!view.exists && lastSent === "settled" && this.#all.has(watcher))
@@ -243,7 +243,7 @@ export class FanOut {
   }
 }
 
-/** One watcher's cursor in one service, and where it should be. */
+/** The context for sending one subscription's next update. */
 interface Step {
   readonly subscription: StreamSubscription;
   readonly service: WatchedService;
@@ -264,7 +264,7 @@ function sendNext(step: Step): boolean {
   if (subscription.lastSent === "nothing")
     return sendNotice(step, view.size === 0 ? "absent" : "resumed");
   if (subscription.lastSent === "settled" || !step.isSettled) return false;
-  // The agent may hold more than this replica ever listed: only a full list says what to drop.
+  // The agent may hold endpoints that this replica never listed, and only a snapshot removes them.
   if (subscription.trouble?.isHeld && view.size > 0) return beginSnapshot(step);
   return sendNotice(step, view.size === 0 ? "absent" : "resumed");
 }
@@ -301,7 +301,7 @@ export function write(
   if (!watcher.sink.send(frame)) watcher.isWritable = false;
 }
 
-/** How an endpoints frame counts until it is acknowledged. */
+/** Builds the record that tracks an endpoints frame until it is acknowledged. */
 export function endpointsUpdate(version: number, chunk: number, frame: Uint8Array): Sent {
   return { type: "endpoints", version, chunk, bytes: frame.length };
 }
@@ -336,7 +336,7 @@ function sendChanges(step: Step): true {
   return true;
 }
 
-/** Names the version of this replica that equals the agent's set: deltas start from there. */
+/** Sends the local version number that matches the agent's endpoint set, as the base for the following deltas. */
 function sendFormer(step: Step): true {
   const { subscription, service, nowMs } = step;
   const { sentVersion } = subscription;

@@ -3,7 +3,7 @@ import { LOST_AGENT_MS } from "../../../core/drains/drain-barrier.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { WatchHello } from "../../../ports/watch-service.ts";
 
-/** An agent whose stream broke; it may still send requests by what it last knew. */
+/** An agent whose stream broke. It may still send requests based on its last known endpoints. */
 export interface LostAgent {
   readonly hello: WatchHello;
   readonly lostAtMs: number;
@@ -12,11 +12,11 @@ export interface LostAgent {
 
 /** Data-plane agents whose streams broke less than `LOST_AGENT_MS` ago, the oldest first. */
 export class LostAgents {
-  /** By run: see `agentRun`. */
+  /** Keyed by agent id and run id: see `agentRun`. */
   readonly #agents = new Map<string, LostAgent>();
   readonly #limit: number;
 
-  /** @param limit the oldest agent is forgotten when there are more */
+  /** @param limit the maximum number of agents; beyond it, the oldest is evicted */
   constructor(limit: number) {
     this.#limit = limit;
   }
@@ -29,7 +29,7 @@ export class LostAgents {
     if (this.#agents.size > this.#limit && oldest !== undefined) this.#agents.delete(oldest);
   }
 
-  /** Forgets an agent that came back and has now exited. Without a run id, the lost stream may belong to another process. */
+  /** Forgets an agent that reconnected and then exited. Needs a run id, because processes may share an agent id. */
   exited({ agentId, runId = "" }: WatchHello): void {
     // In a secured cluster, the server appends `@` and the caller's identity even to an empty run id.
     if (runId !== "" && !runId.startsWith("@")) this.#agents.delete(agentRun(agentId, runId));

@@ -21,14 +21,14 @@ import type { DeferredSubscriptions } from "./deferred-subscriptions.ts";
 import type { FanOut } from "./fan-out.ts";
 import type { Watcher } from "./watcher.ts";
 
-/** Shared by all open streams: each of ten thousand should hold little memory. */
+/** Dependencies shared by all open streams, to keep the memory per stream small. */
 export interface WatchContext {
   readonly clock: Clock;
   readonly discovery: FollowedServices;
   readonly fanOut: FanOut;
   readonly ackTimes: AckTimes;
   readonly questions: AgentQuestions;
-  /** Takes what agents see of their requests. Default: it is dropped. */
+  /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: ((traffic: ServiceTraffic) => void) | undefined;
   readonly limits?: LimitDivider | undefined;
   readonly closed: (watcher: Watcher, isGoodbye: boolean) => void;
@@ -39,7 +39,7 @@ export class OpenWatch implements WatchSession {
   readonly #watcher: Watcher;
   readonly #held: DeferredSubscriptions;
   readonly #context: WatchContext;
-  /** Subscriptions that were held back. Streams hold only at their start, when they have no others. */
+  /** The number of deferred subscriptions. Deferral happens only at a stream's start, before any other subscription. */
   #heldCount = 0;
   #isClosed = false;
 
@@ -102,7 +102,7 @@ export class OpenWatch implements WatchSession {
       );
     const subscription = this.#watcher.subscriptions.get(keyOf(applied));
     if (subscription?.busy === undefined) return;
-    // Only drains need the counts. Other ids are dropped, so that a client cannot fill the memory.
+    // Only drains need the counts. Other ids are dropped, so that a client cannot exhaust memory.
     const leaving = busy.length === 0 ? undefined : subscription.view.leaving();
     const counts = new Map<string, number>();
     for (const id of busy) if (leaving?.has(id)) counts.set(id, (counts.get(id) ?? 0) + 1);
@@ -132,7 +132,7 @@ export class OpenWatch implements WatchSession {
     this.#context.questions.answered(this.#watcher, answer);
   }
 
-  /** Only services that exist get statistics, because arbitrary names would fill the memory. */
+  /** Records a traffic report. Only existing services get statistics, because arbitrary names would exhaust memory. */
   #count(report: ServiceTraffic): void {
     const { discovery, traffic } = this.#context;
     const key = keyOf(report);
@@ -141,14 +141,14 @@ export class OpenWatch implements WatchSession {
       return;
     }
     const view = this.#watcher.subscriptions.get(key)?.view;
-    // A restart makes a replica forget a service without instances, while its outage goes on.
+    // A restarted replica forgets a service without instances, but the service's outage must still be counted.
     if (view && (view.exists || (report.hadInstances && findsNoInstance(report))))
       traffic?.(report);
     else if (report.unavailable > 0 && !discovery.find(key)?.exists)
       traffic?.({ ...report, isUnknown: true });
   }
 
-  /** The next report gets another answer, so none is kept for a stream that does not read. */
+  /** Sends the agent its limit shares. Skipped under backpressure, because the next report gets a new response. */
   #tell(limits: LimitShares): void {
     const { sink, isWritable } = this.#watcher;
     if (isWritable && limits.shares.length + limits.toWatch.length > 0) sink.limits?.(limits);
@@ -177,8 +177,8 @@ export class OpenWatch implements WatchSession {
   }
 
   /**
-   * Agents subscribe to every name that their clients ask for, and older ones never unsubscribe. They forget the oldest
-   * name that does not exist, and so does this end.
+   * Frees a slot by dropping the oldest subscription to a nonexistent service, as agents do themselves. Agents
+   * subscribe to every name that their clients request, and older agents never unsubscribe.
    */
   #makeRoom(): boolean {
     if (this.#context.fanOut.watchesAll(this.#watcher)) return false;

@@ -29,11 +29,11 @@ function register(plane: ControlPlane, id: string, generation = 1): void {
   clock.advance(10);
 }
 
-/** An agent's endpoints, which it takes from replica to replica. */
+/** An agent that keeps its endpoint set while it moves between replicas. */
 class MovingAgent {
   readonly set = new EndpointSet();
 
-  /** Watches there, applies what comes, and leaves. @returns what came. */
+  /** Watches at a replica, applies the updates, and disconnects. @returns a summary of each update. */
   visit(plane: ControlPlane, meanwhile: () => void = () => undefined): string[] {
     const agent = new TestAgent(plane, "mover");
     const resume = this.set.resumeToken();
@@ -49,11 +49,11 @@ class MovingAgent {
   }
 }
 
-test("the other replica has another epoch and other versions", () => {
+test("two replicas have different epochs", () => {
   expect(there.watches.epoch).not.toBe(here.watches.epoch);
 });
 
-test("an agent that holds the same set gets no endpoints, and later changes as deltas", () => {
+test("an agent that resumes at another replica with the same set gets no snapshot, and later changes as deltas", () => {
   register(here, "a");
   register(here, "b");
   // The order, the versions and the generation differ; the set does not.
@@ -69,7 +69,7 @@ test("an agent that holds the same set gets no endpoints, and later changes as d
   expect(agent.ids).toEqual(["a", "b", "c"]);
 });
 
-test("back at the first replica, an agent gets what changed meanwhile; its old version is no shortcut", () => {
+test("an agent that returns to its first replica is synchronized by its current set, not by its old version", () => {
   register(here, "a");
   register(there, "a");
   register(there, "b");
@@ -84,7 +84,7 @@ test("back at the first replica, an agent gets what changed meanwhile; its old v
   expect(agent.ids).toEqual(["a", "b"]);
 });
 
-test("an unsettled replica that knows less takes nothing away until it has settled", () => {
+test("an unsettled replica that knows fewer endpoints removes none from an agent until it has settled", () => {
   const late = aControlPlane(clock, { settleAfterMs: 5_000 });
   register(here, "a");
   register(here, "b");
@@ -98,7 +98,7 @@ test("an unsettled replica that knows less takes nothing away until it has settl
   expect(agent.ids).toEqual(["a"]);
 });
 
-test("an unsettled replica that knows nothing yet leaves everything as it is", () => {
+test("an unsettled replica that knows no endpoints yet leaves an agent's endpoints unchanged", () => {
   const empty = aControlPlane(clock, { settleAfterMs: 30_000 });
   register(here, "a");
   const agent = new MovingAgent();
@@ -107,7 +107,7 @@ test("an unsettled replica that knows nothing yet leaves everything as it is", (
   expect(agent.ids).toEqual(["a"]);
 });
 
-test("every answer has the replica's position in each origin, as of its encoding", () => {
+test("every update carries the replica's position in each origin's changes at the time of encoding", () => {
   let sequence = 3;
   const positions = () => [{ replicaId: "r2", epoch: 5, sequence }];
   const plane = aControlPlane(clock, { positions });
@@ -119,7 +119,7 @@ test("every answer has the replica's position in each origin, as of its encoding
   expect(agent.updates.map((update) => update.positions?.[0]?.sequence)).toEqual([3, 4]);
 });
 
-test("an agent that holds a recent set of this replica gets its version, and then what changed since", () => {
+test("an agent whose set matches a recent version of the replica resumes from that version with a delta", () => {
   for (const plane of [here, there]) {
     register(plane, "a");
     register(plane, "b");
@@ -137,7 +137,7 @@ test("an agent that holds a recent set of this replica gets its version, and the
   expect(agent.visit(there)).toEqual(["resumed>4"]);
 });
 
-test("a set that this replica no longer remembers is replaced by a snapshot", () => {
+test("an agent whose set matches no retained version of the replica gets a snapshot", () => {
   for (const plane of [here, there]) register(plane, "a");
   const agent = new MovingAgent();
   agent.visit(here);

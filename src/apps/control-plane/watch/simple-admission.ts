@@ -2,25 +2,25 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import { isBefore, type OriginPosition } from "../../../core/model/version-vector.ts";
 import { GIVE_UP_MS } from "./deferred-subscriptions.ts";
 
-/** Far more than the combinations of origins that can lag at one time. */
+/** The number of tracked lag states, far more than the combinations of origins that can lag at one time. */
 const MAX_REMEMBERED = 1_000;
 
-/** What a replica knows of its own state. */
+/** How up to date a replica's state is. */
 export interface ReplicaFreshness {
-  /** Whether it has known all instances at some time since its start. */
+  /** Whether the replica has known all instances at some time since its start. */
   readonly hasKnownAll: boolean;
-  /** Whether it has every change that the client has seen. */
+  /** Whether the replica has every change that the client has seen. */
   readonly isCaughtUp: boolean;
-  /** Whether it is settled, and not partitioned from the cluster. */
+  /** Whether the replica is settled, and not partitioned from the cluster. */
   readonly isComplete: boolean;
   readonly positions: readonly OriginPosition[];
-  /** How long another replica has not been heard; 0 for an unknown one. */
+  /** Returns the time since the last message from another replica; 0 for an unknown replica. */
   readonly silentMsOf: (replicaId: string) => number;
 }
 
 /** Decides whether a replica's lists may replace those that a client in simple mode received elsewhere. */
 export class SimpleAdmission {
-  /** When this replica was first found behind at these positions. A refused stream ends, so the stream cannot keep this time. */
+  /** When this replica first lagged at each set of positions. Kept here because a rejected stream is closed. */
   readonly #behindSinceMs = new Map<string, number>();
 
   /** @returns `undefined` if the client may receive lists */
@@ -35,14 +35,14 @@ export class SimpleAdmission {
     const behind = replica.positions.filter((own) =>
       seen.some((one) => one.replicaId === own.replicaId && isBefore(own, one)),
     );
-    // Without such a position, the client has seen an origin that this replica has no position of.
+    // If `behind` is empty, the client has seen an origin replica for which this replica has no position.
     const key = JSON.stringify(
       behind.length > 0 ? behind : seen.map(({ replicaId }) => replicaId.slice(0, 128)),
     );
     const sinceMs = this.#behindSinceMs.get(key) ?? nowMs;
     if (this.#behindSinceMs.size >= MAX_REMEMBERED) this.#behindSinceMs.clear();
     this.#behindSinceMs.set(key, sinceMs);
-    // The changes are stuck at a failed replica. Further waiting would keep all of the cluster's newer changes from the client.
+    // Give up on changes stuck at a failed replica, because waiting would withhold all newer changes from the client.
     const silentMs =
       behind.length === 0
         ? 0

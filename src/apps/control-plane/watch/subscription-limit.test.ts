@@ -23,7 +23,7 @@ function aPlane() {
   return { plane, clock, register };
 }
 
-test("an agent that never unsubscribes learns of a service that comes after 10,000 unknown names", () => {
+test("an agent that never unsubscribes still learns of a service that it subscribes to after 10,000 unknown names", () => {
   const { plane, clock, register } = aPlane();
   // An observer need not acknowledge.
   const agent = new TestAgent(plane, "old", false);
@@ -35,7 +35,7 @@ test("an agent that never unsubscribes learns of a service that comes after 10,0
   expect(agent.told.at(-1)).toContain("+a:healthy");
 });
 
-test("of too many subscriptions to services that exist only the new one is refused", () => {
+test("at the subscription limit, only the new subscription is rejected if all subscribed services exist", () => {
   const { plane, clock, register } = aPlane();
   const services = many("service", MAX_SUBSCRIPTIONS);
   for (const { service } of services) register(service);
@@ -47,7 +47,7 @@ test("of too many subscriptions to services that exist only the new one is refus
   expect(agent.endedWith).toBeUndefined();
 });
 
-test("a stream of all services keeps those that it unsubscribes from, and gets them when they come", () => {
+test("a stream that watches all services ignores an unsubscribe, and receives the service when it appears", () => {
   const { plane, clock, register } = aPlane();
   const other = new TestAgent(plane, "other").watch();
   const all = new TestAgent(plane, "all");

@@ -4,7 +4,7 @@ import { SubscriptionTable } from "./subscription-table.ts";
 
 const named = (i: number) => ({ view: { key: `default/s${i}` as ServiceKey } });
 
-test.each([3, 16, 17, 50])("finds, lists and forgets %d services", (count) => {
+test.each([3, 16, 17, 50])("SubscriptionTable finds, lists and deletes subscriptions with %d services", (count) => {
   const table = new SubscriptionTable<ReturnType<typeof named>>();
   const all = Array.from({ length: count }, (_, i) => named(i));
   for (const each of all) table.add(each);

@@ -1,14 +1,13 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 
-/** Most agents watch a handful of services: up to here a list is searched, which takes less memory than a Map. */
+/** Up to this many subscriptions, which covers most agents, a list is used because it is smaller than a Map. */
 const MAX_LISTED = 16;
 
-/** The part of a subscription that the table uses. */
 interface Keyed {
   readonly view: { readonly key: ServiceKey };
 }
 
-/** A stream's subscriptions by service. An idle watcher with ten of them saves 400 bytes over a Map. */
+/** A stream's subscriptions by service. With ten subscriptions, it uses 400 bytes less than a Map. */
 export class SubscriptionTable<Member extends Keyed> {
   #list: Member[] = [];
   #byKey: Map<ServiceKey, Member> | undefined;
@@ -26,7 +25,7 @@ export class SubscriptionTable<Member extends Keyed> {
     return this.get(key) !== undefined;
   }
 
-  /** @param subscription to a service that is not in the table. */
+  /** @param subscription its service must not be in the table yet. */
   add(subscription: Member): void {
     if (this.#byKey === undefined && this.#list.length === MAX_LISTED) {
       this.#byKey = new Map(this.#list.map((each) => [each.view.key, each]));

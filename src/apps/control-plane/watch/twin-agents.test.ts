@@ -26,10 +26,10 @@ function aTwinIsLost(firstRun: string, secondRun: string) {
 test.each([
   { first: "1", second: "2", pending: ["twin disconnected"], states: ["synced", "disconnected"] },
   { first: "1", second: "1", pending: [], states: ["synced"] },
-  // Agents that do not tell their runs apart.
+  // Agents that send no run id.
   { first: "", second: "", pending: [], states: ["synced"] },
 ])(
-  "with run '$second' connected and run '$first' of the same agent lost, $pending hold a drain up",
+  "with run '$second' connected and run '$first' of the same agent lost, a drain waits for $pending",
   async ({ first, second: run, pending, states }) => {
     const { plane, second } = aTwinIsLost(first, run);
     expect(plane.watches.agentViews().map(({ id, state }) => `${id} ${state}`)).toEqual(

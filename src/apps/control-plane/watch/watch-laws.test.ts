@@ -9,7 +9,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 
-test("whatever happens, a watcher that catches up holds the server's set", () => {
+test("after any sequence of events, a watcher that catches up has the server's endpoint set", () => {
   const step = fc.oneof(
     fc.record({
       do: fc.constant("register"),

@@ -29,10 +29,10 @@ import { OpenWatch, type WatchContext } from "./open-watch.ts";
 import { SimpleAdmission } from "./simple-admission.ts";
 import { Watcher } from "./watcher.ts";
 
-/** About 12 KB each: 20,000 take 240 MB, and their fan-out takes a tenth of a second. */
+/** A watcher uses about 12 KB, so 20,000 use 240 MB. A fan-out to all of them takes 100 ms. */
 export const MAX_WATCHERS = 20_000;
 
-/** Agents consider a server dead after two and a half of these. */
+/** Agents consider a server dead after 2.5 intervals without a heartbeat. */
 export const HEARTBEAT_INTERVAL_MS = 10_000;
 
 /** Heartbeats are spread over the interval: 10,000 at once would block the loop. */
@@ -45,25 +45,25 @@ export interface WatchSessionsOptions {
   readonly replicaId: string;
   readonly clock: Clock;
   readonly discovery: FollowedServices;
-  /** How long another replica has not been heard; 0 for an unknown one. */
+  /** Returns the time since the last message from another replica; 0 for an unknown replica. */
   readonly silentMsOf: (replicaId: string) => number;
   /** Whether this replica has known all instances at some time since its start. */
   readonly hasKnownAll: () => boolean;
   readonly encoder: UpdateEncoder;
   readonly peers: () => readonly ReplicaAddress[];
   readonly turnover: StreamTurnover;
-  /** Takes what agents see of their requests. Default: it is dropped. */
+  /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: (traffic: ServiceTraffic) => void;
   readonly limits?: LimitDivider;
-  /** What this replica's answers include. Default: it runs alone, and has no positions. */
+  /** Returns how far this replica has applied each origin's changes. Default: none, as for a standalone replica. */
   readonly positions?: (() => readonly OriginPosition[]) | undefined;
-  /** Without it no stream waits. */
+  /** If omitted, streams never wait for this replica to catch up. */
   readonly whenCaughtUp?: WhenCaughtUp | undefined;
-  /** Whether all other replicas are heard. Otherwise missing changes may still arrive. */
+  /** Whether all other replicas are reachable. If not, missing changes may still arrive. */
   readonly hearsAll: () => boolean;
 }
 
-/** Open Watch streams, and agents that lost theirs a moment ago: the follower for Weir's own agents. */
+/** Manages the open Watch streams of Weir's own agents, and tracks recently disconnected agents. */
 export class WatchSessions implements Follower {
   readonly replicaId: string;
   readonly epoch: number;
@@ -75,7 +75,7 @@ export class WatchSessions implements Follower {
   readonly #fanOut: FanOut;
   readonly #slots: Set<Watcher>[] = Array.from({ length: HEARTBEAT_SLOTS }, () => new Set());
   readonly #lost = new LostAgents(MAX_WATCHERS);
-  /** Streams with held requests: their agents use services that they are not subscribed to yet. */
+  /** Streams with deferred requests. Their agents already use services to which they are not subscribed yet. */
   readonly #waiting = new Map<Watcher, DeferredSubscriptions>();
   readonly #simple = new SimpleAdmission();
   readonly #context: WatchContext;
@@ -182,12 +182,12 @@ export class WatchSessions implements Follower {
     }
   }
 
-  /** How the connected agents and observers introduced themselves. */
+  /** Returns the hello messages of the connected agents and observers. */
   hellos(): WatchHello[] {
     return Array.from(this.#fanOut.watchers, ({ hello }) => hello);
   }
 
-  /** All agents and observers, connected or lost a moment ago. */
+  /** Returns the status of all connected agents and observers, and of recently disconnected agents. */
   agentViews(): AgentView[] {
     const nowMs = this.#options.clock.nowMs();
     const live = Array.from(this.#fanOut.watchers, (watcher) => agentView(watcher, nowMs));
@@ -213,7 +213,7 @@ export class WatchSessions implements Follower {
     for (const { sink } of [...this.#fanOut.watchers]) sink.end();
   }
 
-  /** A late answer is better than one that takes an agent back in time. */
+  /** Defers the stream's requests until this replica catches up, so that the agent does not receive stale state. */
   async #catchUp(
     watcher: Watcher,
     held: DeferredSubscriptions,
@@ -231,7 +231,7 @@ export class WatchSessions implements Follower {
     this.#fanOut.caughtUp(watcher);
   }
 
-  /** A simple client cannot merge, so it gets either lists that are at least as new as its own, or none. */
+  /** A client in simple mode cannot merge, so it receives only lists that are at least as new as its own. */
   async #admitSimple(watcher: Watcher, held: DeferredSubscriptions): Promise<void> {
     const { clock, discovery, whenCaughtUp, positions, hasKnownAll, silentMsOf } = this.#options;
     const { seen = [] } = watcher.hello;
@@ -250,13 +250,13 @@ export class WatchSessions implements Follower {
       held.release();
       return;
     }
-    // Drains must wait for a refused agent, so its subscriptions need time to arrive.
+    // Delay the rejection until the subscriptions arrive, because drains must also wait for a rejected agent.
     clock.after(SUBSCRIBE_WITHIN_MS, () => {
       if (this.#waiting.has(watcher)) watcher.sink.end(refusal);
     });
   }
 
-  /** Those that lost their stream a moment ago, and have not come back here. */
+  /** Returns the recently disconnected agents that have not reconnected to this replica. */
   lostAgents(): LostAgent[] {
     const nowMs = this.#options.clock.nowMs();
     const live = new Set(Array.from(this.#fanOut.watchers, ({ agentId }) => agentId));
@@ -295,5 +295,5 @@ export class WatchSessions implements Follower {
   }
 }
 
-/** For an agent that is not subscribed now. */
+/** The placeholder state of an agent without an active subscription. */
 const UNHEARD = { ackedVersion: -1, inFlightTo: () => undefined };

@@ -21,7 +21,7 @@ beforeEach(() => {
 });
 
 describe("a subscription", () => {
-  test("gets a snapshot, then only what changed", () => {
+  test("a subscription receives a snapshot, then only deltas", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
     clock.advance(10);
@@ -35,7 +35,7 @@ describe("a subscription", () => {
     ]);
   });
 
-  test("shares one encoding among all watchers", () => {
+  test("all watchers of a service share one encoding of each update", () => {
     register("a");
     const agents = ["x", "y", "z"].map((id) => new TestAgent(plane, id).watch());
     clock.advance(10);
@@ -46,7 +46,7 @@ describe("a subscription", () => {
     expect(agents[1]?.frames[0]).toBe(agents[0]?.frames[0]);
   });
 
-  test("sends nothing when nothing changed", () => {
+  test("a subscription receives no update when nothing has changed", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
     for (let i = 0; i < 100; i++) register("a");
@@ -54,14 +54,14 @@ describe("a subscription", () => {
     expect(agent.told).toHaveLength(1);
   });
 
-  test("of a service that was never registered is absent, then filled", () => {
+  test("a service that was never registered is reported as absent, then receives its first instance as a delta", () => {
     const agent = new TestAgent(plane, "agent").watch();
     register("a");
     expect(agent.told).toEqual(["absent>0", "delta 0>1 +a:healthy"]);
     expect(agent.updates[0]?.exists).toBe(false);
   });
 
-  test("of a service whose last instance left says that it is empty, and that it exists", async () => {
+  test("a service whose last instance left is reported as existing but empty", async () => {
     register("a");
     await plane.replica.deregister(aLease("a"));
     const agent = new TestAgent(plane, "agent").watch();
@@ -69,14 +69,14 @@ describe("a subscription", () => {
     expect(agent.updates[0]?.exists).toBe(true);
   });
 
-  test("to all services includes services that come later", () => {
+  test("a subscription to all services includes services that are registered later", () => {
     const agent = new TestAgent(plane, "agent");
     agent.session.subscribeAll();
     register("a");
     expect(agent.told).toEqual(["snapshot>1 +a:healthy"]);
   });
 
-  test("sends large sets in chunks that end with the digest of the whole", () => {
+  test("a large endpoint set is sent in chunks, and the last chunk has the digest of the whole set", () => {
     for (const id of ["a", "b", "c", "d", "e"]) register(id);
     clock.advance(10);
     const agent = new TestAgent(plane, "agent").watch();
@@ -91,7 +91,7 @@ describe("a subscription", () => {
   });
 });
 
-test("while this replica is cut off its answers are not complete, and agents hear when they are again", () => {
+test("a partitioned replica sends unsettled updates, and notifies agents when the partition ends", () => {
   register("a");
   plane.discovery.setCutOff(true);
   const agent = new TestAgent(plane, "agent").watch();
@@ -101,7 +101,7 @@ test("while this replica is cut off its answers are not complete, and agents hea
 });
 
 describe("timing", () => {
-  test("sends the first change at once and joins those that follow within 2 ms", () => {
+  test("the first change is sent at once, and changes within the next 2 ms are batched", () => {
     const agent = new TestAgent(plane, "agent").watch();
     clock.advance(10);
     register("a");
@@ -112,7 +112,7 @@ describe("timing", () => {
     expect(agent.told.at(-1)).toBe("delta 1>2 +c:healthy +b:healthy");
   });
 
-  test("never delays a removal", () => {
+  test("a removal is sent without delay", () => {
     register("a");
     register("b");
     const agent = new TestAgent(plane, "agent").watch();
@@ -120,7 +120,7 @@ describe("timing", () => {
     expect(agent.told.at(-1)).toContain("-a:deregistered");
   });
 
-  test("contains an id once: a takeover is an upsert, not a removal", () => {
+  test("a delta reports the takeover of an instance id as an upsert, without a removal", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
     plane.replica.register(anInput({ id: "a", registrationId: "new" as never }));
@@ -136,7 +136,7 @@ describe("resuming", () => {
     return { epoch, version, digest: digest as never };
   };
 
-  test("with the same digest costs no content, in any epoch", () => {
+  test("a resume with the same digest transfers no endpoints, in any epoch", () => {
     register("a");
     const before = new TestAgent(plane, "agent").watch();
     const again = new TestAgent(plane, "agent");
@@ -147,7 +147,7 @@ describe("resuming", () => {
     expect(again.told.at(-1)).toBe("delta 1>2 +b:healthy");
   });
 
-  test("survives a subscription to everything that follows it", () => {
+  test("a resumed subscription is not reset by a later subscription to all services", () => {
     register("a");
     const token = tokenOf(new TestAgent(plane, "agent").watch());
     const again = new TestAgent(plane, "agent");
@@ -156,7 +156,7 @@ describe("resuming", () => {
     expect(again.told).toEqual(["resumed>1"]);
   });
 
-  test("within the ring costs the difference", async () => {
+  test("a resume from a version that is still retained receives only a delta", async () => {
     register("a");
     register("b");
     const before = new TestAgent(plane, "agent").watch();
@@ -167,7 +167,7 @@ describe("resuming", () => {
     expect(again.told).toEqual([expect.stringMatching(/^delta .*-a:deregistered$/)]);
   });
 
-  test("from another epoch with what we had before costs the difference", () => {
+  test("a resume from another epoch receives only a delta if its set matches an earlier version", () => {
     register("a");
     const token = tokenOf(new TestAgent(plane, "agent").watch(), 7);
     clock.advance(10);
@@ -177,7 +177,7 @@ describe("resuming", () => {
     expect(again.told).toEqual(["resumed>1 unsettled", "delta 1>2 +b:healthy"]);
   });
 
-  test("from another epoch with other content gets the whole set", () => {
+  test("a resume from another epoch with an unknown set receives a snapshot", () => {
     register("a");
     const token = tokenOf(new TestAgent(plane, "agent").watch(), 7);
     clock.advance(10);
@@ -187,7 +187,7 @@ describe("resuming", () => {
     expect(again.told).toEqual(["snapshot>2 +a:healthy +b:healthy"]);
   });
 
-  test("from before the ring gets the whole set", () => {
+  test("a resume from a version that is no longer retained receives a snapshot", () => {
     register("a");
     const token = tokenOf(new TestAgent(plane, "agent").watch());
     for (let i = 0; i < 2_000; i++) {
@@ -201,7 +201,7 @@ describe("resuming", () => {
 });
 
 describe("a slow watcher", () => {
-  test("is sent nothing while it cannot take it, then one merged delta", () => {
+  test("a slow watcher receives nothing under backpressure, then one merged delta", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
     agent.canTake = false;
@@ -217,7 +217,7 @@ describe("a slow watcher", () => {
     expect(agent.told.at(-1)).toBe("delta 2>5 +b:healthy +d:healthy +c:healthy");
   });
 
-  test("may have 64 updates unacknowledged, and gets the rest in one once it acknowledges", () => {
+  test("a watcher may have 64 unacknowledged updates, and receives the rest in one update after it acknowledges", () => {
     const agent = new TestAgent(plane, "agent").watch();
     agent.ack();
     for (let i = 0; i < 200; i++) {
@@ -230,7 +230,7 @@ describe("a slow watcher", () => {
     expect(agent.updates.at(-1)?.upserts).toHaveLength(200 - MAX_UNACKED_UPDATES);
   });
 
-  test("is disconnected after 30 s without any acknowledgement, and an observer is not", () => {
+  test("an agent is disconnected after 30 s without an acknowledgement, but an observer is not", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
     const observer = new TestAgent(plane, "observer", false).watch();
@@ -248,7 +248,7 @@ describe("settling", () => {
     plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   });
 
-  /** Half a minute in which `a` keeps its lease. */
+  /** Advances 30 seconds while renewing the lease of `a`. */
   const settle = (): void => {
     for (let s = 0; s < 6; s++) {
       clock.advance(5_000);
@@ -257,7 +257,7 @@ describe("settling", () => {
     clock.advance(1);
   };
 
-  test("turns pending into an answer, and unsettled into settled", () => {
+  test("when a replica settles, pending and unsettled subscriptions receive a settled update", () => {
     register("a");
     const unknown = new TestAgent(plane, "x").watch("carts");
     const known = new TestAgent(plane, "y").watch();
@@ -266,7 +266,7 @@ describe("settling", () => {
     expect(known.told).toEqual(["snapshot>1 +a:healthy unsettled", "resumed>1"]);
   });
 
-  test("sends the whole list to an agent that holds more than it was sent", () => {
+  test("when a replica settles, an agent that holds unlisted endpoints receives a snapshot", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
     agent.ack({ held: true });

@@ -11,7 +11,7 @@ import type { StreamSubscription } from "./watcher.ts";
 /** Watchers are rarely at more than a few different versions. */
 const MAX_CACHED_DELTAS = 16;
 
-/** After a reconnect storm, agents of another replica hold one of its last few versions. */
+/** The cache size for `formerFrame`. After a reconnect storm, agents are at one of a few recent versions. */
 const MAX_CACHED_FORMERS = 16;
 
 /** A delta is one message, and gRPC clients reject messages over 4 MiB by default. */
@@ -26,7 +26,7 @@ type NoticeKind = "pending" | "resumed" | "absent";
 export class WatchedService {
   readonly view: ServiceView;
   readonly subscribers = new Set<StreamSubscription>();
-  /** The streams that watch all services are among the subscribers. They are not while it does not exist. */
+  /** Whether the streams that watch all services have been subscribed. False while the service does not exist. */
   isJoinedByAll = false;
   readonly #encoder: UpdateEncoder;
   #deltas = new Map<number, Uint8Array | undefined>();
@@ -47,7 +47,7 @@ export class WatchedService {
     this.#record = undefined;
     this.#forget();
     if (!hasNewEndpoints) return;
-    // What agents reported during an earlier drain says nothing about this one.
+    // In-flight counts that agents reported during an earlier drain do not apply to this drain.
     for (const registrationId of this.view.drainedNow()) {
       for (const { watcher } of this.subscribers) watcher.forgetInFlight(registrationId);
     }
@@ -102,7 +102,7 @@ export class WatchedService {
     return this.#record;
   }
 
-  /** After a reconnect storm thousands of watchers get the same `resumed`. */
+  /** Returns a cached notice, because thousands of watchers receive the same `resumed` after a reconnect storm. */
   noticeFrame(kind: NoticeKind, settled: boolean): Uint8Array {
     this.#useSettled(settled);
     const known = this.#notices.get(kind);
@@ -112,7 +112,7 @@ export class WatchedService {
     return frame;
   }
 
-  /** Tells an agent that its set equals this replica's at that version; `undefined` when that is forgotten. */
+  /** Encodes a notice that the agent's set equals this replica's `version`; `undefined` if that version is evicted. */
   formerFrame(version: number): Uint8Array | undefined {
     const known = this.#formers.get(version);
     if (known !== undefined) return known;
@@ -134,7 +134,7 @@ export class WatchedService {
   #forget(): void {
     this.#snapshot = undefined;
     this.#list = undefined;
-    // Clearing an empty map costs a new table, and most services have no watcher at all.
+    // Clearing even an empty Map allocates a new table, and most services have no watcher at all.
     if (this.#notices.size > 0) this.#notices.clear();
     if (this.#formers.size > 0) this.#formers.clear();
     if (this.#deltas.size > 0) this.#deltas = new Map();

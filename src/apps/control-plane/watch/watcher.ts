@@ -7,12 +7,12 @@ import { SubscriptionTable } from "./subscription-table.ts";
 /** One stream's subscription to one service. */
 export type StreamSubscription = Subscription<Watcher>;
 
-/** One Watch stream: its subscriptions, and which of them lag. */
+/** One Watch stream: its subscriptions, and which of them have updates to send. */
 export class Watcher extends WatcherState {
   readonly hello: WatchHello;
   readonly sink: WatchSink;
   readonly openedAtMs: number;
-  /** Its agent has seen newer changes than this replica has: its answers are not settled. */
+  /** The agent has seen newer changes than this replica has, so updates to it are marked unsettled. */
   isBehind = false;
   readonly subscriptions = new SubscriptionTable<StreamSubscription>();
   #dirty: Set<StreamSubscription> | undefined;
