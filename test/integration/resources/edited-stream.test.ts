@@ -74,7 +74,7 @@ describe.skipIf(findNatsServer() === undefined)("JetStream data modified with th
     },
   );
 
-  test("a value that Weir did not write is named, and can be replaced", async () => {
+  test("a KV value that Weir did not write is reported by its key, and can be overwritten", async () => {
     const { first, kv } = await stage();
     await kv.put("default.orders", "balancing: peak_ewma");
     await until("it is named", () => first.state.problem.includes("key default.orders"));
@@ -86,7 +86,7 @@ describe.skipIf(findNatsServer() === undefined)("JetStream data modified with th
   test.each([
     ["purged", "lacks revision 1 of the Policy of default/orders"],
     ["deleted", "was recreated"],
-  ])("a stream that is %s under a running replica is noticed, and repaired", async (what, why) => {
+  ])("a running replica detects a %s stream, and can repair it", async (what, why) => {
     const { first, replica, streams } = await stage();
     await (what === "purged" ? streams.purge(STREAM) : streams.delete(STREAM));
     await until("it is noticed", () => first.state.problem.includes(why));
@@ -97,7 +97,7 @@ describe.skipIf(findNatsServer() === undefined)("JetStream data modified with th
     );
   });
 
-  test("an old backup stays untrusted after others wrote to it; a repair joins both sides", async () => {
+  test("a replica distrusts a stream restored from an old backup even after new writes, and repair merges both histories", async () => {
     const { connection, first, path, replica, streams } = await stage();
     const backup = await dumpBucket(connection, BUCKET);
     await first.write(policyChange(orders, "source_hash"));
@@ -124,7 +124,7 @@ describe.skipIf(findNatsServer() === undefined)("JetStream data modified with th
     }
   });
 
-  test("an account that requires max_bytes gets it, and a deleted leader bucket comes back", async () => {
+  test("the store sets max_bytes for an account that requires it, and a deleted leader bucket is recreated", async () => {
     const config =
       "accounts { A { jetstream { max_bytes_required: true }, users: [{ user: a, password: b }] } }";
     const server = await natsServer({ hasJetStream: true, config });

@@ -33,7 +33,7 @@ const orders = serviceKey("default", "orders");
 const carts = serviceKey("default", "carts");
 const copy = (): string => join(scratchFolder(), "policies-last-good");
 
-/** A month later by the wall; stands still while its process is frozen. */
+/** A clock whose wall time is ahead by the history retention period. Can be frozen to simulate a stopped process. */
 class ReplicaClock implements Clock {
   #frozenAtMs: number | undefined;
   #frozenMs = 0;
@@ -58,7 +58,7 @@ class ReplicaClock implements Clock {
     this.#frozenAtMs = systemClock.nowMs();
   }
 
-  /** As after SIGCONT: what is due runs before it knows how late it is, at worst. */
+  /** Resumes as after SIGCONT, in the worst case: due timers run without seeing how much time has passed. */
   wake(): void {
     const due = this.#due;
     this.#due = [];
@@ -68,12 +68,12 @@ class ReplicaClock implements Clock {
   }
 }
 
-/** What of a replica has to do with clearing policies. */
+/** The parts of a replica that clear deleted policies: its store, leader lease and janitor. */
 class Replica {
   readonly clock = new ReplicaClock();
   readonly store: NatsStore;
   readonly lease: LeaderLease;
-  /** What its janitor decided, and did not write yet: it stands still there. */
+  /** The janitor's clear operations that are paused before their write, because `isHeld` is set. */
   readonly held: { over: Revision; term: number; goOn: () => void }[] = [];
   isHeld = false;
 
@@ -134,7 +134,7 @@ const historyOf = async (store: NatsStore, key: ServiceKey): Promise<(string | u
 const isCleared = async (store: NatsStore, key: ServiceKey): Promise<boolean> =>
   policiesIn(store, key).length === 0;
 
-/** The stream as a client sees it that is no replica. */
+/** Opens the policy bucket directly, bypassing the replicas. */
 async function bucketAt(server: NatsServerProcess): Promise<NatsBucket> {
   const options = {
     servers: [server.url],
@@ -151,7 +151,7 @@ async function bucketAt(server: NatsServerProcess): Promise<NatsBucket> {
   return new NatsBucket(await openNatsStream(connection, named), named);
 }
 
-/** All that the stream keeps, oldest first. */
+/** Returns all revisions in the stream, oldest first. */
 async function storedIn(bucket: NatsBucket): Promise<Revision[]> {
   const { lastRevision } = await bucket.state();
   const all: Revision[] = [];
@@ -165,8 +165,8 @@ async function storedIn(bucket: NatsBucket): Promise<Revision[]> {
   return all;
 }
 
-describe.skipIf(findNatsServer() === undefined)("policies that are over", () => {
-  test("are cleared by the leader at all replicas, and what holds stays", async () => {
+describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
+  test("the leader clears a deleted policy's history on all replicas, and keeps active policies", async () => {
     const server = await natsServer({ hasJetStream: true });
     const store = await writableKv({ server, path: copy() });
     await removed(store, orders);
@@ -188,7 +188,7 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     expect(stored[1]?.clearedInTerm).toBeGreaterThan(0);
   });
 
-  test("stay over for a replica that was away, and may be decided anew", async () => {
+  test("a cleared policy is also gone on a replica that was offline, and can be created again", async () => {
     const server = await natsServer({ hasJetStream: true });
     const path = copy();
     const away = await writableKv({ server, path });
@@ -205,7 +205,7 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     expect(await historyOf(replica.store, orders)).toEqual(["peak_ewma"]);
   });
 
-  test("a leader that froze before its write does no harm when it wakes", async () => {
+  test("a leader that froze before clearing a policy does not delete newer data when it resumes", async () => {
     const server = await natsServer({ hasJetStream: true });
     const a = await Replica.start("a", server);
     await waitUntil("a leads", () => a.lease.term());
@@ -222,7 +222,7 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     a.isHeld = false;
     a.clock.wake();
     stuck.goOn();
-    // On its way already when it froze: nothing at the leader stops this one.
+    // Simulates a write that was already in flight at the freeze, which the former leader cannot stop.
     const bucket = await bucketAt(server);
     const late = { ...stuck.over, changeId: "", clearedInTerm: stuck.term };
     expect(await bucket.put(late, stuck.over.revision, true)).toBeUndefined();
@@ -231,7 +231,7 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     for (const { store } of [a, b]) expect(await historyOf(store, orders)).toEqual(["peak_ewma"]);
   });
 
-  test("the word of a former leader is refused by all replicas; that of the present one counts", async () => {
+  test("all replicas ignore a former leader's clear operation, and accept the current leader's", async () => {
     const server = await natsServer({ hasJetStream: true });
     const a = await writableKv({ server, path: copy() });
     const b = await writableKv({ server, path: copy() });

@@ -28,7 +28,7 @@ async function storeAt(server: NatsServerProcess) {
   return store;
 }
 
-/** `natsCluster` names its servers n0, n1 and n2. */
+/** Separates the server called `name` from the others. `natsCluster` names its servers n0, n1 and n2. */
 function split(servers: readonly NatsServerProcess[], name: string | undefined) {
   const survivor = servers.find((_, index) => name === `n${index}`);
   if (survivor === undefined) throw new Error(`no server is named ${name}`);
@@ -36,7 +36,7 @@ function split(servers: readonly NatsServerProcess[], name: string | undefined) 
 }
 
 describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its quorum", () => {
-  test("repeated writes at the remaining stream leader report the quorum, not a conflict", async () => {
+  test("repeated writes to the surviving stream leader fail with a quorum error, not a conflict", async () => {
     const servers = await natsCluster();
     await storeAt(split(servers, "n0").survivor);
     const { cluster } = await (await clientOf(servers)).manager.streams.info(STREAM);
@@ -49,8 +49,9 @@ describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its q
     }
   });
 
-  // NATS 2.10 deletes only its local consumer here. The assignment stays, and fails /healthz with "consumer not found".
-  test("an abandoned watch is removed, although its creation was repeated after the outage", async () => {
+  // In this case NATS 2.10 deletes only its local consumer. The assignment remains, and fails /healthz with "consumer
+  // not found".
+  test("an abandoned watch consumer is removed even if its create request is repeated after the outage", async () => {
     const servers = await natsCluster();
     const store = await storeAt(split(servers, "n0").survivor);
     const consumers = await (await clientOf(servers)).manager.consumers.list(STREAM).next();
@@ -62,7 +63,7 @@ describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its q
     await connection.flush();
     await store.close();
     for (const server of others) await server.kill();
-    // The survivor steps down within 20 s, so its request to remove the consumer, 5 s after the last interest, is lost.
+    // The survivor steps down within 20 s, so its request to remove the consumer (5 s after the unsubscribe) is lost.
     await delay(22_000);
     interest.unsubscribe();
     await delay(8_000);

@@ -12,7 +12,7 @@ import { natsServer } from "../../support/nats/nats-bus.ts";
 import { natsCluster } from "../../support/nats/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** Servers that lost each other take their time to elect a leader. */
+/** Allows for a slow leader election after the NATS servers have lost contact with each other. */
 const ELECTION_LIMIT_MS = 120_000;
 
 const orders = serviceKey("default", "orders");
@@ -22,7 +22,7 @@ const write = (store: NatsStore, wanted: string, expected = "") =>
   store.write(policyChange(orders, wanted, { expected }));
 
 describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
-  test("what one server stores, the others tell within moments; an etag is good at any of them", async () => {
+  test("a policy written on one replica reaches the others, and its etag is valid on any replica", async () => {
     const server = await natsServer({ hasJetStream: true });
     const a = await writableKv({ server, path: copy() });
     const b = await writableKv({ server, path: copy() });
@@ -35,7 +35,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     await expect(write(a, "round_robin", etag)).rejects.toMatchObject({ code: "ETAG_MISMATCH" });
   });
 
-  test("without NATS a start serves the last good copy, and changes nothing", async () => {
+  test("a store that starts without NATS serves the last good copy and rejects writes", async () => {
     const server = await natsServer({ hasJetStream: true });
     const path = copy();
     const first = await writableKv({ server, path });
@@ -52,7 +52,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     expect(second.state.problem).toBe("");
   });
 
-  test("a stream that was made anew is not believed: nothing is rolled back, nothing is written", async () => {
+  test("a recreated stream is distrusted: the store keeps its policies and rejects writes", async () => {
     const server = await natsServer({ hasJetStream: true });
     const path = copy();
     const store = policyKv({ server, path }, { verifyIntervalMs: 50 });
@@ -77,7 +77,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     expect(balancing(restarted)).toBe("random");
   });
 
-  test("without storage the error says so, and changes work again when there is some", async () => {
+  test("writes fail with a clear error while JetStream storage is full, and succeed once space is freed", async () => {
     const { server, fill, free } = await smallJetStream();
     const store = policyKv({ server, path: copy() }, { verifyIntervalMs: 50 });
     await waitUntil("policies can be written", () => store.state.isWritable);
@@ -92,7 +92,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     await write(store, "peak_ewma");
   });
 
-  test("a subject that NATS forbids is named, also when reading gets stuck without it", async () => {
+  test("the store reports a subject that NATS forbids, even if the denial only stalls reading", async () => {
     const permissions = '{ publish: { deny: ["$JS.FC.>"] } }';
     const users = `[{ user: a, password: b, permissions: ${permissions} }]`;
     const config = `authorization { users: ${users} }`;
@@ -101,7 +101,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     const first = policyKv({ server, path: copy() }, { servers });
     await waitUntil("policies can be written", () => first.state.isWritable);
     const connection = await connect({ servers: server.url, user: "a", pass: "b" });
-    // NATS stops after some megabytes, until the reader confirms them.
+    // NATS pauses delivery after a few megabytes, until the reader replies to its flow control message.
     for (let n = 0; n < 1_500; n++) {
       connection.publish(`$KV.weir-policies-test.other-${n}`, Buffer.alloc(8_000));
     }
@@ -111,7 +111,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     expect(second.state.problem).toMatch(/forbids publishing to \$JS\.FC\.KV_weir-policies-test/);
   });
 
-  test("what stands in the way is named, and who keeps copies", async () => {
+  test("the store's state reports NATS configuration problems and the number of copies", async () => {
     const off = await natsServer();
     const on = await natsServer({ hasJetStream: true });
     const without = policyKv({ server: off, path: copy() });
@@ -126,7 +126,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     });
   });
 
-  test("of three servers one may go; without two of them nothing is written, and all is read [full]", async () => {
+  test("writes survive the loss of one of three NATS servers, and only reads survive the loss of two [full]", async () => {
     const servers = await natsCluster();
     const [one, two, three] = servers;
     if (one === undefined || two === undefined || three === undefined)
@@ -144,7 +144,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
       return stored !== undefined;
     });
     await three.kill();
-    // A leader that is alone goes on as one for some ten seconds.
+    // An isolated leader keeps acting as the leader for about ten seconds.
     await waitUntil("it is said", () => store.state.problemKind === "no-quorum", {
       timeoutMs: ELECTION_LIMIT_MS,
     });

@@ -15,7 +15,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 
-/** All that a new kind takes. The command and the agent are the unchanged programs. */
+/** The complete definition of a new resource kind. The CLI and the agent need no change to support it. */
 const GREETING = {
   name: "Greeting",
   description: "What a service says first.",
@@ -26,7 +26,7 @@ const GREETING = {
 const resourcesAt = async (admin: string) =>
   ((await (await fetch(`http://${admin}/resources`)).json()) as { resources: object[] }).resources;
 
-test("a new kind is applied, reaches the agents that use it, and outlasts their restart", async () => {
+test("a resource of a new kind is applied, reaches the subscribed agents, and survives their restart", async () => {
   const kinds = [...RESOURCE_KINDS, GREETING];
   const plane = aControlPlane(new FakeClock(), {
     kinds,

@@ -8,7 +8,7 @@ import {
 import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 
-/** Policies as operators use them: real processes, and a server that restarts. */
+/** Sets up a terminal that runs real `weir` processes, including a server that can be restarted. */
 function stage() {
   const terminal = aTerminal();
   return {
@@ -34,7 +34,7 @@ test("a policy is applied, changed with an etag, survives a restart and rolls ba
   writeFileSync(join(folder, "p.yaml"), "service: orders\nbalancing: peak_ewma\n");
   expect((await run("policy", "apply", "-f", "p.yaml", "--etag", first.etag)).exit).toBe(0);
   const late = await run("policy", "apply", "-f", "p.yaml", "--etag", first.etag);
-  // What it wants holds already, but not as the caller read it.
+  // The stale etag is rejected even though the stored policy already has the requested content.
   expect(late.exit).toBe(6);
   expect(late.weir.stderr).toContain("ETAG_MISMATCH");
 
@@ -51,7 +51,7 @@ test("a policy is applied, changed with an etag, survives a restart and rolls ba
   expect((await run("policy", "get", "orders")).exit).toBe(3);
 });
 
-test("agents of the service are told; a policy moves to another server by import [full]", async () => {
+test("a policy imported into another server is served to the service's clients [full]", async () => {
   const { folder, server, start, run } = stage();
   const first = await start("--state-dir", "one");
   writeFileSync(join(folder, "p.yaml"), "service: orders\nbalancing: source_hash\n");
@@ -71,7 +71,7 @@ test("agents of the service are told; a policy moves to another server by import
   expect(resolved.service?.defaults?.policy).toBe("source_hash");
 });
 
-test("a dry run changes nothing, and a bad policy is named by its field [full]", async () => {
+test("a dry run changes nothing, and the error for an invalid policy names the field [full]", async () => {
   const { folder, start, run } = stage();
   await start();
   writeFileSync(join(folder, "p.yaml"), "service: orders\nbalancing: random\n");

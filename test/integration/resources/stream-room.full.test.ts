@@ -50,7 +50,7 @@ async function stage(config?: string) {
     await waitUntil("it is connected", () => store.state.problemKind !== "disconnected");
     return store;
   };
-  /** As earlier releases create the stream and write to it, until NATS refuses. */
+  /** Creates the stream as earlier releases did, without a byte limit, and writes until NATS rejects a write. */
   const fillAsBefore = async (): Promise<void> => {
     await ensureBucket(manager, { bucket: BUCKET, replicas: 1, history: 20, maxBytes: 0 });
     for (let i = 0; ; i++) {
@@ -74,7 +74,7 @@ async function release(store: NatsStore, count: number): Promise<void> {
 }
 
 describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", () => {
-  test("stay within their budget, and a replica that was away trusts what is left", async () => {
+  test("old revisions stay within their byte budget, and a replica that was offline trusts the trimmed stream", async () => {
     const { replica, info } = await stage();
     const path = join(scratchFolder(), "copy");
     const away = await replica({}, path);
@@ -90,7 +90,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     expect(back.history.digest()).toBe(store.history.digest());
   });
 
-  test("are kept in full again once they are small", async () => {
+  test("the full revision history is kept again once it fits the budget", async () => {
     const { replica, info } = await stage();
     const clock = { ...systemClock, nowMs: () => 1e6 * systemClock.nowMs() };
     const first = await replica({ historyBytes: SPEC_BYTES });
@@ -102,15 +102,15 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     await waitUntil("20 are kept", isWhole);
   });
 
-  describe.each(["a server", "an account"] as const)("at %s with little storage", (limited) => {
-    test("give way to changes", async () => {
+  describe.each(["a server", "an account"] as const)("when %s has little storage", (limited) => {
+    test("old revisions are dropped to make room for new writes", async () => {
       const store = await (await stage(LIMITS[limited]())).replica();
       await store.write(change(9, 0));
       await release(store, 12);
       expect(store.history.list()).toHaveLength(5);
     });
 
-    test("give way to a deletion when an earlier release has filled it", async () => {
+    test("old revisions are dropped to make room for a deletion when an earlier release has filled the storage", async () => {
       const { replica, fillAsBefore } = await stage(LIMITS[limited]());
       await fillAsBefore();
       const store = await replica();
@@ -119,7 +119,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
       expect((await replica()).history.digest()).toBe(store.history.digest());
     });
 
-    test("are not needed for a deletion when resources in force have filled it", async () => {
+    test("a deletion succeeds even when current resources alone fill the storage", async () => {
       const store = await (await stage(LIMITS[limited]())).replica();
       let count = 0;
       while (await store.write(change(count, 0)).catch(() => undefined)) count++;
@@ -129,7 +129,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     });
   });
 
-  test("are all that a change displaces when an account refuses it", async () => {
+  test("a write that exceeds the account's limit evicts only old revisions, never current resources", async () => {
     const { replica } = await stage(LIMITS["an account"]());
     const store = await replica({ historyBytes: 0 });
     for (let n = 0; n < 60; n++) await store.write({ ...change(n % 30), spec: `{"a":${n}}` });
@@ -137,7 +137,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     expect((await replica()).history.digest()).toBe(store.history.digest());
   });
 
-  test("give way to the leader's lease, without a change that asks for it", async () => {
+  test("old revisions are dropped to make room for the leader lease, even without a policy write", async () => {
     const { replica, fillAsBefore, info } = await stage(LIMITS["a server"]());
     await fillAsBefore();
     const leaseTrouble = () => ({ kind: "storage-full", message: "" }) as const;
@@ -145,7 +145,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     await waitUntil("there is room", async () => (await info()).state.bytes < SMALL / 2);
   });
 
-  test("never take a server over its limit, where a cluster could not elect a leader", async () => {
+  test("the stream stays below the server's storage limit, above which a cluster cannot elect a leader", async () => {
     const limit = `jetstream { store_dir: "${scratchFolder()}", max_file_store: 2MB }`;
     const { replica, info } = await stage(limit);
     const store = await replica();
@@ -159,7 +159,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     expect((await info()).config.max_bytes).toBe(-1);
   });
 
-  test("are bounded with the permissions that earlier releases needed", async () => {
+  test("old revisions are trimmed without NATS permissions for purging or deleting messages", async () => {
     const deny = '["$JS.API.STREAM.PURGE.*", "$JS.API.STREAM.MSG.DELETE.*"]';
     const { replica, info } = await stage(
       `jetstream { store_dir: "${scratchFolder()}" }

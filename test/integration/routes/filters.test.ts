@@ -30,7 +30,7 @@ async function aSite(spec: object, settings: object = {}, protocol: "http1" | "h
   return { mesh, gateway, ask, last: () => mesh.seen.at(-1)?.headers ?? {} };
 }
 
-test("a token admits a request, gives its claims, counts for a limit, and holds after a restart without any server", async () => {
+test("a JWT authenticates a request, supplies claim headers and rate limit keys, and works after an offline restart", async () => {
   const key = await aSigningKey("k1");
   const keys = await aKeyServer([key.jwk]);
   onTestFinished(keys.stop);
@@ -80,7 +80,7 @@ test("a token admits a request, gives its claims, counts for a limit, and holds 
   expect([await again({}), await again(await as("eve"))]).toEqual([401, 200]);
 });
 
-test("a service decides about each request, while its body waits [full]", async () => {
+test("an external auth service authorizes each request before its body is forwarded [full]", async () => {
   const externalAuth = { service: "login", path: "/auth?a=1", allowedResponseHeaders: ["X-User"] };
   const { mesh, ask, last } = await aSite({ rules: [at("/", { externalAuth })] });
   const questions: object[] = [];
@@ -128,7 +128,7 @@ test("a service decides about each request, while its body waits [full]", async 
 });
 
 test.each(["http1", "http2"] as const)(
-  "no long body reaches an instance of %s whole [full]",
+  "a body above maxBody gets a 413 and never fully reaches an %s instance [full]",
   async (protocol) => {
     const { mesh, gateway, ask } = await aSite(
       { maxBody: "100kB", rules: [at("/", {})] },
@@ -160,7 +160,7 @@ test.each(["http1", "http2"] as const)(
   },
 );
 
-test("every response has the headers of the site, its id and its CORS permission [full]", async () => {
+test("every gateway response has the Route's headers, a request id and CORS headers [full]", async () => {
   const { mesh, ask, last } = await aSite({
     requestId: true,
     responseHeaders: { set: HSTS, remove: ["server"] },
@@ -227,7 +227,7 @@ test("every response has the headers of the site, its id and its CORS permission
   expect(await ask("/a", { headers })).toMatchObject({ status: 429, headers: expected });
 });
 
-test("a retry does not lead past the guard of another backend, nor does the library [full]", async () => {
+test("neither a retry nor the library bypasses another backend's guard [full]", async () => {
   const backends = [{ service: "orders", weight: 1_000_000 }, { service: "vault" }];
   const { mesh, ask } = await aSite({ rules: [{ backends, retries: { attempts: 1, on: [500] } }] });
   await mesh.instance("secret", "vault");
@@ -240,7 +240,7 @@ test("a retry does not lead past the guard of another backend, nor does the libr
   await expect(library.pick("vault", { timeoutMs: 1 })).rejects.toThrow(/has a filter/);
 });
 
-test("a request passes every guard of its path and the filters of its rule [full]", async () => {
+test("a request must pass every guard that matches its path, and its rule's filters apply [full]", async () => {
   const key = await aSigningKey("k1");
   const keys = await aKeyServer([key.jwk]);
   onTestFinished(keys.stop);
@@ -283,7 +283,7 @@ test("a request passes every guard of its path and the filters of its rule [full
   ).toBe(204);
 });
 
-test("no header of a Route makes a response with a session cookie public [full]", async () => {
+test("a Route's cache headers cannot make a response with a session cookie publicly cacheable [full]", async () => {
   const { mesh, ask } = await aSite({
     responseHeaders: {
       set: {
@@ -354,7 +354,7 @@ test("error pages replace the gateway's own errors, and nothing else [full]", as
 });
 
 test.each([[[]], [["127.0.0.1"]]])(
-  "a gateway that trusts %j removes a visitor's internal headers [full]",
+  "a gateway with trustForwardedFor %j strips internal x-weir headers from requests [full]",
   async (trustForwardedFor) => {
     const { ask, last } = await aSite({ rules: [at("/", {})] }, { trustForwardedFor });
     const headers = {
@@ -373,7 +373,7 @@ test.each([[[]], [["127.0.0.1"]]])(
   },
 );
 
-test("a limit per address counts an IPv6 network, and both spellings of an IPv4 address, as one visitor [full]", async () => {
+test("a per-IP rate limit treats an IPv6 /64, or both forms of an IPv4 address, as one client [full]", async () => {
   const { mesh, ask } = await aSite({ rules: [at("/", {})] }, { trustForwardedFor: ["127.0.0.1"] });
   await ask("/");
   await mesh.route({ rates: [{ name: "once", per: "ip", perSecond: 0.001 }] }, "edge", "Limits");
@@ -390,7 +390,7 @@ test("a limit per address counts an IPv6 network, and both spellings of an IPv4 
 });
 
 test.skipIf(!HAS_IPV6)(
-  "a dual-stack port reports an IPv4 visitor by the plain address [full]",
+  "a dual-stack port reports an IPv4 client's address without the IPv6 prefix [full]",
   async () => {
     const { gateway, last } = await aSite(
       { rules: [at("/", {})] },
@@ -404,7 +404,7 @@ test.skipIf(!HAS_IPV6)(
 );
 
 test.each(["http1", "http2"] as const)(
-  "the logout of an %s backend follows a renewed session cookie [full]",
+  "an %s backend's logout cookie is sent after the auth service's renewed session cookie [full]",
   async (protocol) => {
     const rules = [at("/", { responseHeaders: { add: { "set-cookie": "rule=1" } } })];
     const { mesh, ask } = await aSite(
@@ -426,7 +426,7 @@ test.each(["http1", "http2"] as const)(
   },
 );
 
-test("the first cookie of a name holds the token, with or without quotes [full]", async () => {
+test("the JWT is read from the first cookie with the configured name, quoted or not [full]", async () => {
   const key = await aSigningKey("k1");
   const keys = await aKeyServer([key.jwk]);
   onTestFinished(keys.stop);

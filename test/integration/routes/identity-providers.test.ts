@@ -10,7 +10,10 @@ const EXAMPLES = fencesIn("docs/tasks/gateway-tokens.md", "route");
 
 type SigningKey = Awaited<ReturnType<typeof aSigningKey>>;
 
-/** Runs an example from the manual. Each `jwksUri` is replaced by a local key server with the next of `signers`. */
+/**
+ * Starts a gateway with a Route example from the docs. Replaces each `jwksUri` with a local key server for the next key
+ * in `signers`.
+ */
 async function aGatewayFor(example: string, signers: readonly SigningKey[]) {
   // Entra's keys name no algorithm, and Keycloak also publishes an encryption key.
   const servers = await Promise.all(
@@ -111,7 +114,7 @@ test.each<{
     foreign: { client_id: "other" },
   },
 ])(
-  "$example admits the right tokens of $claims.iss",
+  "the example $example accepts only valid tokens from $claims.iss",
   async ({ example, claims, headers, insufficient, foreign }) => {
     const ask = await aGatewayFor(example, [rsaKey, rsaKey]);
     const tokens = await Promise.all(
@@ -128,7 +131,7 @@ test.each<{
   },
 );
 
-test("one issuer's key does not sign for another issuer", async () => {
+test("a token signed with another issuer's key is rejected", async () => {
   const other = await aSigningKey("k1");
   const ask = await aGatewayFor("entra.yaml", [rsaKey, other]);
   const claims = {

@@ -10,8 +10,8 @@ const at = (prefix: string, rule: object) => ({ matches: [{ path: { prefix } }],
 const BETA = { matches: [{ headers: { "x-beta": "yes" } }], backends: [v("v2")] };
 const beta = { headers: { "x-beta": "yes" } };
 
-describe.each(["http1", "http2"] as const)("fetch, to instances that speak %s", (protocol) => {
-  test("follows every part of a rule", async () => {
+describe.each(["http1", "http2"] as const)("fetch to %s instances", (protocol) => {
+  test("the library's fetch applies a rule's matches, rewrites, redirects, retries, faults and mirror", async () => {
     const mesh = await aRoutedMesh(protocol);
     for (const id of ["v1", "v2"]) await mesh.instance(id);
     const library = await aMesh(mesh.address, { subscribe: ["orders"] });
@@ -62,7 +62,7 @@ describe.each(["http1", "http2"] as const)("fetch, to instances that speak %s", 
   });
 });
 
-test("pick goes by the request that it is told of, and by its key in a sticky split", async () => {
+test("pick routes by the request option, and by the key option in a sticky split", async () => {
   const mesh = await aRoutedMesh();
   for (const id of ["v1", "v2"]) await mesh.instance(id);
   await mesh.instance("carts", "carts");
@@ -79,7 +79,7 @@ test("pick goes by the request that it is told of, and by its key in a sticky sp
   expect(Object.keys(await tally(20, (i) => pick({ key: `user-${i}` })))).toHaveLength(2);
 });
 
-test("gRPC calls follow subsets, other services, retries, timeouts and faults", async () => {
+test("gRPC calls follow a Route's subsets, backend services, retries, timeouts and faults", async () => {
   const mesh = await aRoutedMesh();
   const servers = await echoServers("v1", "v2", "carts");
   for (const { name, port } of servers)

@@ -34,7 +34,7 @@ spec:
       timeout: 2s
 `;
 
-test("apply warns of what is not meant, explain names a request's rule, and a bad document changes nothing [full]", async () => {
+test("apply warns about likely mistakes, explain shows the matching rule, and an invalid Route changes nothing [full]", async () => {
   const { mesh, terminal } = await anOperator();
   const agent = await anAgent(mesh.address, "subscribe: [orders]");
   terminal.write("route.yaml", ROUTE);
@@ -74,7 +74,7 @@ test("apply warns of what is not meant, explain names a request's rule, and a ba
   ]);
 });
 
-test("a rollout without requests is stalled, and an operator ends it", async () => {
+test("a rollout without traffic is reported as stalled, and an operator can pause and promote it", async () => {
   const { terminal } = await anOperator();
   const start = "rollout start orders --to version=v2";
   expect(await terminal.run(`${start} --steps 50,10`)).toMatchObject({
@@ -95,7 +95,7 @@ test("a rollout without requests is stalled, and an operator ends it", async () 
 
 const example = (name: string) => readFileSync(repositoryFile(`examples/rollout/${name}`), "utf8");
 
-test("the shell steps of both pipelines promote a good version, and remove a bad one [full]", async () => {
+test("the Jenkins and GitHub Actions examples promote a good version and remove a bad version [full]", async () => {
   const steps = Array.from(example("Jenkinsfile").matchAll(/ sh '(.*)'/g), ([, line = ""]) => line);
   const ofGithub: { run?: string }[] = parse(example("github-actions.yml")).jobs.rollout.steps;
   expect(ofGithub.flatMap(({ run }) => run ?? [])).toEqual(steps);
@@ -129,7 +129,7 @@ test("the shell steps of both pipelines promote a good version, and remove a bad
       return (error as { code: number }).code;
     }
   };
-  // Picks with a fixed latency, so that a busy machine cannot make one version look slower.
+  // Generates traffic with `pick` only, so that a busy machine cannot make one version look slower.
   const library = await aMesh(mesh.address, { subscribe: ["orders"] });
   const pick = async () => {
     const picked = await library.pick("orders");

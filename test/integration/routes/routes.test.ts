@@ -34,8 +34,8 @@ async function aMeshFor(client: string, protocol: "http1" | "http2") {
   return { mesh, instances, ask, bodies };
 }
 
-describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
-  test("rules choose the subset, and change path, host and headers both ways", async () => {
+describe.each(WAYS)("%s to %s instances", (client, protocol) => {
+  test("rules select the subset, and rewrite the path, the host, and request and response headers", async () => {
     const { mesh, ask, bodies } = await aMeshFor(client, protocol);
     await mesh.route({
       backends: [v("v1")],
@@ -62,7 +62,7 @@ describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
     expect(answer.headers["server"]).toBeUndefined();
   });
 
-  test("a rule redirects, and another retries a status with the same body [full]", async () => {
+  test("a rule can redirect a request, or retry it with the same body on a given status [full]", async () => {
     const { mesh, ask } = await aMeshFor(client, protocol);
     await mesh.route({
       rules: [
@@ -82,7 +82,7 @@ describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
     expect((await ask("/")).status).toBe(500);
   });
 
-  test("a mirror gets a marked copy, and its silence delays no client [full]", async () => {
+  test("a mirror receives a copy marked with x-weir-shadow, and does not delay the client [full]", async () => {
     const { mesh, ask } = await aMeshFor(client, protocol);
     await mesh.route({ rules: [{ backends: [v("v1")], mirror: { subset: { version: "v2" } } }] });
     expect((await ask("/x", { method: "POST", body: "one" })).body).toBe("v1");
@@ -97,7 +97,7 @@ describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
     await waitUntil(() => expect(copies().map(({ path }) => path)).toEqual(["/x", "/y"]));
   });
 
-  test("injected faults meet the rule's retries and timeouts [full]", async () => {
+  test("a rule's retries and timeouts apply to injected faults [full]", async () => {
     const { mesh, ask } = await aMeshFor(client, protocol);
     const at = (prefix: string, rule: object) => ({ matches: [{ path: { prefix } }], ...rule });
     const some = { abort: { status: 503, percent: 8 } };
@@ -120,7 +120,7 @@ describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
     expect((await ask("/hangs")).status).toBe(200);
   });
 
-  test("no request fails while a version has no instance, or a dead one [full]", async () => {
+  test("requests fall back to another version when a version has no live instance, unless whenEmpty is fail [full]", async () => {
     const { mesh, instances, bodies, ask } = await aMeshFor(client, protocol);
     await mesh.route({ backends: [v("v1"), v("v3", 99)] });
     expect(await bodies(10)).toEqual({ v1: 10 });
@@ -135,7 +135,7 @@ describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
   });
 });
 
-test("a name without instances routes to other services, whose own rules apply, also after a restart alone [full]", async () => {
+test("a service without instances routes to other services and applies their rules, even after an offline restart [full]", async () => {
   const mesh = await aRoutedMesh();
   for (const id of ["v1", "v2"]) await mesh.instance(id);
   await mesh.instance("carts", "carts");
@@ -168,7 +168,7 @@ test("a name without instances routes to other services, whose own rules apply, 
   expect(await answers(alone.listenAddress)).toEqual(["carts", "v1", "v2"]);
 });
 
-test("a rule matches the agent's own service as the caller [full]", async () => {
+test("a rule's caller match uses the service that the calling agent hosts [full]", async () => {
   const mesh = await aRoutedMesh();
   for (const id of ["v1", "v2"]) await mesh.instance(id);
   await mesh.route({
@@ -182,7 +182,7 @@ test("a rule matches the agent's own service as the caller [full]", async () => 
   expect([await answerOf("web"), await answerOf("shop")]).toEqual(["v2", "v1"]);
 });
 
-test("a session stays at its instance in a split, and leaves a version that gets no share [full]", async () => {
+test("a session stays on its instance in a traffic split, until its version's weight is zero [full]", async () => {
   const mesh = await aRoutedMesh();
   for (const id of ["v1", "v2"]) await mesh.instance(id);
   await mesh.route({ backends: [v("v2")] });
@@ -200,7 +200,7 @@ test("a session stays at its instance in a split, and leaves a version that gets
 });
 
 test.each(WAYS)(
-  "%s keeps its first version by the visitor cookie (%s) [full]",
+  "%s stays on its first version through the visitor cookie (%s instances) [full]",
   async (client, protocol) => {
     const mesh = await aRoutedMesh(protocol);
     for (const id of ["v1", "v2"]) await mesh.instance(id);

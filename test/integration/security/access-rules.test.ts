@@ -29,7 +29,7 @@ async function twoCallers(port: number, more = "") {
   return { mesh, orders, web, carts, inbound };
 }
 
-test("rules decide by caller, method and normalised path, and a refusal names identity, rule and remedy", async () => {
+test("Access rules match caller, method and normalised path, and a denial names the identity, rule and fix", async () => {
   const { mesh, web, carts } = await twoCallers((await aServer(echo)).port);
   await mesh.apply("Access", {
     allow: [{ callers: ["web"], methods: ["GET"], paths: ["/public/*"] }],
@@ -47,14 +47,14 @@ test("rules decide by caller, method and normalised path, and a refusal names id
   );
 });
 
-test("audit mode lets pass what rules refuse, but not what strict mode refuses", async () => {
+test("audit mode allows requests that the rules deny, but not requests that strict mode denies", async () => {
   const { mesh, carts, inbound } = await twoCallers((await aServer(echo)).port);
   await mesh.apply("Access", { ...ONLY_WEB, audit: true });
   expect((await carts.ask()).status).toBe(200);
   expect((await ask({ port: inbound })).status).toBe(403);
 });
 
-test("a caller without an identity needs a rule of its own", async () => {
+test("a caller without an identity needs an explicit anonymous rule", async () => {
   const { mesh, inbound } = await twoCallers((await aServer(echo)).port);
   const allow = [{ callers: ["*"] }, { anonymous: true, paths: ["/metrics"] }];
   await mesh.apply("Access", { mode: "permissive", allow });
@@ -62,7 +62,7 @@ test("a caller without an identity needs a rule of its own", async () => {
   expect((await ask({ port: inbound })).status).toBe(403);
 });
 
-test("a gRPC call is refused with PERMISSION_DENIED, and a stream ends without its neighbours [full]", async () => {
+test("a denied gRPC call gets PERMISSION_DENIED, and a rule change ends only the denied streams [full]", async () => {
   const [server] = await echoServers("a");
   const { mesh, web } = await twoCallers(server.port);
   const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
@@ -80,7 +80,7 @@ test("a gRPC call is refused with PERMISSION_DENIED, and a stream ends without i
   expect(await allowed.toArray()).toEqual(["a 2"]);
 }, 30_000);
 
-test("open TCP connections are judged again when the rules change [full]", async () => {
+test("open TCP connections are re-authorized when the rules change [full]", async () => {
   const { mesh, web, carts } = await twoCallers((await tcpService(echoBytes)).port, AS_TCP);
   const [allowed, forbidden] = [web.connect(), carts.connect()];
   for (const socket of [allowed, forbidden]) {
@@ -92,7 +92,7 @@ test("open TCP connections are judged again when the rules change [full]", async
   await expect(allOf(carts.connect().end("x"))).rejects.toThrow();
 });
 
-test("an open WebSocket is judged again when the rules change [full]", async () => {
+test("an open WebSocket is re-authorized when the rules change [full]", async () => {
   const { mesh, carts } = await twoCallers(await webSocketInstance("http1"));
   const socket = new WebSocket(`ws://${carts.address}/`, { headers: { host: "orders.weir" } });
   onTestFinished(() => socket.terminate());
@@ -103,7 +103,7 @@ test("an open WebSocket is judged again when the rules change [full]", async () 
   await Promise.all([closed(socket), mesh.apply("Access", ONLY_WEB)]);
 });
 
-test("rules and the inbound port hold from the disk without a control plane, and without either nothing passes [full]", async () => {
+test("without a control plane, an agent restores its rules and inbound port from disk, or else rejects all requests [full]", async () => {
   const { port } = await aServer(echo);
   const { mesh, orders, web, carts, inbound } = await twoCallers(port);
   await mesh.apply("Access", ONLY_WEB);
@@ -119,7 +119,7 @@ test("rules and the inbound port hold from the disk without a control plane, and
   expect((await carts.ask()).status).toBeGreaterThan(500);
 }, 60_000);
 
-test("rules that exist before the first instance hold from its first request [full]", async () => {
+test("rules created before a service's first instance apply from its first request [full]", async () => {
   const mesh = await aJoinedMesh();
   await mesh.apply("Access", ONLY_WEB);
   const port = await freePort();

@@ -1,11 +1,15 @@
 import type { Verb } from "../../../src/ports/authorizer.ts";
 
 /**
- * Every way into a control plane, and the right that it needs. access.full.test.ts and callers.full.test.ts fail for one that is
- * missing. A request that names `orders` needs its right for that service, and any other for all.
+ * Lists every control plane API and the right that it requires. access.full.test.ts and callers.full.test.ts fail if an
+ * API is missing. A request that names `orders` needs the right for that service. Any other request needs the right for
+ * all services.
  */
 
-/** `member`: any identity. `public`: no right, but a bad certificate is refused. `open`: no check at all. */
+/**
+ * The right that an API requires. `member`: any identity. `public`: none, but an invalid certificate is rejected.
+ * `open`: no check at all.
+ */
 export type Need = Verb | "member" | "public" | "open";
 
 const lease = { service: "orders", instance_id: "a" };
@@ -72,7 +76,7 @@ export const CALLS: Record<string, { readonly verb: Verb; readonly request: obje
   },
 };
 
-/** Calls that exist, or need this, only in a cluster with identities. */
+/** The gRPC methods that exist, or have this requirement, only in a cluster with identities. */
 export const IDENTITY_CALLS: Record<string, Need> = {
   "weir.v1.ResourceService/ListResourceKinds": "member",
   "weir.v1.RightsService/GetCaller": "public",
@@ -96,7 +100,7 @@ export const IDENTITY_CALLS: Record<string, Need> = {
 
 const ENDPOINTS = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
 
-/** Each message of a stream that does anything. */
+/** Each streaming gRPC message that has an effect, as [method, required right, sample message]. */
 export const MESSAGES: readonly (readonly [string, Verb, object])[] = [
   ["weir.v1.RegistryService/Attach", "register", { register: { registrations: [{ instance }] } }],
   ["weir.v1.RegistryService/Attach", "register", { health: { reports: [{ lease, health: 2 }] } }],
@@ -110,8 +114,8 @@ export const MESSAGES: readonly (readonly [string, Verb, object])[] = [
 ];
 
 /**
- * One stream may carry the services of a whole process, so xDS answers a request without the right as if there were nothing.
- * The first message of a report introduces the client.
+ * The xDS methods, with sample messages. One stream may carry all services of a process, so an unauthorized request
+ * gets an empty result, not an error. The first message of a load report only identifies the client.
  */
 export const XDS: readonly (readonly [string, object[]])[] = [
   [
@@ -128,7 +132,7 @@ export const XDS: readonly (readonly [string, object[]])[] = [
   ],
 ];
 
-/** They say only what this server is, and whether it serves. */
+/** Matches the health and reflection methods, which need no right: they only describe the server and its status. */
 export const OPEN = /^grpc\.(health|reflection)\./;
 
 export const PAGES: Record<string, Verb | "open"> = {
@@ -164,7 +168,6 @@ export const CHANGES: Record<string, Verb> = {
 
 export const EUREKA_INSTANCE = JSON.stringify({ instance: { hostName: "127.0.0.1", port: 80 } });
 
-/** Of Eureka's clients. */
 export const EUREKA: Record<string, Verb> = {
   "POST /eureka/apps/orders": "register",
   "PUT /eureka/apps/orders/a": "register",
@@ -182,7 +185,6 @@ export const EUREKA: Record<string, Verb> = {
 
 const NACOS_INSTANCE = { ip: "10.0.0.1", port: 80 };
 
-/** Of Nacos' clients. */
 export const NACOS: readonly (readonly [type: string, verb: Verb, body: object])[] = [
   ["InstanceRequest", "register", { type: "registerInstance", instance: NACOS_INSTANCE }],
   ["BatchInstanceRequest", "register", { instances: [NACOS_INSTANCE] }],
@@ -209,7 +211,7 @@ export const CONSUL_ENTRY = {
   Service: { Service: "orders", Port: 80 },
 };
 
-/** By route: the need, the name that follows, and the body. Changes are all of `orders`. */
+/** Per Consul route: the required right, the path suffix and the request body. All writes target `orders`. */
 export const CONSUL: Record<string, readonly [Need, string?, object?]> = {
   "PUT agent/service/register": ["register", "", CONSUL_SERVICE],
   "PUT agent/service/deregister/": ["deregister", "a"],

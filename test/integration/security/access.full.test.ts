@@ -57,14 +57,14 @@ beforeEach(async () => {
     health: new HealthRegistry(),
     others: [
       resourceService(plane.access.resources),
-      // A caller needs no right to ask for its own, and the tests of rights cover that service.
+      // Omits RightsService: querying one's own rights requires no right, and other tests cover that service.
       ...plane.features.grpc().filter(({ definition }) => !("getVerdict" in definition)),
     ],
   });
   address = await serveForTest(services);
 });
 
-/** A client that was made without our code. */
+/** Creates a gRPC client directly from the proto files, without Weir's client code. */
 function clientOf(path: string): { readonly client: Client; readonly method: string } {
   const [service = "", method = ""] = path.split("/");
   const files = [
@@ -91,7 +91,7 @@ function clientOf(path: string): { readonly client: Client; readonly method: str
 }
 
 test.each(Object.entries(CALLS))(
-  "%s needs a right, and does nothing without",
+  "%s is denied and has no effect without the required right",
   async (path, { verb, request }) => {
     const { client, method } = clientOf(path);
     const before = plane.discovery.version;
@@ -125,7 +125,7 @@ test.each(MESSAGES)("a message on %s needs the right to %s", async (path, verb, 
   expect(plane.discovery.version).toBe(before);
 });
 
-test.each(XDS)("%s needs the right to watch, and tells nothing without", async (path, messages) => {
+test.each(XDS)("%s reveals no endpoints without the watch right", async (path, messages) => {
   const { client, method } = clientOf(path);
   const stream = Reflect.get(client, method).call(client);
   stream.on("error", () => undefined);
@@ -137,7 +137,7 @@ test.each(XDS)("%s needs the right to watch, and tells nothing without", async (
   stream.cancel();
 });
 
-test.each(Object.entries(PAGES))("%s of the admin port needs: %s", async (path, verb) => {
+test.each(Object.entries(PAGES))("the admin page %s has the access requirement: %s", async (path, verb) => {
   const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
   const admin = await startAdmin("127.0.0.1:0", pages);
   onTestFinished(() => admin.stop());
@@ -147,7 +147,7 @@ test.each(Object.entries(PAGES))("%s of the admin port needs: %s", async (path, 
   expect(answer.status).toBe(verb === "open" ? 200 : 403);
 });
 
-test.each(Object.entries(CHANGES))("a change by %s needs: %s", async (path, verb) => {
+test.each(Object.entries(CHANGES))("POST %s on the admin port requires the %s right", async (path, verb) => {
   const changes = adminChanges(plane.access);
   const admin = await startAdmin("127.0.0.1:0", {}, { changes });
   onTestFinished(() => admin.stop());
@@ -161,9 +161,9 @@ test.each(Object.entries(CHANGES))("a change by %s needs: %s", async (path, verb
   expect(asked).toEqual([verb]);
 });
 
-// A change of metadata reads the instance first.
+// Skips the metadata update, which reads the instance first.
 test.each(Object.entries(EUREKA).filter(([call]) => !call.includes("metadata")))(
-  "%s of the Eureka API needs: %s",
+  "%s of the Eureka API requires the %s right",
   async (call, verb) => {
     const api = eurekaApi(plane.access.registry);
     const about = { name: "the Eureka API", flag: "--eureka", security: {} };
@@ -177,7 +177,7 @@ test.each(Object.entries(EUREKA).filter(([call]) => !call.includes("metadata")))
   },
 );
 
-test.each(NACOS)("%s of a Nacos client needs: %s", async (type, verb, body) => {
+test.each(NACOS)("a Nacos %s requires the %s right", async (type, verb, body) => {
   const api = nacosApi(plane.access.registry, new FakeClock());
   const caller = { name: "anonymous", peer: "test" };
   api.connect(caller, { send: async () => undefined, fail: () => undefined });
@@ -186,11 +186,11 @@ test.each(NACOS)("%s of a Nacos client needs: %s", async (type, verb, body) => {
     resultCode: 500,
     message: expect.stringContaining("not you"),
   });
-  // A name may be either of two services.
+  // The right may be checked twice, because a Nacos name can refer to either of two services.
   expect([...new Set(asked)]).toEqual([verb]);
 });
 
-test("no way into a control plane is missing here", () => {
+test("the access table lists every gRPC method and admin route of the control plane", () => {
   const methods = services.flatMap(({ definition }) =>
     Object.values(definition).map(({ path }) => path.slice(1)),
   );

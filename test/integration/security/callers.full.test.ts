@@ -11,7 +11,7 @@ import { aSecuredPlane } from "../../support/security/rights.ts";
 import * as table from "./access-table.ts";
 import { allowedFor, CALLERS, type Caller, clusterWithCallers, SERVICES } from "./callers.ts";
 
-/** Every way into a strict cluster, by every kind of caller, through the real ports. */
+/** An API under test: its name, the callers that should be allowed, and a function that tries it as a caller. */
 
 type Row = readonly [name: string, allowed: Caller[], passes: (caller: Caller) => Promise<boolean>];
 
@@ -32,7 +32,7 @@ const isAboutOrders = (request: unknown): boolean => JSON.stringify(request).inc
 
 const passesHttp = ({ status }: { status: number }): boolean => status !== 401 && status !== 403;
 
-/** Any other error is the method's own, such as one for a request that names nothing. */
+/** Returns whether a call passed authorization. Other errors, such as an invalid argument, count as passing. */
 function passesGrpc(error: ServiceError | null): boolean {
   if (error?.code === status.UNAVAILABLE || error?.code === status.UNIMPLEMENTED) throw error;
   return error?.code !== status.PERMISSION_DENIED && error?.code !== status.UNAUTHENTICATED;
@@ -58,7 +58,7 @@ function call(client: Client, path: string, request: object): Promise<ServiceErr
   });
 }
 
-/** Sends the messages, and ends the stream. A refusal is its status, or is in a response. */
+/** Sends `messages` and returns whether the stream was authorized. A denial is in the status or in a response. */
 async function passesStream(
   client: Client,
   path: string,
@@ -78,13 +78,13 @@ async function passesStream(
   return passesGrpc(await ended) && !responses.includes("lacks the right");
 }
 
-test("the gRPC port", { timeout: 120_000 }, async () => {
+test("every gRPC method allows exactly the expected callers in a strict cluster", { timeout: 120_000 }, async () => {
   const cluster = await clusterWithCallers();
   const clients = new Map(CALLERS.map((caller) => [caller, cluster.grpc(caller)]));
   onTestFinished(() => {
     for (const client of clients.values()) client.close();
   });
-  /** A refusal of a certificate closes its connection, so those get a new one each time. */
+  /** Rejecting a certificate closes the connection, so callers with invalid certificates get a new client each time. */
   const using = async (caller: Caller, use: (client: Client) => Promise<boolean>) => {
     if (caller !== "wrong CA" && caller !== "expired") return use(clients.get(caller) as Client);
     const client = cluster.grpc(caller);
@@ -108,7 +108,7 @@ test("the gRPC port", { timeout: 120_000 }, async () => {
           using(caller, async (client) => {
             const error = await call(client, path, request);
             if (verb !== "open") return passesGrpc(error);
-            // These judge the credential in their request, so all callers get what an operator gets.
+            // Open methods check the credential in the request itself, so every caller gets the operator's result.
             const operators = await call(clients.get("operator") as Client, path, request);
             return error?.details === operators?.details;
           }),
@@ -137,7 +137,7 @@ test("the gRPC port", { timeout: 120_000 }, async () => {
   expect(guarded(known)).toEqual(guarded(served));
 });
 
-test("the admin port", { timeout: 120_000 }, async () => {
+test("every admin route allows exactly the expected callers in a strict cluster", { timeout: 120_000 }, async () => {
   const { http, server } = await clusterWithCallers();
   const row = (call: string, allowed: Caller[], body = ""): Row => [
     call,
@@ -164,7 +164,7 @@ test("the admin port", { timeout: 120_000 }, async () => {
   expect(new Set(paths)).toEqual(new Set(body.match(/\/\S+/g)));
 });
 
-test("Consul's port", { timeout: 120_000 }, async () => {
+test("every Consul route allows exactly the expected callers in a strict cluster", { timeout: 120_000 }, async () => {
   const { http, server } = await clusterWithCallers();
   const ask = (caller: Caller, route: string, name = "", body?: object) =>
     http(
@@ -197,7 +197,7 @@ test("Consul's port", { timeout: 120_000 }, async () => {
 test.each([
   ["eureka", table.EUREKA, "POST /eureka/apps/orders"],
   ["nacosHttp", table.NACOS_HTTP, Object.keys(table.NACOS_HTTP)[0] ?? ""],
-] as const)("the port %s", { timeout: 120_000 }, async (port, calls, register) => {
+] as const)("every route of the %s port allows exactly the expected callers in a strict cluster", { timeout: 120_000 }, async (port, calls, register) => {
   const { http, server } = await clusterWithCallers();
   const instance = JSON.stringify({
     instance: { instanceId: "a", hostName: "127.0.0.1", port: 80 },
@@ -240,7 +240,7 @@ test.each([
   expect(served.filter((one) => !paths.some((path) => path.startsWith(one)))).toEqual([]);
 });
 
-/** Their clients cannot authenticate, so the callers are the identities that the port may be given. */
+/** The identities that can be assigned to a port whose clients cannot authenticate, by the caller that they represent. */
 const PORT_IDENTITIES = [
   ["anonymous", undefined],
   ["reader", "reader/a"],
@@ -248,7 +248,7 @@ const PORT_IDENTITIES = [
   ["other service", "service/shop/cart"],
 ] as const;
 
-test.each(PORT_IDENTITIES)("Nacos' gRPC port as %s", async (as, nacos) => {
+test.each(PORT_IDENTITIES)("the Nacos gRPC port grants exactly the rights of its assigned identity: %s", async (as, nacos) => {
   const { plane, clock, apply } = aSecuredPlane("strict");
   await apply({ ports: { nacos } });
   const api = nacosApi(plane.access.registry, clock);
