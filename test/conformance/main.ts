@@ -1,4 +1,4 @@
-/** `npm run test:conformance [-- NAME...]`: other projects' test suites. Ends with `N passed, N failed`. */
+/** `npm run test:conformance [-- NAME...]`: runs third-party test suites, and prints `N passed, N failed`. */
 import { parseArgs } from "node:util";
 import type { Run } from "../e2e/harness/scale.ts";
 import { differential } from "./differential/differential.ts";
@@ -29,7 +29,7 @@ function say(line: string): void {
   process.stderr.write(`${line}\n`);
 }
 
-/** A run that cannot start is a failure, and the others still run. */
+/** Runs one suite. An exception counts as a failure, so that the remaining suites still run. */
 async function passes({ name, run }: ConformanceRun): Promise<boolean> {
   try {
     const { result, shortfalls } = await run(say);
@@ -59,7 +59,7 @@ async function main(): Promise<number> {
   return passed === wanted.length ? 0 : 1;
 }
 
-// Through `exit`, whose listeners end what was started.
+// Call `exit`, so that its listeners stop the child processes.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(130));
 
 process.exit(await main());

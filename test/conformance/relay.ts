@@ -1,4 +1,4 @@
-/** Outside suites for HTTP/2, Connect and gRPC, each with an agent between its client and its server. */
+/** Third-party suites for HTTP/2, Connect and gRPC, each with an agent between its client and its server. */
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
 import { type Run, runOf } from "../e2e/harness/scale.ts";
 import { Stage } from "../e2e/harness/stage.ts";
@@ -8,7 +8,7 @@ import { interop } from "./interop.ts";
 import type { Mesh, SuiteResult } from "./suite.ts";
 
 interface Suite {
-  /** Prefix of its figures' names. */
+  /** Also the prefix of the suite's result counters. */
   readonly name: string;
   readonly parts: Readonly<Record<string, (mesh: Mesh) => Promise<SuiteResult>>>;
   readonly maxFailed: number;
@@ -31,10 +31,10 @@ const SUITES: readonly Suite[] = [
 
 export const RELAY_SUITES: readonly string[] = SUITES.map(({ name }) => name);
 
-/** Of a failed case's message; the logs have all of it. */
+/** The maximum printed length of a failure message. The logs have the full text. */
 const MESSAGE_CHARACTERS = 600;
 
-/** Names each failed case to `say`. @param only a suite or one of its parts; `undefined` for all */
+/** Runs the suites, and passes each failure to `say`. @param only a suite or a part of one; `undefined` for all */
 export async function relayConformance(
   only: string | undefined,
   say: (line: string) => void,

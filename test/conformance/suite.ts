@@ -1,4 +1,4 @@
-/** What the suites share: their programs, their results, and an agent in front of a server. */
+/** Shared helpers of the conformance suites: building programs, result types, and an agent in front of a server. */
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Protocol } from "../../src/gen/weir/v1/types.ts";
@@ -8,7 +8,7 @@ import { buildGo } from "../e2e/harness/grpc-programs.ts";
 import { Registrar } from "../e2e/harness/registrar.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 
-/** Its go.mod and go.sum pin the suites and everything that they import. */
+/** The Go module that pins the versions of the suites and their dependencies. */
 const MODULE = fileURLToPath(new URL(".", import.meta.url));
 
 export interface Mesh {
@@ -26,7 +26,7 @@ export interface SuiteResult {
   readonly failures: readonly FailedCase[];
 }
 
-/** Builds a `tool` of go.mod, unless Go finds it up to date. @returns the binary's path */
+/** Builds a `tool` listed in go.mod, unless it is up to date. @returns the binary's path */
 export async function suiteProgram(source: string): Promise<string> {
   try {
     return await buildGo(MODULE, `conformance-${basename(source)}`, source);
@@ -37,7 +37,7 @@ export async function suiteProgram(source: string): Promise<string> {
 }
 
 export interface Front {
-  /** Of the agent, on 127.0.0.1. */
+  /** The agent's port on 127.0.0.1. */
   readonly port: number;
   stop(): void;
 }

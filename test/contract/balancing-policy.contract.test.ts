@@ -25,7 +25,7 @@ function policyOver(name: PolicyName, candidates: readonly EndpointLoad[]): Poli
   return policy;
 }
 
-/** Ids picked by `count` requests that end at once, each of another client. */
+/** Returns the ids picked for `count` requests, each from a different client and with none left in flight. */
 function pickIds(policy: Policy, count: number, random: Random): string[] {
   return Array.from({ length: count }, (_, i) => {
     return policy.pick(i, random, mix32(i))?.endpoint.id ?? "none";
@@ -38,13 +38,13 @@ function countsOf(ids: readonly string[]): Map<string, number> {
   return counts;
 }
 
-describe.each(POLICY_NAMES)("%s", (name) => {
-  test("picks nothing before the first update and when there are no candidates", () => {
+describe.each(POLICY_NAMES)("the %s policy", (name) => {
+  test("a policy picks nothing before the first update or without candidates", () => {
     expect(newPolicy(name).pick(0, seededRandom(1), 1)).toBeUndefined();
     expect(policyOver(name, []).pick(0, seededRandom(1), 1)).toBeUndefined();
   });
 
-  test("only ever picks one of the candidates", () => {
+  test("a policy only picks from its candidates", () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ weight: fc.nat(10_000), inFlight: fc.nat(5) }), { minLength: 1 }),
@@ -60,7 +60,7 @@ describe.each(POLICY_NAMES)("%s", (name) => {
     );
   });
 
-  test("never picks weight 0 while another endpoint has weight, wherever it stands", () => {
+  test("a policy never picks an endpoint with weight 0 while another has a positive weight", () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom(0, 0, 1, 100), { minLength: 2, maxLength: 12 }),
@@ -75,18 +75,18 @@ describe.each(POLICY_NAMES)("%s", (name) => {
     );
   });
 
-  test("spreads over all endpoints when every weight is 0", () => {
+  test("a policy uses all endpoints when every weight is 0", () => {
     const ids = pickIds(policyOver(name, loadsWeighing(0, 0, 0)), 200, seededRandom(3));
     expect(new Set(ids)).toEqual(new Set(["e0", "e1", "e2"]));
   });
 
-  test("repeats its picks for a seed", () => {
+  test("a policy makes the same picks for the same random seed", () => {
     const run = (seed: number): string[] =>
       pickIds(policyOver(name, loadsWeighing(10, 20, 30, 40)), 200, seededRandom(seed));
     expect(run(42)).toEqual(run(42));
   });
 
-  test("works on through every shrinking, growing and replacing update [full]", () => {
+  test("a policy picks only current candidates after updates that add, remove or replace them [full]", () => {
     fc.assert(
       fc.property(
         fc.array(fc.uniqueArray(fc.nat(19), { maxLength: 20 }), { minLength: 1, maxLength: 8 }),
@@ -109,32 +109,32 @@ describe.each(POLICY_NAMES)("%s", (name) => {
     );
   });
 
-  test("does not look at the caller's list again after the update", () => {
+  test("a policy is unaffected if the caller mutates the candidate list after an update", () => {
     const candidates = equalLoads(4);
     const policy = policyOver(name, candidates);
     candidates.length = 0;
     expect(policy.pick(0, seededRandom(1), 1)).toBeDefined();
   });
 
-  // Binomial at worst: 1,000 expected of 10,000, deviation 30. 150 are five of them.
-  test("gives equal endpoints equal shares", () => {
+  // Each count has a mean of 1,000 and a standard deviation of at most 30. The tolerance is five deviations.
+  test("a policy gives equal endpoints equal shares", () => {
     const counts = countsOf(pickIds(policyOver(name, equalLoads(10)), 10_000, seededRandom(7)));
     expect(counts.size).toBe(10);
     for (const count of counts.values()) expect(Math.abs(count - 1_000)).toBeLessThan(150);
   });
 
-  test("spreads its first picks over agents that start together", () => {
+  test("agents that start together do not all pick the same endpoint first", () => {
     const first = Array.from({ length: 64 }, (_, seed) => {
       return policyOver(name, equalLoads(4)).pick(0, seededRandom(seed), mix32(seed))?.endpoint.id;
     });
-    // 16 of 64 each on average; all on one, or half of them missing, is what must not happen.
+    // Each endpoint gets 16 of the 64 picks on average. Only require that every endpoint is picked.
     expect(new Set(first).size).toBe(4);
   });
 });
 
-describe.each(WEIGHTED)("%s, by weight", (name) => {
-  // Shares 10, 20, 30 and 40 % of 20,000; the largest deviation is 69. 350 are five of them.
-  test("shares follow weights while nothing is in flight", () => {
+describe.each(WEIGHTED)("the %s policy with weights", (name) => {
+  // The largest standard deviation of the expected counts is 69. The tolerance is five deviations.
+  test("traffic shares follow weights while no request is in flight", () => {
     const policy = policyOver(name, loadsWeighing(10, 20, 30, 40));
     const counts = countsOf(pickIds(policy, 20_000, seededRandom(11)));
     for (const [i, expected] of [2_000, 4_000, 6_000, 8_000].entries()) {
@@ -142,7 +142,7 @@ describe.each(WEIGHTED)("%s, by weight", (name) => {
     }
   });
 
-  test("shares follow a weight that changed with the last update", () => {
+  test("traffic shares follow a weight that an update changed", () => {
     const loads = loadsWeighing(50, 50);
     const policy = policyOver(name, loads);
     for (const load of loads) {
@@ -151,15 +151,15 @@ describe.each(WEIGHTED)("%s, by weight", (name) => {
     }
     policy.update(loads);
     const counts = countsOf(pickIds(policy, 10_000, seededRandom(5)));
-    // Deviation 30: five of them.
+    // The tolerance is five standard deviations of 30.
     expect(Math.abs((counts.get("e0") ?? 0) - 9_000)).toBeLessThan(150);
   });
 });
 
 describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const)(
-  "%s, by load",
+  "the %s policy under load",
   (name) => {
-    test("with two endpoints always takes the one with less in flight", () => {
+    test("a load-aware policy always picks the endpoint of two with fewer requests in flight", () => {
       fc.assert(
         fc.property(fc.nat(100), fc.nat(100), fc.integer(), (inFlightA, inFlightB, seed) => {
           fc.pre(inFlightA !== inFlightB);
@@ -171,15 +171,15 @@ describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const
       );
     });
 
-    // A draw with replacement would meet the busiest endpoint twice, and pick it, once in n^2.
-    test("never picks the busiest endpoint: the two draws differ", () => {
+    // Sampling with replacement would draw the busiest endpoint twice, and so pick it, once in n^2 picks.
+    test("a load-aware policy never picks the busiest endpoint, because its two samples differ", () => {
       const loads = loadsWeighing(100, 200, 300, 300);
       for (const load of loads) load.inFlight = load.endpoint.id === "e0" ? 1_000 : 1;
       const ids = pickIds(policyOver(name, loads), 5_000, seededRandom(9));
       expect(ids).not.toContain("e0");
     });
 
-    test("keeps what is in flight proportional to weights under constant concurrency", () => {
+    test("a load-aware policy keeps in-flight requests proportional to weights", () => {
       const loads = loadsWeighing(100, 300);
       const policy = policyOver(name, loads);
       const random = seededRandom(13);
@@ -187,7 +187,7 @@ describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const
         const load = policy.pick(0, random, i);
         if (load !== undefined) load.inFlight += 1;
       }
-      // 10 and 30 exactly but for the last few picks.
+      // The ideal split is 10 and 30. The last few picks may deviate.
       expect(Math.abs((loads[0]?.inFlight ?? 0) - 10)).toBeLessThanOrEqual(2);
     });
   },

@@ -29,14 +29,14 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       return [a, b];
     }
 
-    /** What arrives, as text. */
+    /** Subscribes, and returns a live list of the received payloads as text. */
     function heard(bus: Bus, pattern: string): string[] {
       const got: string[] = [];
       bus.subscribe(pattern, ({ payload }) => got.push(text(payload)));
       return got;
     }
 
-    /** Published until one of it arrives: a subscription is made without waiting. */
+    /** Publishes until a message arrives, because subscribing is asynchronous. */
     async function reaches(from: Bus, subject: string, got: readonly string[]): Promise<void> {
       await fixture.until("the subscription stands", () => {
         if (got.length === 0) from.publish(subject, bytes("probe"));
@@ -44,7 +44,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       });
     }
 
-    /** How a request failed. */
+    /** Waits for a request to end, and returns its failure reason. */
     async function failure(request: Promise<Uint8Array>): Promise<string> {
       let reason: string | undefined;
       request.then(
@@ -59,7 +59,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       return reason ?? "";
     }
 
-    test("begins disconnected, sends nothing then, and tells when it is connected", async () => {
+    test("a bus starts disconnected, drops messages until it connects, and then notifies listeners", async () => {
       const bus = fixture.join("a");
       const changes: BusChange[] = [];
       bus.onState((change) => changes.push(change));
@@ -76,7 +76,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       });
     });
 
-    test("what others publish arrives in order, with all of its bytes, and never one's own", async () => {
+    test("a bus delivers other members' messages intact and in order, and never its own", async () => {
       const [a, b] = await pair();
       const subject = subjects.of("delta", "a@1");
       const own = heard(a, subjects.all("delta"));
@@ -92,7 +92,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(elsewhere).toEqual([]);
     });
 
-    test("a subscription that stands when the bus connects misses nothing from then on", async () => {
+    test("a subscription made before the bus connects receives every message from then on", async () => {
       const [a] = await joined("a");
       const b = fixture.join("b");
       const got: string[] = [];
@@ -107,10 +107,10 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(got).toEqual(["at once"]);
     });
 
-    test("a request gets the reply of who listens", async () => {
+    test("a request gets its reply from another member's subscriber", async () => {
       const [a, b] = await pair();
       b.subscribe("x.ask", (message) => message.reply(bytes(`${text(message.payload)}!`)));
-      // Its own listener is no one to ask.
+      // A bus never sends a request to its own subscriber.
       a.subscribe("x.ask", (message) => message.reply(bytes("mine")));
       let answer: string | undefined;
       await fixture.until("a subscriber responds", () => {
@@ -125,7 +125,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(answer).toBe("who!");
     });
 
-    test("tells that nobody listens apart from that nobody answers", async () => {
+    test("a request fails with no-responders without subscribers, and with timeout without a reply", async () => {
       const [a, b] = await pair();
       a.subscribe("x.ask", (message) => message.reply(bytes("mine")));
       expect(await failure(a.request("x.ask", bytes(""), 600_000))).toBe("no-responders");
@@ -134,7 +134,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(await failure(a.request("x.silent", bytes(""), 20))).toBe("timeout");
     });
 
-    test("an answer to what was no request goes nowhere", async () => {
+    test("a reply to a message that was not a request is dropped", async () => {
       const [a, b] = await pair();
       const replies: boolean[] = [];
       b.subscribe("x.y", (message) => replies.push(message.reply(bytes("what?"))));
@@ -146,7 +146,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(b.state.droppedCount).toBeGreaterThan(0);
     });
 
-    test("refuses and counts what is too large, or no subject", async () => {
+    test("a bus rejects and counts oversized messages and invalid subjects", async () => {
       const [a] = await joined("a");
       if (a === undefined) throw new Error("no bus");
       expect(a.publish("x.y", new Uint8Array(4096))).toBe(true);
@@ -157,7 +157,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(a.state).toMatchObject({ isConnected: true, droppedCount: 4 });
     });
 
-    test("a listener that throws harms nobody", async () => {
+    test("a listener that throws does not affect other listeners", async () => {
       const [a, b] = await pair();
       b.subscribe("x.y", () => {
         throw new Error("planted");
@@ -174,7 +174,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(b.state.listenerErrorCount).toBeGreaterThan(before);
     });
 
-    test("a subscription that is closed hears nothing", async () => {
+    test("a closed subscription receives no messages", async () => {
       const [a, b] = await pair();
       const closed: string[] = [];
       const subscription = b.subscribe("x.y", ({ payload }) => closed.push(text(payload)));
@@ -187,7 +187,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(closed).toEqual([]);
     });
 
-    test("an outage loses what is sent in it, says so, and subscriptions outlive it", async () => {
+    test("an outage drops messages and notifies listeners, and subscriptions resume afterwards", async () => {
       const [a, b] = await pair();
       const got = heard(b, "x.y");
       await reaches(a, "x.y", got);
@@ -210,7 +210,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(a.state.reconnectCount).toBe(1);
     });
 
-    test("closed, it hears, tells and sends nothing", async () => {
+    test("a closed bus does not send, receive or notify listeners", async () => {
       const [a, b] = await pair();
       const got: string[] = [];
       const listen = ({ payload }: BusMessage): number => got.push(text(payload));

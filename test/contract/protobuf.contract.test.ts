@@ -27,8 +27,8 @@ import { repositoryFile } from "../support/docs/text-fences.ts";
 import { aRecord } from "../support/registry/instance-record.ts";
 
 /**
- * Every message that crosses a wire, written by one implementation of protobuf and read by another:
- * the code in src/gen, and protobufjs, which reads the .proto files itself.
+ * Round-trips every wire message between two protobuf implementations: the code in src/gen, and protobufjs, which reads
+ * the .proto files directly.
  */
 
 interface Codec {
@@ -83,7 +83,7 @@ const MESSAGES = [...described].filter(
   (type): type is DescMessage => type.kind === "message" && type.typeName.startsWith("weir."),
 );
 
-test("the messages of all packages are there", () => {
+test("the tests cover the messages of every proto package", () => {
   expect(new Set(MESSAGES.map(({ file }) => file.proto.package))).toEqual(
     new Set(Object.keys(OURS)),
   );
@@ -98,13 +98,13 @@ describe.each(MESSAGES.map((type) => ({ type, name: type.typeName })))(
       filledMessage(type, choice),
     );
 
-    test("is read as it was written by others", () => {
+    test("the generated code decodes a message that protobufjs encoded", () => {
       for (const message of filled) {
         expect(ours.decode(theirs.serialize(message.theirs))).toEqual(message.ours);
       }
     });
 
-    test("is read by others as it was written", () => {
+    test("protobufjs decodes a message that the generated code encoded", () => {
       for (const message of filled) {
         const bytes = Buffer.from(ours.encode(message.ours).finish());
         expect(theirs.deserialize(bytes)).toEqual(message.theirs);
@@ -113,15 +113,15 @@ describe.each(MESSAGES.map((type) => ({ type, name: type.typeName })))(
   },
 );
 
-/** What `src/io/wire` writes without the generated code, because it comes in floods. */
-describe("what is written in place", () => {
-  /** Reads and writes it again: what the other implementation did not understand is gone then. */
+/** `src/io/wire` encodes these high-volume messages without the generated code. */
+describe("custom message encoders", () => {
+  /** Decodes and re-encodes a message with protobufjs, which drops any field that it does not understand. */
   function throughOthers(name: string, bytes: Uint8Array): Buffer {
     const theirs = THEIRS[name] as MessageTypeDefinition<object, object>;
     return theirs.serialize(theirs.deserialize(Buffer.from(bytes)));
   }
 
-  test("an update of a Watch stream is read by others", () => {
+  test("a Watch update survives a round trip through protobufjs", () => {
     const upserts = [endpoint("a", { state: "draining", revision: 3 }), endpoint("b")].map(
       (one, i) => ({ ...one, firstRegistered: i + 1 }),
     );
@@ -132,7 +132,7 @@ describe("what is written in place", () => {
     expect(message?.$case === "update" && updateFromWire(message.value)).toEqual(update);
   });
 
-  test("the answer to a registration is read by others", () => {
+  test("a registration response survives a round trip through protobufjs", () => {
     const record = aRecord("r1", 2 ** 40);
     const bytes = Buffer.from(registry.RegisterResponse.encode(registeredToWire(record)).finish());
     const again = throughOthers("weir.v1.RegisterResponse", bytes);

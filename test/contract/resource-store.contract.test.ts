@@ -24,7 +24,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       onTestFinished(() => store.close());
     });
 
-    /** Stores a policy, or takes it away without `balancing`. */
+    /** Stores a policy, or deletes it if `balancing` is `undefined`. */
     function write(
       balancing: string | undefined,
       { key = orders, ...more }: { key?: typeof orders; expected?: string; changeId?: string } = {},
@@ -32,7 +32,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       return store.write(policyChange(key, balancing, more));
     }
 
-    test("keeps kinds apart, and their specs as they are, also after a restart", async () => {
+    test("a store separates resource kinds and preserves specs exactly, also after a restart", async () => {
       const key = resourceKey("Greeting", orders);
       const spec = JSON.stringify({ nested: { list: [1, null] }, text: "grüß \u0000" });
       await write("random");
@@ -47,14 +47,14 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(store.history.usage).toEqual({ count: 2, bytes: 36 });
     });
 
-    test("takes a thousand changes at once", async () => {
+    test("a store accepts 1,000 concurrent changes", async () => {
       const keys = Array.from({ length: 1_000 }, (_, i) => serviceKey("many", `s${i}`));
       const written = await Promise.all(keys.map((key) => write("random", { key })));
       expect(new Set(written.map(({ revision }) => revision)).size).toBe(1_000);
       expect(store.history.usage.count).toBe(1_000);
     });
 
-    test("holds what was written", async () => {
+    test("a store returns the resources that were written", async () => {
       const written = await write("random", { key: carts });
       await write("peak_ewma");
       expect(store.history.get(policyOf(carts))).toEqual(written);
@@ -66,7 +66,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(balancingIn(store, serviceKey("default", "none"))).toBeUndefined();
     });
 
-    test("compares and sets: of two who read the same, one is refused", async () => {
+    test("a store rejects a write with an outdated etag", async () => {
       const { etag } = await write("random");
       const next = await write("round_robin", { expected: etag });
       expect(next.etag).not.toBe(etag);
@@ -77,7 +77,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(balancingIn(store, orders)).toBe("round_robin");
     });
 
-    test("of many at once with one etag exactly one wins", async () => {
+    test("exactly one of several concurrent writes with the same etag succeeds", async () => {
       const { etag } = await write("random");
       const all = await Promise.allSettled(
         Array.from({ length: 8 }, () => write("peak_ewma", { expected: etag })),
@@ -86,7 +86,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(policiesIn(store, orders)).toHaveLength(2);
     });
 
-    test("only creates with `none`, also after a deletion", async () => {
+    test("a write that expects `none` succeeds only if the resource is absent or deleted", async () => {
       await write("random", { expected: "none" });
       await expect(write("random", { expected: "none" })).rejects.toThrow(/exists already/);
       const { etag } = await write(undefined);
@@ -95,7 +95,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(balancingIn(store, orders)).toBe("peak_ewma");
     });
 
-    test("a repeated attempt happens once", async () => {
+    test("a repeated write with the same change id is applied once", async () => {
       const first = await write("random", { expected: "none", changeId: "same" });
       expect(await write("random", { expected: "none", changeId: "same" })).toEqual(first);
       expect(policiesIn(store, orders)).toHaveLength(1);
@@ -108,7 +108,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(policiesIn(store, orders)).toHaveLength(2);
     });
 
-    test("a deletion stays in the history, and revisions grow on", async () => {
+    test("a deletion stays in the history, and revisions keep increasing after it", async () => {
       const first = await write("random");
       const second = await write(undefined);
       const third = await write("round_robin");
@@ -123,14 +123,14 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(second.revision).toBeLessThan(third.revision);
     });
 
-    test("keeps the last revisions only", async () => {
+    test("a store keeps only the last MAX_REVISIONS revisions of a resource", async () => {
       for (let i = 0; i < MAX_REVISIONS + 3; i++) await write(i % 2 === 0 ? "random" : "peak_ewma");
       const history = policiesIn(store, orders);
       expect(history).toHaveLength(MAX_REVISIONS);
       expect(history[0]?.revision).toBe(store.history.lastRevision);
     });
 
-    test("tells watchers of what holds by then, until they stop", async () => {
+    test("a store notifies watchers after each change is applied, until they unsubscribe", async () => {
       const seen: string[] = [];
       const stop = store.watch((key) => seen.push(`${key} ${store.history.get(key)?.spec}`));
       await write("random");
@@ -143,7 +143,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       ]);
     });
 
-    test("is there again after a restart, with its etags and its history", async () => {
+    test("a store keeps its resources, etags and history across a restart", async () => {
       if (again === undefined) return expect(store.state.note).toMatch(/--state-dir/);
       const { etag } = await write("random");
       await write(undefined, { key: carts });

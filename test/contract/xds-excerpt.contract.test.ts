@@ -3,7 +3,7 @@ import { loadSync, type MessageTypeDefinition } from "@grpc/proto-loader";
 import { expect, test } from "vitest";
 import { repositoryFile } from "../support/docs/text-fences.ts";
 
-/** Envoy's API as gRPC's own client for Node ships it. */
+/** The directories of Envoy's original protos, as shipped with gRPC's Node client. */
 const ORIGINALS = [
   "grpc-js-xds/deps/envoy-api",
   "grpc-js-xds/deps/xds",
@@ -18,7 +18,7 @@ const FILES = ["envoy", "xds"].flatMap((folder) =>
     .map((name) => `${folder}/${name}`),
 );
 
-/** Newer than that copy. Envoy itself judges these, in test/e2e/xds/envoy-policies.full.test.ts. */
+/** Fields that are newer than gRPC's copy. test/e2e/xds/envoy-policies.full.test.ts tests them against Envoy. */
 const NEWER = [
   "envoy.extensions.upstreams.http.v3.HttpProtocolOptions: hash_policy = 10 LABEL_REPEATED TYPE_MESSAGE HashPolicy",
 ];
@@ -53,7 +53,7 @@ function lastPart(name = ""): string {
   return name.slice(name.lastIndexOf(".") + 1);
 }
 
-test("every field of the excerpt of Envoy's API is one of the original", () => {
+test("every field in Weir's excerpt of Envoy's protos matches the original", () => {
   const originals = fieldsIn(ORIGINALS);
   const excerpt = fieldsIn([repositoryFile("proto")]);
   expect(excerpt.size).toBeGreaterThan(40);

@@ -52,8 +52,8 @@ export class Api {
   }
 
   /**
-   * Follows a collection until `signal` aborts, also across restarts of the API server.
-   * @returns the objects by `NAMESPACE/NAME`, kept current.
+   * Watches a collection until `signal` aborts, also across restarts of the API server.
+   * @returns a live map of the objects, keyed by `NAMESPACE/NAME`
    */
   follow<T extends ApiObject>(
     path: string,

@@ -18,32 +18,31 @@ const KUBELET = fileURLToPath(new URL("kubelet/main.ts", import.meta.url));
 const ETCD_URL = "http://127.0.0.1:2379";
 const API_PORT = 6443;
 
-/** An API server needs 3 s on a quiet machine, and a minute on an overloaded one. */
+/** An API server needs 3 s to start on an idle machine, and a minute on an overloaded machine. */
 const START_TIMEOUT_MS = 180_000;
 
 export interface ClusterOptions {
-  /** By the last part of the name, without the tag. A container of any other image runs nothing, and is ready. */
+  /** Keyed by the image name's last segment, without the tag. Containers of other images run nothing but are ready. */
   readonly images?: Readonly<Record<string, Image>>;
-  /** Only etcd and the API server: the scenario writes pods' status and EndpointSlices itself. */
+  /** Starts only etcd and the API server. The scenario must write pod statuses and EndpointSlices itself. */
   readonly isBare?: boolean;
-  /** In place of the stand-in. It has the images of `node/images.sh`. */
+  /** Uses a real kubelet instead of the fake kubelet, with the images that `node/images.sh` builds. */
   readonly hasRealNode?: boolean;
 }
 
-/** Names a container. */
 export interface ContainerName {
   readonly namespace: string;
   readonly pod: string;
   readonly container: string;
 }
 
-/** A real Kubernetes control plane with a real node, or a stand-in for two. It ends with the stage. */
+/** A real Kubernetes control plane with one real node or two fake nodes. Stops when the stage closes. */
 export class Cluster {
   readonly api: Api;
   readonly access: ApiAccess;
   /** Path of an administrator's kubeconfig. */
   readonly kubeconfig: string;
-  /** For programs that call `kubectl` or read `KUBECONFIG`. */
+  /** The environment for programs that call `kubectl` or read `KUBECONFIG`. */
   readonly env: Readonly<Record<string, string>>;
   readonly #stage: Stage;
   readonly #programs: string;
@@ -86,7 +85,7 @@ export class Cluster {
     });
   }
 
-  /** Only in a scenario that `runInside` started. */
+  /** Must be called from a scenario that `runInNamespaces` started. */
   static async start(stage: Stage, options: ClusterOptions = {}): Promise<Cluster> {
     if (!isInside()) throw new Error("a cluster starts only in a scenario of runInside");
     const cluster = new Cluster(stage, await kubernetesPrograms());
@@ -114,14 +113,14 @@ export class Cluster {
     return this.#run(["helm", ...args]);
   }
 
-  /** Creates or changes objects, given as YAML or as values. */
+  /** Applies objects, given as YAML or as values, with server-side apply. */
   async apply(objects: string | readonly object[]): Promise<void> {
     const list = { apiVersion: "v1", kind: "List", items: objects };
     const input = typeof objects === "string" ? objects : JSON.stringify(list);
     await this.kubectl(["apply", "--server-side", "--force-conflicts", "--filename=-"], input);
   }
 
-  /** @returns the path of a kubeconfig with that token, such as one of `kubectl create token`. */
+  /** @returns the path of a kubeconfig that uses `token`, for example from `kubectl create token` */
   writeKubeconfig(name: string, token: string): string {
     const cluster = { server: this.access.url, "certificate-authority": this.#ca.path };
     const config = {
@@ -141,30 +140,30 @@ export class Cluster {
     await this.#apiServer?.exited;
   }
 
-  /** Resolves when it is ready. */
+  /** Resolves when the API server is ready. */
   async startApiServer(): Promise<void> {
     this.#apiServer = this.#launch("kube-apiserver", this.#apiFlags);
     await this.#until("/readyz");
   }
 
-  /** As `kubectl exec`. @returns stdout. */
+  /** Runs a command in a container, like `kubectl exec`. @returns stdout */
   exec(name: ContainerName, command: readonly string[]): Promise<string> {
     const { namespace, pod, container } = name;
     if (this.#node === undefined) return this.#run([...this.#running(name).within, ...command]);
     return this.kubectl(["exec", "-n", namespace, pod, "-c", container, "--", ...command]);
   }
 
-  /** As `kubectl logs`, of all runs of that container. */
+  /** Returns a container's logs across all its restarts. */
   logs(name: ContainerName): string {
     return readFileSync(containerFiles(this.#stage.directory, name).log, "utf8");
   }
 
-  /** Of the container's first process, to signal or measure it. */
+  /** Returns the pid of the container's first process. */
   pid(name: ContainerName): number {
     return this.#node?.pid(name.pod) ?? this.#running(name).pid;
   }
 
-  /** The real node and the API server end at once, and start again with their disks. */
+  /** Simulates a power cut: kills the real node and the API server, and restarts both with their data. */
   async cutPower(): Promise<void> {
     await Promise.all([this.#node?.cutPower(), this.stopApiServer()]);
     await this.startApiServer();
@@ -188,14 +187,14 @@ export class Cluster {
     this.#launch(
       "kube-controller-manager",
       flags({
-        // It would evict the pods of nodes that renew no lease.
+        // The node lifecycle controller would evict the pods of fake nodes, which renew no lease.
         controllers: hasRealNode ? "*" : "*,-node-lifecycle-controller",
         "flex-volume-plugin-dir": join(this.#folder, "volume-plugins"),
         "kube-api-burst": 500,
         "kube-api-qps": 250,
         kubeconfig: this.kubeconfig,
         "leader-elect": false,
-        // Its watches can take a minute to return after the API server did; it would then declare the node's pods not ready.
+        // Watches can take a minute to resume after an API server restart. A shorter period would mark pods not ready.
         "node-monitor-grace-period": "10m",
         "root-ca-file": this.#ca.path,
         "secure-port": 0,
@@ -216,7 +215,7 @@ export class Cluster {
 
   #launch(name: string, args: readonly string[]): Program {
     const program = this.#stage.foreign(name, [join(this.#programs, name), ...args]);
-    // A graceful end waits for open watches.
+    // Kill the process, because a graceful shutdown waits for open watches.
     this.#stage.onClose(() => void program.signal("SIGKILL"));
     return program;
   }

@@ -8,10 +8,10 @@ const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 const NODE = { "/usr/local/bin/node": process.execPath };
 
-/** Stands for an image. Every container also has this machine's `/usr`, read-only. */
+/** A fake container image. Every container also mounts this machine's `/usr` read-only. */
 export interface Image {
   readonly entrypoint: readonly string[];
-  /** For a container with neither `command` nor `args`. */
+  /** The default arguments, used if the container has neither `command` nor `args`. */
   readonly cmd?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   /** Files and folders of this machine, by their paths in the container. */
@@ -27,19 +27,19 @@ export function natsProgram(): string {
   return path;
 }
 
-/** An image of one executable. */
+/** Returns an image that contains a single executable. */
 export function programImage(path: string): Image {
   const inside = `/usr/local/bin/${basename(path)}`;
   return { entrypoint: [inside], files: { [inside]: path } };
 }
 
-/** An image that runs a script of this repository with Node; the script may import any other file of it. */
+/** Returns an image that runs a script with Node. The script may import any file of this repository. */
 export function scriptImage(url: URL): Image {
   const script = join("/repository", fileURLToPath(url).slice(ROOT.length));
   return { entrypoint: ["node", script], files: { ...NODE, "/repository": ROOT }, user: 1000 };
 }
 
-/** `weir`, laid out as the Dockerfile does it, and `nats`. */
+/** Returns the `nats` image and the `weir` image, which has the same layout as the Dockerfile's. */
 export function builtInImages(folder: string): Record<string, Image> {
   const main = "/opt/weir/dist/apps/cli/main.js";
   const command = join(folder, "weir-command");

@@ -1,4 +1,4 @@
-/** The first program in the namespaces that `runInside` creates: MODULE EXPORT OPTIONS. Its outcome goes to descriptor 3. */
+/** The entry point that `runInNamespaces` starts. Takes MODULE EXPORT OPTIONS, and writes the result to fd 3. */
 import { writeFileSync } from "node:fs";
 import { inspect } from "node:util";
 import type { Outcome } from "./inside.ts";

@@ -6,18 +6,18 @@ import { kubernetesPrograms } from "./programs.ts";
 
 const ENTRY = fileURLToPath(new URL("inside-main.ts", import.meta.url));
 
-/** The namespaces have no names, and the kernel ends every process in them when the first one ends. */
+/** The namespaces are anonymous, and the kernel kills all their processes when the first process exits. */
 const UNSHARE = ["--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"];
 
-/** The shell stays as process 1, which must collect orphans. */
+/** Keeps a shell as process 1 to reap orphaned processes. */
 const INIT = ["sh", "-c", '"$@"; exit $?', "init"];
 
-/** What the scenario's process reports at its end. */
+/** The result or error that the scenario's process reports. */
 export type Outcome<T> = { readonly value: T } | { readonly error: string };
 
 /**
- * Calls an export of a module, `(options, say) => Promise<T>`, in a process with network, mount and process namespaces
- * of its own. Only there can a `Cluster` start. Options and result travel as JSON.
+ * Calls a module's export, `(options, say) => Promise<T>`, in a process with its own network, mount and PID namespaces,
+ * which `Cluster` requires. The options and the result are passed as JSON.
  */
 export async function runInside<T>(
   moduleUrl: string,
@@ -26,7 +26,7 @@ export async function runInside<T>(
   say: (line: string) => void,
 ): Promise<T> {
   if (process.getuid?.() !== 0) throw new Error("the test cluster needs root, for its namespaces");
-  // The namespace has no route to a package registry.
+  // Download the programs first, because the namespace cannot reach a package registry.
   await kubernetesPrograms();
   const call = [process.execPath, ENTRY, moduleUrl, exportName, JSON.stringify(options ?? {})];
   const child = spawn("setpriv", ["--pdeathsig", "KILL", "unshare", ...UNSHARE, ...INIT, ...call], {

@@ -2,21 +2,21 @@ import { execFileSync } from "node:child_process";
 import { readlinkSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 
-/** The scenario, the API server and the DNS server, as pods see them. */
+/** The address at which pods reach the scenario, the API server and the DNS server. */
 export const NODE_IP = "10.244.0.1";
 
-/** Of cluster IPs. */
+/** The CIDR range of cluster IPs. */
 export const SERVICE_RANGE = "10.96.0.0/16";
 
-/** The Service `kubernetes`. */
+/** The cluster IP of the `kubernetes` Service. */
 export const API_SERVICE_IP = "10.96.0.1";
 
-/** Each LoadBalancer gets the address that ends as its cluster IP does. */
+/** Maps a cluster IP to the LoadBalancer address with the same last two octets. */
 export function loadBalancerIp(clusterIp: string): string {
   return clusterIp.replace(/^10\.96\./, "10.97.");
 }
 
-/** Whether `runInside` prepared this process's namespaces. */
+/** Whether `runInNamespaces` prepared this process's namespaces. */
 export function isInside(): boolean {
   return networkInterfaces()["lo"]?.some(({ address }) => address === NODE_IP) === true;
 }
@@ -25,14 +25,14 @@ export function isInside(): boolean {
 export function createNodeNetwork(): void {
   const isNew = Object.keys(networkInterfaces()).length === 0 && process.ppid === 1;
   if (!isNew) throw new Error(`${readlinkSync("/proc/self/ns/net")} is in use: call runInside`);
-  // `ip netns` keeps its names here, so they are private too.
+  // `ip netns` stores its names under /run, so a private /run keeps them private too.
   execFileSync("mount", ["-t", "tmpfs", "-o", "mode=755", "run", "/run"]);
   writeFileSync("/run/resolv.conf", `nameserver ${NODE_IP}\n`);
   execFileSync("mount", ["--bind", "/run/resolv.conf", "/etc/resolv.conf"]);
   ip([
     "link set lo up",
     `address add ${NODE_IP}/32 dev lo`,
-    // A bridge without a fixed hardware address takes that of a port, and changes it when the port goes.
+    // Fix the MAC address. Otherwise the bridge adopts a port's address, which changes when the port is removed.
     "link add bridge0 address 02:77:65:69:72:00 type bridge",
     `address add ${NODE_IP}/16 dev bridge0`,
     "link set bridge0 up",
@@ -44,12 +44,12 @@ export function createNodeNetwork(): void {
 /** A network namespace behind the bridge. */
 export interface PodNetwork {
   readonly ip: string;
-  /** Put before a command, it runs there. */
+  /** A command prefix that runs a command in this network namespace. */
   readonly within: readonly string[];
   remove(): void;
 }
 
-/** @param number from 2 to 65,000; it decides the address. */
+/** @param number from 2 to 65,000; determines the pod's IP address */
 export function createPodNetwork(number: number): PodNetwork {
   const name = `pod${number}`;
   const address = `10.244.${Math.floor(number / 256)}.${number % 256}`;

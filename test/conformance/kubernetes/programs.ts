@@ -28,7 +28,7 @@ const PROGRAMS = [
 /** Where Debian's packages for the real node are unpacked. */
 export const RUNTIME = join(tmpdir(), `weir-container-runtime-${userInfo().uid}`);
 
-/** Gets them, unless an earlier run has. They are not installed, so no daemon starts on this machine. */
+/** Downloads and unpacks the container runtime, unless cached. Nothing is installed, so no daemon starts. */
 export async function containerRuntime(): Promise<void> {
   if (existsSync(join(RUNTIME, "complete"))) return;
   mkdirSync(RUNTIME, { recursive: true });
@@ -40,8 +40,8 @@ export async function containerRuntime(): Promise<void> {
 }
 
 /**
- * The folder with Kubernetes' programs: `KUBERNETES_PROGRAMS`, or else conda-forge's, which are kept for the next run.
- * @throws Error that says how to get them
+ * Returns the folder of Kubernetes binaries: `KUBERNETES_PROGRAMS`, or else a cached conda-forge install.
+ * @throws Error with installation instructions
  */
 export async function kubernetesPrograms(): Promise<string> {
   const given = process.env["KUBERNETES_PROGRAMS"];

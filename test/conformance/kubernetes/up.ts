@@ -1,4 +1,7 @@
-/** `node test/conformance/kubernetes/up.ts FOLDER [IMAGE=PROGRAM...]`: a cluster to work in by hand, until FOLDER/enter is removed. */
+/**
+ * `node test/conformance/kubernetes/up.ts FOLDER [IMAGE=PROGRAM...]`: runs a cluster for manual use, until FOLDER/enter
+ * is removed.
+ */
 import { existsSync, mkdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";

@@ -6,18 +6,17 @@ import type { AlarmMesh, LoneServer } from "./alarm-mesh.ts";
 
 const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
 
-/** Something that goes wrong in a mesh, and the one alert that tells of it. */
+/** A fault to inject into a mesh, and the single alert that must report it. */
 export interface Fault {
   readonly name: string;
-  /** In packaging/prometheus/alerts.yml. */
+  /** The alert's name in packaging/prometheus/alerts.yml. */
   readonly alert: string;
-  /** The rule of Weir's own alarms. */
+  /** The id of the corresponding built-in alarm rule. */
   readonly rule: string;
   make(): Promise<void> | void;
   repair(): Promise<void> | void;
 }
 
-/** Faults of a service. */
 export function serviceFaults({ orders }: AlarmMesh): Fault[] {
   return [
     {
@@ -44,7 +43,7 @@ export function serviceFaults({ orders }: AlarmMesh): Fault[] {
   ];
 }
 
-/** Faults of what is connected to the control plane. */
+/** Returns faults of the control plane's clients: agents and instances. */
 export async function clientFaults(stage: Stage, { replicas, mesh }: AlarmMesh): Promise<Fault[]> {
   const [controlPlane = ""] = replicas.map(({ address }) => address);
   const config = { subscribe: ["news"] };
@@ -76,7 +75,7 @@ export async function clientFaults(stage: Stage, { replicas, mesh }: AlarmMesh):
   ];
 }
 
-/** Faults of replicas and of NATS between them. */
+/** Returns faults of the replicas and of NATS. */
 export function clusterFaults({ replicas, nats, permit, time }: AlarmMesh): Fault[] {
   const [first, ...others] = nats;
   const last = replicas.at(-2);
@@ -119,7 +118,7 @@ export function clusterFaults({ replicas, nats, permit, time }: AlarmMesh): Faul
   ];
 }
 
-/** Faults of a server that runs alone. */
+/** Returns faults of a standalone server. */
 export function loneFaults({ certify, disk, change }: LoneServer): Fault[] {
   return [
     {

@@ -15,7 +15,7 @@ import { FakedTime } from "./faked-time.ts";
 
 const CALL_EVERY_MS = 50;
 
-/** What a user named `weir` may do in NATS. */
+/** Returns a NATS config in which the user `weir` may publish to every subject except `denied`. */
 export function permissions(denied: string): string {
   return `authorization { users: [
     { user: "weir", password: "weir", permissions: { publish: { allow: [">"], deny: [${denied}] } } }
@@ -23,18 +23,18 @@ export function permissions(denied: string): string {
 }
 
 export interface AlarmMesh {
-  /** The replicas know the first one only; JetStream needs two. */
+  /** The NATS servers. Replicas connect only to the first, and JetStream needs two for a quorum. */
   readonly nats: readonly NatsServerProcess[];
-  /** `permissions` for the first one. */
+  /** Reconfigures the first NATS server to deny the given subjects. */
   readonly permit: (denied: string) => Promise<void>;
   readonly replicas: readonly Replica[];
-  /** Of the last replica. */
+  /** The adjustable clock of the last replica. */
   readonly time: FakedTime;
   readonly orders: OrdersService;
   readonly mesh: Mesh;
 }
 
-/** Three replicas at three NATS servers, and a service with one instance that gets twenty requests a second. */
+/** Starts three replicas, three NATS servers, and a one-instance service that gets 20 requests per second. */
 export async function startAlarmMesh(stage: Stage, alarms: string): Promise<AlarmMesh> {
   const routes = await Promise.all([freePort(), freePort(), freePort()]);
   const urls = routes.map((port) => `"nats://127.0.0.1:${port}"`).join(", ");
@@ -136,13 +136,13 @@ export class OrdersService {
   }
 }
 
-/** A server that runs alone, with a certificate and a disk of its own. */
+/** A standalone server with its own certificate and disk. */
 export interface LoneServer {
   readonly adminAddress: string;
   readonly disk: SmallDisk;
-  /** Gives it a certificate for so many days. */
+  /** Installs a new certificate that is valid for `days` days. */
   readonly certify: (days: number) => void;
-  /** Registers an instance and removes it, which must be written down. */
+  /** Registers and evicts an instance, which forces a disk write. */
   readonly change: () => Promise<void>;
 }
 

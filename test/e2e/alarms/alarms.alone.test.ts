@@ -10,10 +10,10 @@ const isInstalled = ![findPrometheus("prometheus"), findNatsServer(), findLibfak
 );
 
 test.skipIf(!isInstalled)(
-  "a service that fails is one alert in Prometheus and one alarm of Weir, which both end",
+  "a failing service raises one Prometheus alert and one Weir alarm, and both resolve",
   async () => {
     const { result, shortfalls } = await alarms(SMALL_SCALE, () => undefined);
-    // How soon they come depends on the machine.
+    // Ignore late alerts, because the delay depends on the machine.
     expect(shortfalls.filter((line) => !line.endsWith("not told within 30 s"))).toEqual([]);
     expect(result.figures).toMatchObject({ made: 1, resolved: 1, false: 0 });
   },

@@ -11,17 +11,17 @@ import {
 import { startAlarmMesh, startLoneServer } from "./alarm-mesh.ts";
 import { prometheusAlerts, type ToldAlerts, weirAlarms } from "./told-alerts.ts";
 
-/** The goal. */
+/** The target time from a fault to its alert. */
 const FIRES_WITHIN_MS = 30_000;
 
-/** Only ends a wait for what never comes. */
+/** A generous timeout for an alert to fire or resolve. */
 const LIMIT_MS = 240_000;
 
 const QUIET_MS = 90_000;
 
 /**
- * Makes faults for real, one after the other, and waits until Prometheus, with the shipped alerts, and Weir's own alarms
- * tell of each, and until both say that it is over. Nothing else may fire.
+ * Injects real faults one at a time. For each, waits until the shipped Prometheus alert and Weir's own alarm fire and
+ * then resolve. No other alert may fire.
  */
 export function alarms({ alarms: scale }: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -51,7 +51,7 @@ export function alarms({ alarms: scale }: Scale, say: (line: string) => void): P
   });
 }
 
-/** A job of its own, because it speaks TLS; the alerts know it by its label. */
+/** Returns a separate scrape job for the standalone server, which uses TLS. Alerts match its `job` label. */
 function scrapeOf(adminAddress: string): object {
   return {
     job_name: "alone",
@@ -70,11 +70,11 @@ interface Trial {
   readonly fault: Fault;
   readonly firedMs: readonly number[];
   readonly hasResolved: boolean;
-  /** Alerts beside the right ones. */
+  /** The unexpected alerts that also fired. */
   readonly others: readonly string[];
 }
 
-/** Waits until nothing fires, and forgets what did while the mesh started. */
+/** Waits until no alert is firing, and discards the alerts that fired during startup. */
 async function quiet({ prometheus, weir }: Told): Promise<void> {
   await waitUntil(
     "nothing fires",

@@ -1,6 +1,6 @@
 import { existsSync, writeFileSync } from "node:fs";
 
-/** Debian's, and that of its other architectures. */
+/** The paths of libfaketime on Debian, for each architecture. */
 const LIBRARIES = ["x86_64", "aarch64"].map(
   (machine) => `/usr/lib/${machine}-linux-gnu/faketime/libfaketimeMT.so.1`,
 );
@@ -10,13 +10,13 @@ export function findLibfaketime(): string | undefined {
   return LIBRARIES.find((path) => existsSync(path));
 }
 
-/** A machine's wall clock that is wrong, as libfaketime shows it to one process. */
+/** Skews one process's wall clock with libfaketime. */
 export class FakedTime {
   readonly #path: string;
-  /** Starts a program in that time. */
+  /** A command prefix that runs a program with the skewed clock. */
   readonly command: readonly string[];
 
-  /** @param path for a small file */
+  /** @param path the file in which the clock offset is stored */
   constructor(path: string) {
     const library = findLibfaketime();
     if (library === undefined) {
@@ -33,7 +33,7 @@ export class FakedTime {
     this.command = ["env", ...variables];
   }
 
-  /** Seconds ahead. */
+  /** Sets the clock offset in seconds. A positive offset is ahead of real time. */
   set(seconds: number): void {
     writeFileSync(this.#path, `${seconds < 0 ? "" : "+"}${seconds}\n`);
   }

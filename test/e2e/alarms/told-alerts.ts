@@ -9,22 +9,22 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { Prometheus } from "../../support/third-party/prometheus.ts";
 import type { Stage } from "../harness/stage.ts";
 
-/** No rule waits longer than this; the shipped ones wait for up to an hour. */
+/** The cap on alert rules' `for` duration in this test. The shipped rules wait for up to an hour. */
 const MAX_FOR_SECONDS = 10;
 
-/** A replica that was restarted needs half a minute until it has settled. */
+/** Longer `for` durations in seconds, by alert. A restarted replica needs half a minute to settle. */
 const LONGER_S: Readonly<Record<string, number>> = { WeirNotSettled: 60 };
 
 const POLL_MS = 500;
 
-/** What fires now, and all that ever fired. */
+/** Tracks the alerts that are firing, and those that have fired. */
 export interface ToldAlerts {
   readonly now: () => ReadonlySet<string>;
-  /** Forgets what does not fire now. @returns what fired since the last call */
+  /** Resets the record to the alerts that are still firing. @returns the alerts that fired since the last call */
   readonly take: () => string[];
 }
 
-/** A webhook for Weir's own alarms. @returns with the path of the alarms file that sends them there */
+/** Starts a webhook receiver for Weir's alarms. `path` in the result is an alarms file that targets the receiver. */
 export async function weirAlarms(stage: Stage): Promise<ToldAlerts & { readonly path: string }> {
   const seen = new Set<string>();
   const present = new Map<string, string>();
@@ -47,11 +47,11 @@ export async function weirAlarms(stage: Stage): Promise<ToldAlerts & { readonly 
   const rules = {
     ...Object.fromEntries(waits),
     "service-slow": { for: "4s", above: "1s" },
-    // Replicas ask each other for an agent that one of them lost.
+    // Allow time for a replica to ask its peers about an agent that it lost.
     "agent-stale": { for: "10s" },
-    // Replicas look every five seconds, and one of them learns from another that expiry is frozen.
+    // Replicas evaluate every five seconds, and need time to learn from a peer that expiry is frozen.
     "service-without-endpoints": { for: "10s" },
-    // A replica that was restarted needs half a minute until it has settled.
+    // A restarted replica needs half a minute to settle.
     "server-unsettled": { for: "60s" },
   };
   const url = `http://127.0.0.1:${port}/`;

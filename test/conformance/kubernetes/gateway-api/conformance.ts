@@ -1,4 +1,4 @@
-/** `npm run e2e -- gateway-conformance`: the Gateway API's own suite, against the chart in the test cluster. */
+/** `npm run e2e -- gateway-conformance`: runs the Gateway API conformance suite against Weir's Helm chart. */
 import { dirname, join } from "node:path";
 import { type Run, runOf } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
@@ -16,7 +16,7 @@ import {
 
 const CORE_FEATURES = "Gateway,HTTPRoute,GRPCRoute,ReferenceGrant";
 
-/** That these features select in release 1.6.3. Fewer results mean that the suite ended early. */
+/** The number of tests for the core features in release 1.6.3. Fewer results mean that the suite ended early. */
 const CORE_TESTS = 40;
 
 /** A test that fails waits for up to five minutes. */
@@ -27,7 +27,7 @@ interface Options extends GatewayApiFiles {
   readonly only: string | undefined;
 }
 
-/** @param only the name of one test, or `declared` for those of all features in the status of the class. Default: the core tests */
+/** @param only a test's name, or `declared` for all features that the GatewayClass declares. Default: core tests */
 export async function gatewayConformance(
   only: string | undefined,
   say: (line: string) => void,
@@ -44,9 +44,9 @@ export function scenario(options: Options, say: (line: string) => void): Promise
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, options);
     await installCrds(cluster, options);
-    // The suite makes some twenty Gateways.
+    // One replica per Gateway, because the suite creates about twenty Gateways.
     await installWeir(cluster, "gatewayApi.replicas=1");
-    // Its backends have no agents.
+    // Permissive mode, because the suite's backends have no agents.
     await (await asOperator(cluster))(["security", "permissive"]);
     stage.note(`Weir is installed; the suite writes ${join(stage.directory, "suite.log")}`);
     const { only = "" } = options;

@@ -7,14 +7,14 @@ import type { Stage } from "../../../e2e/harness/stage.ts";
 import { Cluster } from "../cluster.ts";
 import { programImage } from "../images.ts";
 
-/** Its go.mod and go.sum pin the suite, its backend and the CRDs. */
+/** The Go module that pins the versions of the suite, its backend and the CRDs. */
 const MODULE = fileURLToPath(new URL(".", import.meta.url));
 
 const CHART = fileURLToPath(new URL("../../../../packaging/helm/weir", import.meta.url));
 
 const SERVER = { namespace: "weir", pod: "weir-server-0", container: "server" };
 
-/** Paths of what the Gateway API's Go modules provide. */
+/** The paths of the CRDs and the echo server from the Gateway API's Go modules. */
 export interface GatewayApiFiles {
   readonly crds: string;
   readonly echo: string;
@@ -30,7 +30,7 @@ export async function go(...args: string[]): Promise<string> {
   }
 }
 
-/** Call it outside the cluster, where the module proxy can be reached. */
+/** Downloads the CRDs and builds the echo server. Call it outside the cluster, which cannot reach Go's proxy. */
 export async function gatewayApiFiles(): Promise<GatewayApiFiles> {
   const { Dir } = JSON.parse(await go("mod", "download", "-json", "sigs.k8s.io/gateway-api"));
   const echo = await buildGo(
@@ -41,7 +41,7 @@ export async function gatewayApiFiles(): Promise<GatewayApiFiles> {
   return { crds: join(Dir, "config/crd/standard"), echo };
 }
 
-/** A cluster in which the image `echo-basic` runs. */
+/** Starts a cluster that can run the `echo-basic` image. */
 export function startCluster(stage: Stage, { echo }: GatewayApiFiles): Promise<Cluster> {
   return Cluster.start(stage, { images: { "echo-basic": programImage(echo) } });
 }
@@ -51,7 +51,7 @@ export async function installCrds(cluster: Cluster, { crds }: GatewayApiFiles): 
   await cluster.kubectl(["wait", "--for=condition=Established", "--timeout=2m", "crd", "--all"]);
 }
 
-/** Installs or upgrades the chart with the Gateway API. @param values further ones, as `NAME=VALUE` */
+/** Installs or upgrades the chart with the Gateway API enabled. @param values extra values, as `NAME=VALUE` */
 export async function installWeir(cluster: Cluster, ...values: string[]): Promise<void> {
   const all = [
     "image=weir",

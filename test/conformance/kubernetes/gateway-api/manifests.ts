@@ -11,7 +11,7 @@ function object(apiVersion: string, kind: string, name: string, fields: object) 
   return { apiVersion, kind, metadata: { name, namespace: "shop" }, ...fields };
 }
 
-/** A Service with one pod, which responds with its name. @param hasAgent the pod joins the mesh, by the webhook */
+/** A Service with one pod, which responds with its name. @param hasAgent whether the webhook injects an agent */
 export function backend(name: string, hasAgent: boolean): object[] {
   const container = {
     ...{ name: "echo", image: "echo-basic", securityContext: RESTRICTED },
@@ -34,13 +34,13 @@ export function backend(name: string, hasAgent: boolean): object[] {
   ];
 }
 
-/** The Secret of `gateway`'s listener for HTTPS. */
+/** The TLS Secret for the Gateway's HTTPS listener. */
 export function certificate({ cert, key }: PairFiles): object {
   const data = { "tls.crt": readFileSync(cert, "base64"), "tls.key": readFileSync(key, "base64") };
   return object("v1", "Secret", "certificate", { type: "kubernetes.io/tls", data });
 }
 
-/** The Gateway `edge`, with HTTP on port 80. @param hasHttps also HTTPS on 443 */
+/** The Gateway `edge`, with HTTP on port 80. @param hasHttps whether to add HTTPS on port 443 */
 export function gateway(hasHttps: boolean): object {
   const tls = { certificateRefs: [{ name: "certificate" }] };
   const listeners = [
@@ -50,7 +50,7 @@ export function gateway(hasHttps: boolean): object {
   return object(API, "Gateway", "edge", { spec: { gatewayClassName: "weir", listeners } });
 }
 
-/** An HTTPRoute of that parent's name. @param backends the Service for each path prefix */
+/** An HTTPRoute attached to, and named after, the given parent. @param backends the Service for each path prefix */
 export function route(
   kind: "Gateway" | "Service",
   name: string,

@@ -30,10 +30,10 @@ const PLAINTEXT = {
   spec: { mode: "permissive" },
 };
 
-/** Longer than the time after which a controller looks at everything again. */
+/** Longer than the controller's resync interval. */
 const QUIET_MS = 12_000;
 
-/** Each sends some 50 requests a second. */
+/** The number of load clients. Each sends about 50 requests per second. */
 const CLIENTS = 4;
 
 export async function gatewayOperation(say: (line: string) => void): Promise<Run> {
@@ -93,7 +93,7 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
   });
 }
 
-/** The namespace of the Gateway. */
+/** Test helpers for the `shop` namespace, which contains the Gateway. */
 class Shop {
   readonly cluster: Cluster;
   address = "";
@@ -106,7 +106,7 @@ class Shop {
     return this.cluster.kubectl(["--namespace=shop", ...args]);
   }
 
-  /** `kubectl wait` takes only a condition of the current generation. */
+  /** Waits until the Gateway's current generation is programmed, and stores its address. */
   async programmed(): Promise<void> {
     await this.kubectl("wait", "--for=condition=Programmed", "--timeout=3m", "gateway/edge");
     this.address = await this.kubectl(
@@ -185,7 +185,10 @@ async function routeInMesh(stage: Stage, shop: Shop): Promise<void> {
   stage.note("a pod's agent follows the route of a Service");
 }
 
-/** A second controller, a restart of the API server, and a change. @returns the objects that two idle controllers write */
+/**
+ * Adds a second controller, restarts the API server and changes a route. @returns the number of writes by the idle
+ * controllers
+ */
 async function disturb(stage: Stage, shop: Shop): Promise<number> {
   const { cluster } = shop;
   const controller = ["--namespace=weir", "deployment/weir-controller"];
@@ -211,7 +214,7 @@ async function disturb(stage: Stage, shop: Shop): Promise<number> {
   return (await versions()).filter((one) => !before.includes(one)).length;
 }
 
-/** POSTs on connections that are kept, which no client repeats. @returns stops them */
+/** Sends POSTs, which clients never retry, on keep-alive connections. @returns a function that stops the load */
 function startLoad(url: string): () => Promise<{ requests: number; failures: string[] }> {
   const result = { requests: 0, failures: [] as string[] };
   let isRunning = true;

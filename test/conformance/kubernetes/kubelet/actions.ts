@@ -12,7 +12,7 @@ export interface Target {
   readonly within: readonly string[];
 }
 
-/** Runs a probe or a hook once, until `signal`. @returns whether it succeeded. */
+/** Runs a probe or a hook once, aborting on `signal`. @returns whether it succeeded */
 export function perform(action: Action, target: Target, signal: AbortSignal): Promise<boolean> {
   const { exec, httpGet: http, tcpSocket, sleep } = action;
   const named = (http ?? tcpSocket)?.port;
@@ -28,7 +28,7 @@ export function perform(action: Action, target: Target, signal: AbortSignal): Pr
       log(`cannot perform ${JSON.stringify(action)}`);
       resolve(false);
     } else if (http !== undefined) {
-      // The kubelet verifies no certificate of a probe.
+      // Like the kubelet, skip certificate verification for probes.
       const options = { ...address, path: http.path, agent: false, rejectUnauthorized: false };
       (http.scheme === "HTTPS" ? httpsGet : httpGet)(options, (response) => {
         resolve((response.resume().statusCode ?? 500) < 400);

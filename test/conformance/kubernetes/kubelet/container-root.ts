@@ -5,10 +5,10 @@ import { NODE_IP } from "../network.ts";
 import type { ContainerSpec, PodObject } from "./objects.ts";
 import type { PodInputs } from "./pod-inputs.ts";
 
-/** This machine's programs and libraries. */
+/** The host's program and library paths, which every container mounts. */
 const SYSTEM = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc/alternatives", "/etc/ssl"];
 
-/** A shell script that builds the container's root in a new mount namespace, and then becomes its arguments. */
+/** Returns a shell script that builds the container's root in a new mount namespace, and execs its arguments. */
 export function rootScript(
   pod: PodObject,
   spec: ContainerSpec,
@@ -50,7 +50,7 @@ export function rootScript(
     ...mounts,
     spec.securityContext?.readOnlyRootFilesystem === true ? `mount -o remount,ro ${at("")}` : "",
     `hostname ${quote(hostname)}`,
-    // Only these belong to the pod's network namespace; others would change the machine.
+    // Apply only `net.ipv4` sysctls, which are per network namespace. Others would affect the host.
     ...(pod.spec.securityContext?.sysctls ?? [])
       .filter(({ name }) => name.startsWith("net.ipv4."))
       .map(({ name, value }) => `echo ${quote(value)} > /proc/sys/${name.replaceAll(".", "/")}`),

@@ -17,21 +17,21 @@ const PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const RESTART_DELAY_MS = 1_000;
 const MAX_RESTART_DELAY_MS = 10_000;
 
-/** What a container needs of its pod. */
+/** The pod's dependencies that a container uses. */
 export interface Surroundings {
   readonly node: Node;
   readonly pod: PodObject;
   readonly network: PodNetwork;
   readonly inputs: PodInputs;
-  /** Aborts at the end of the grace period. */
+  /** Aborts when the pod's termination grace period ends. */
   readonly killed: AbortSignal;
   onChange(): void;
 }
 
-/** One container of a pod, through all its restarts. */
+/** Runs, probes and restarts one container of a pod. */
 export class Container {
   readonly spec: ContainerSpec;
-  /** Of the last run; `undefined` before and during one. */
+  /** The exit code of the last run; `undefined` before the first run and while running. */
   exitCode: number | undefined;
   isReady = false;
   readonly #deps: Surroundings;
@@ -49,7 +49,7 @@ export class Container {
     deps.killed.addEventListener("abort", () => this.#killGroup());
   }
 
-  /** Resolves when the startup probe has passed, or the container has ended for good. */
+  /** Resolves when the startup probe has passed, or the container has exited and will not restart. */
   get started(): Promise<void> {
     return Promise.race([this.#started.promise, this.#done]);
   }
@@ -84,7 +84,7 @@ export class Container {
     return this.#done;
   }
 
-  /** The preStop hook, then SIGTERM once `earlier` has resolved. Resolves at the container's end. */
+  /** Runs the preStop hook, and sends SIGTERM after `earlier` resolves. Resolves when the container exits. */
   async stop(earlier?: Promise<unknown>): Promise<void> {
     if (!this.#stopping.signal.aborted) {
       this.#stopping.abort();
@@ -197,7 +197,7 @@ export class Container {
   }
 }
 
-/** Yields each success, and each failure from the probe's threshold on. */
+/** Yields true for each probe success, and false for each failure once the failure threshold is reached. */
 async function* verdicts(probe: Probe | undefined, target: Target, ended: AbortSignal) {
   if (probe === undefined) return;
   await pause((probe.initialDelaySeconds ?? 0) * 1_000, ended);

@@ -2,22 +2,22 @@ import { join } from "node:path";
 import type { ApiAccess } from "../api.ts";
 import type { Image } from "../images.ts";
 
-/** What the stand-in reads at its start. */
+/** The fake kubelet's startup settings. */
 export interface KubeletSettings {
   readonly access: ApiAccess;
-  /** For logs, volumes and claims. */
+  /** The directory for logs, volumes and claims. */
   readonly folder: string;
   readonly images: Readonly<Record<string, Image>>;
 }
 
-/** What the stand-in writes about a container that runs. */
+/** The record that the fake kubelet writes for a running container. */
 export interface Running {
   readonly pid: number;
-  /** Put before a command, it runs in the container. */
+  /** A command prefix that runs a command inside the container. */
   readonly within: readonly string[];
 }
 
-/** Where the stand-in writes about a container. */
+/** Returns the paths of a container's log and of its process record. */
 export function containerFiles(
   folder: string,
   name: { readonly namespace: string; readonly pod: string; readonly container: string },

@@ -1,4 +1,4 @@
-/** Stands in for scheduler, kubelets, kube-proxy and cluster DNS: `main.ts SETTINGS_FILE`. */
+/** A fake scheduler, kubelet, kube-proxy and cluster DNS. Usage: `main.ts SETTINGS_FILE`. */
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Api } from "../api.ts";

@@ -1,4 +1,4 @@
-/** The fields of Kubernetes' objects that the stand-in reads. */
+/** The fields of Kubernetes objects that the fake kubelet reads. */
 import type { ApiObject } from "../api.ts";
 
 export interface Action {
@@ -8,7 +8,7 @@ export interface Action {
   sleep?: { seconds: number };
 }
 
-/** The API server fills in the defaults. */
+/** A container probe, with the defaults that the API server fills in. */
 export interface Probe extends Action {
   initialDelaySeconds?: number;
   periodSeconds: number;

@@ -8,10 +8,10 @@ import type { Node } from "./shared.ts";
 
 type Entries = [string, string | Buffer][];
 
-/** As the kubelet, which renews a token at 80 % of its life. */
+/** The fraction of a token's lifetime after which it is renewed, as in the kubelet. */
 const RENEW_AT = 0.8;
 
-/** What a pod's containers get from the API: volumes and environment. Methods throw while something is missing. */
+/** Provides a pod's volumes and environment from the API. Methods throw if a referenced object is missing. */
 export class PodInputs {
   readonly folder: string;
   readonly ip: string;
@@ -29,7 +29,7 @@ export class PodInputs {
     fs.mkdirSync(join(this.folder, ".root"), { recursive: true });
   }
 
-  /** The folder of a volume, after `refresh`. */
+  /** Returns a volume's folder. Valid only after `refresh`. */
   volume(name: string): string {
     return this.#volumes.get(name) ?? join(this.folder, name);
   }
@@ -148,7 +148,7 @@ export class PodInputs {
     return status.token;
   }
 
-  /** As the kubelet: each name is a link through `..data`, which changes in one step. */
+  /** Writes a volume's files atomically, like the kubelet: each file links through the `..data` symlink. */
   #publish(name: string, files: Entries, mode: number): void {
     const content = JSON.stringify(files);
     if (this.#written.get(name) === content) return;
@@ -177,7 +177,7 @@ export class PodInputs {
   }
 }
 
-/** Replaces `$(NAME)` as Kubernetes does: an unknown name stays, and `$$` is one `$`. */
+/** Expands `$(NAME)` as Kubernetes does: unknown names are left unchanged, and `$$` becomes `$`. */
 export function expand(text: string, values: Readonly<Record<string, string>>): string {
   return text.replace(/\$\$|\$\(([^)]+)\)/g, (whole, name?: string) =>
     name === undefined ? "$" : (values[name] ?? whole),

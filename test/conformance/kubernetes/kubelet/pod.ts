@@ -4,11 +4,11 @@ import type { PodObject } from "./objects.ts";
 import { PodInputs } from "./pod-inputs.ts";
 import { log, type Node, pause, persist } from "./shared.ts";
 
-/** How often missing volumes are looked for, and how often tokens are checked for renewal. */
+/** The polling interval for missing volume sources. `REFRESH_MS` is the interval for token renewal checks. */
 const WAIT_MS = 500;
 const REFRESH_MS = 30_000;
 
-/** Runs one pod, from its volumes to its removal from the API. */
+/** Runs one pod, from creating its volumes to deleting it from the API. */
 export class Pod {
   readonly namespace: string;
   readonly #node: Node;
@@ -27,7 +27,7 @@ export class Pod {
   #reports: Promise<void> = Promise.resolve();
   #reported = "";
 
-  /** @param number decides the address. */
+  /** @param number determines the pod's IP address */
   constructor(node: Node, pod: PodObject, number: number) {
     this.namespace = pod.metadata.namespace;
     this.#node = node;
@@ -110,7 +110,7 @@ export class Pod {
     return !this.#terminating.signal.aborted;
   }
 
-  /** As the kubelet: all preStop hooks start at once, and sidecars get their signal last, in reverse order. */
+  /** Stops containers like the kubelet: preStop hooks run in parallel, and sidecars stop last, in reverse order. */
   async #stop(): Promise<void> {
     const others = [...this.#inits, ...this.#mains].filter((one) => !this.#sidecars.includes(one));
     let earlier: Promise<unknown> = Promise.all(others.map((container) => container.stop()));

@@ -9,7 +9,7 @@ import { log, persist } from "./shared.ts";
 const NAME = /^(?:([^.]+)\.)?([^.]+)\.([^.]+)\.svc\.cluster\.local$/;
 const NAME_ERROR = 3;
 
-/** Forwards TCP from cluster IPs and LoadBalancer addresses to endpoints, and serves the names of Services and their pods. */
+/** Forwards TCP from cluster IPs and LoadBalancer addresses to endpoints, and serves DNS for Services and pods. */
 export function serveServices(api: Api): void {
   const listeners = new Map<string, Server>();
   const slices = api.follow<SliceObject>("/apis/discovery.k8s.io/v1/endpointslices", () => {});
@@ -35,7 +35,7 @@ export function serveServices(api: Api): void {
       return found === undefined ? [] : [{ host, port: found.port, ...conditions }];
     });
     const ready = all.filter((one) => one.ready !== false);
-    // As kube-proxy: terminating endpoints that still serve are the last resort.
+    // Like kube-proxy, fall back to terminating endpoints that are still serving.
     const usable = ready.length > 0 ? ready : all.filter((one) => one.serving === true);
     const target = usable[turn++ % usable.length];
     client.on("error", () => undefined);

@@ -3,22 +3,21 @@ import { type Api, ApiError, RETRY_MS } from "../api.ts";
 import type { KubeletSettings } from "./files.ts";
 import type { DataObject } from "./objects.ts";
 
-/** What all pods share. */
+/** The fake kubelet's state that all pods share. */
 export interface Node extends KubeletSettings {
   readonly api: Api;
   readonly secrets: ReadonlyMap<string, DataObject>;
   readonly configMaps: ReadonlyMap<string, DataObject>;
 }
 
-/** Statuses which say that the object is gone, or has been replaced. */
+/** The HTTP statuses that mean the object was deleted or replaced, so a retry is pointless. */
 const FINAL_STATUSES = [404, 409, 422];
 
-/** Writes a line to the stand-in's log. */
 export function log(line: string): void {
   process.stderr.write(`${new Date().toISOString()} ${line}\n`);
 }
 
-/** Repeats a write until the API server has decided on it. */
+/** Retries a write until it succeeds or the API server rejects it permanently. */
 export async function persist(write: () => Promise<unknown>): Promise<void> {
   for (;;) {
     try {
@@ -32,7 +31,7 @@ export async function persist(write: () => Promise<unknown>): Promise<void> {
   }
 }
 
-/** Waits, but not beyond `signal`. */
+/** Sleeps for `ms`, or until `signal` aborts. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   await delay(ms, undefined, { signal }).catch(() => undefined);
 }

@@ -8,21 +8,21 @@ import { restrictedNamespace } from "./workloads.ts";
 
 const CHART = fileURLToPath(new URL("../../../../packaging/helm/weir", import.meta.url));
 
-/** Only ends a hang. */
+/** A generous timeout for each step. */
 export const STEP_MS = 240_000;
 
 const IMAGE = "weir:test";
 
 const VALUES = `--set=image=${IMAGE},webhook.enabled=true`;
 
-/** They replace every pod of the chart. */
+/** The Helm values for the upgrade, which force every pod of the chart to be replaced. */
 const NEXT_VALUES = `${VALUES},${["server", "nats", "controller"].map((one) => `${one}.resources.requests.cpu=60m`)}`;
 
 const FIRST_REPLICA = { namespace: "weir", pod: "weir-server-0", container: "server" };
 
-/** The chart in a cluster, handled as its NOTES.txt says. */
+/** Installs and operates Weir's Helm chart in a cluster, following the chart's NOTES.txt. */
 export class Installation {
-  /** The control plane, for machines outside. */
+  /** The control plane's address for machines outside the cluster. */
   address = "";
   readonly #stage: Stage;
   readonly #cluster: Cluster;
@@ -51,7 +51,7 @@ export class Installation {
     this.#stage.note("the chart is upgraded");
   }
 
-  /** `helm template | kubectl apply` twice, then a new replica. @returns whether both renderings were equal */
+  /** Applies `helm template` output twice, and then recreates a replica. @returns whether both outputs were equal */
   async renderTwice(): Promise<boolean> {
     const render = () => this.#cluster.helm(["template", "weir", CHART, "-n", "weir", NEXT_VALUES]);
     const renderings = [await render(), await render()];
@@ -93,7 +93,7 @@ export class Installation {
     ]);
   }
 
-  /** @returns what is left of it, apart from volumes and Secrets */
+  /** @returns the chart's objects that remain, excluding volumes and Secrets */
   async uninstall(): Promise<string[]> {
     await this.#helm("uninstall");
     const kinds = "deployments,statefulsets,services,jobs,roles,clusterroles,clusterrolebindings";
@@ -101,13 +101,13 @@ export class Installation {
     return (await this.#cluster.kubectl(list)).split("\n").filter((name) => name.includes("/weir"));
   }
 
-  /** What an upgrade must keep. */
+  /** Returns the CA and the secrets, which an upgrade must preserve. */
   async credentials(): Promise<string> {
     const kept = ["configmap/weir-ca", "secret/weir-nats", "secret/weir-webhook"];
     return (await Promise.all(kept.map((one) => this.#get(one, ".data")))).join("\n");
   }
 
-  /** A command of the operator. @returns stdout */
+  /** Runs a `weir` command as the operator. @returns stdout */
   async weir(...args: string[]): Promise<string> {
     return this.#command([...args, "--server", this.address]);
   }
@@ -118,7 +118,7 @@ export class Installation {
     await this.weir("apply", "-f", file, "--wait");
   }
 
-  /** `weir inject | kubectl apply`. */
+  /** Runs `weir inject | kubectl apply`. */
   async applyInjected(manifest: object): Promise<void> {
     const file = join(this.#stage.directory, "manifest.json");
     writeFileSync(file, JSON.stringify(manifest));
@@ -135,7 +135,7 @@ export class Installation {
     this.#stage.note("the controller was killed, and is back");
   }
 
-  /** @returns when its pods are gone, or ready */
+  /** Resolves when exactly `replicas` controller pods exist and all are ready. */
   async scaleController(replicas: number): Promise<void> {
     const kubectl = (...args: string[]) => this.#cluster.kubectl(["-n", "weir", ...args]);
     await kubectl("scale", "deployment/weir-controller", `--replicas=${replicas}`);
@@ -154,7 +154,7 @@ export class Installation {
     );
   }
 
-  /** The replica that made the CA crashes, and comes back with an empty volume. */
+  /** Kills the replica that created the CA, and waits until it restarts with an empty volume. */
   async loseVolume(): Promise<void> {
     process.kill(this.#cluster.pid(FIRST_REPLICA), "SIGSTOP");
     await this.#cluster.exec(FIRST_REPLICA, ["sh", "-c", "rm -rf /var/lib/weir/*"]);

@@ -17,9 +17,9 @@ interface Slice extends ApiObject {
   readonly endpoints?: readonly { addresses: string[]; targetRef?: object }[] | null;
 }
 
-/** Judges the lists of both sides: those of an agent outside the cluster, and the EndpointSlices of Kubernetes. */
+/** Checks the endpoint lists of an agent outside the cluster, and the EndpointSlices in Kubernetes. */
 export class Lists {
-  /** The fewest and the most pods that `legacy` may list. */
+  /** The minimum and maximum number of pods that the `legacy` service may list. */
   legacy: readonly [number, number] = [2, 2];
   readonly wrong: string[] = [];
   samples = 0;
@@ -33,7 +33,7 @@ export class Lists {
     this.#slices = cluster.api.follow<Slice>(path, () => undefined, this.#stopped.signal);
   }
 
-  /** @returns what is wrong now */
+  /** @returns the current problems in the endpoint lists */
   async problems(): Promise<string[]> {
     const orders = (await this.#endpoints("orders")).map(({ metadata, ...rest }) => ({
       ...rest,
@@ -59,7 +59,7 @@ export class Lists {
     return (await this.#endpoints("legacy")).filter(({ state }) => state === "healthy").length;
   }
 
-  /** Samples until `stop`. */
+  /** Checks the endpoint lists repeatedly until `stop` is called. */
   async watch(): Promise<void> {
     while (!this.#stopped.signal.aborted) {
       const problems = await this.problems().catch((error: unknown) => [String(error)]);

@@ -1,4 +1,7 @@
-/** `npm run e2e -- kubernetes`: one service of pods and a plain machine, called from both sides while the cluster changes and fails. */
+/**
+ * `npm run e2e -- kubernetes`: one service runs in pods and on a plain machine, and is called from inside and outside
+ * the cluster during changes and faults.
+ */
 import { createSocket } from "node:dgram";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -19,10 +22,10 @@ const SHOP = new URL("shop.ts", import.meta.url);
 
 const OUTSIDE = { orders: 18_080, web: 18_081, admin: "127.0.0.1:16000" };
 
-/** Longer than a lease, so that what is not renewed would expire. */
+/** Longer than a lease, so that unrenewed registrations would expire. */
 const OUTAGE_MS = 20_000;
 
-/** A first and a last call of each pod of two versions, a first one of each of the third, and two jobs. */
+/** The expected one-off calls: one at each pod start (three versions) and stop (two versions), and two jobs. */
 const EDGE_CALLS = 5 * shop.ORDERS_PODS + 2;
 
 interface Fixture {
@@ -37,7 +40,7 @@ export async function kubernetesMesh(say: (line: string) => void): Promise<Run> 
   return runInside<Run>(import.meta.url, "scenario", {}, say);
 }
 
-/** For `runInside`. @public */
+/** The entry point that `runInNamespaces` calls. @public */
 export function scenario(_options: unknown, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const cluster = await Cluster.start(stage, { hasRealNode: true });
@@ -134,7 +137,7 @@ async function rollOut({ stage, cluster }: Fixture, version: string): Promise<vo
   stage.note(`orders runs ${version}`);
 }
 
-/** Only pods that need the webhook are refused, and what changes meanwhile is caught up. */
+/** Checks that a controller outage rejects only pods that need the webhook, and that the controller catches up. */
 async function withoutController(fixture: Fixture): Promise<string[]> {
   const { stage, cluster, weir, lists } = fixture;
   await weir.scaleController(0);
@@ -177,7 +180,7 @@ function kubectl(cluster: Cluster, ...args: string[]): Promise<string> {
   return cluster.kubectl([...args, "-n", shop.NAMESPACE, `--timeout=${STEP_MS}ms`]);
 }
 
-/** Ends the calls of both sides. */
+/** Stops the callers inside and outside the cluster, and returns their reports. */
 async function callReports(cluster: Cluster): Promise<Record<string, CallReport>> {
   const path = `/api/v1/namespaces/${shop.NAMESPACE}/pods/web`;
   const { status } = await cluster.api.call<{ status: { podIP: string } }>("GET", path);
@@ -189,7 +192,7 @@ async function callReports(cluster: Cluster): Promise<Record<string, CallReport>
   };
 }
 
-/** @returns grows with each outcome that `shop.ts` sends */
+/** @returns a live list of the call outcomes that `shop.ts` sends over UDP */
 function edgeCalls(stage: Stage): readonly string[] {
   const outcomes: string[] = [];
   const socket = createSocket("udp4", (message) => outcomes.push(String(message)));
@@ -198,7 +201,7 @@ function edgeCalls(stage: Stage): readonly string[] {
   return outcomes;
 }
 
-/** New pods wait for NATS, so the former ones stay until it is back. */
+/** Rolls out while NATS is down. New pods wait for NATS, so the old pods keep serving until it is back. */
 async function rollOutWithoutNats(fixture: Fixture): Promise<void> {
   await fixture.weir.scaleNats(0);
   await fixture.cluster.apply(shop.orders("v3"));

@@ -5,7 +5,7 @@ import { greenStock, NAMESPACE, PORT, store } from "./workloads.ts";
 
 const CALLS = 100;
 
-/** Both hops had mutual TLS, as the account that the pods share. */
+/** Matches a response in which both hops used mutual TLS with the pods' shared service account. */
 const RIGHT = /^(stock-\S+)( spiffe:\/\/weir\/ns\/shop\/svc\/default){2} anonymous$/;
 
 /** The application of `store.ts`, called from outside the mesh. */
@@ -27,7 +27,7 @@ export class PlainApplication {
     this.#url = `http://${ip}:${PORT}/`;
   }
 
-  /** Waits until calls reach exactly so many pods of `stock`, and then counts some. @returns those pods */
+  /** Waits until calls reach exactly `count` pods of `stock`, and then records one round. @returns those pods */
   async callsReach(count: number): Promise<string[]> {
     await waitUntil(
       `${count} pods of stock`,
@@ -45,7 +45,7 @@ export class PlainApplication {
     return [...new Set(responses.flatMap((one) => RIGHT.exec(one)?.[1] ?? []))];
   }
 
-  /** A pod whose `exec` probe fails gets no calls until that passes again. */
+  /** Checks that a pod gets no calls while its `exec` readiness probe fails. */
   async followsProbe(): Promise<void> {
     const [pod = ""] = await this.callsReach(2);
     const name = { namespace: NAMESPACE, pod, container: "app" };
@@ -62,7 +62,7 @@ export class PlainApplication {
     await this.callsReach(2);
   }
 
-  /** A Service turns to a pod outside the mesh and back, as in a blue-green release. The open gRPC channel must follow. */
+  /** Switches a Service to a pod outside the mesh and back (blue-green), and checks that an open gRPC channel follows. */
   async followsSelector(): Promise<void> {
     const select = (app: string) =>
       this.#kubectl(
@@ -89,7 +89,7 @@ export class PlainApplication {
     await this.callsReach(2);
   }
 
-  /** A Deployment gets a version that is ready, and fails half of its calls. Those count only after its rollback. */
+  /** Deploys a version that is ready but fails half of its calls, and checks that no call fails after the rollback. */
   async rollsBack(weir: Installation): Promise<string> {
     const rollout = { label: "pod-template-hash", steps: [10, 100] };
     await weir.apply({ kind: "Policy", namespace: NAMESPACE, name: "stock", spec: { rollout } });

@@ -1,17 +1,17 @@
 /**
- * The programs of `npm run e2e -- kubernetes`. They know nothing of the mesh but its host names, and never retry.
- * `orders PORT`, `web PORT` or `job`; the outcome of a first or last call goes to the node in a datagram, since its log goes with the pod.
+ * The programs of `npm run e2e -- kubernetes`: `orders PORT`, `web PORT` or `job`. They use only the mesh's host names,
+ * and never retry. They report startup and shutdown calls over UDP, because logs vanish with the pod.
  */
 import { createSocket } from "node:dgram";
 import { createServer } from "node:http";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 
-/** What `web` has seen. */
+/** The results of the calls that `web` has made. */
 export interface CallReport {
   requests: number;
   failures: string[];
-  /** Responses by the instance that gave them. */
+  /** The number of responses from each instance. */
   instances: Record<string, number>;
 }
 
@@ -38,7 +38,7 @@ async function edgeCall(name: string): Promise<void> {
   socket.close();
 }
 
-/** Refuses requests until it is warm, and drops those in flight at SIGTERM. */
+/** A server that fails requests until it has warmed up, and drops in-flight requests on SIGTERM. */
 async function orders(): Promise<void> {
   const isPod = process.env["KUBERNETES_SERVICE_HOST"] !== undefined;
   let isServing = false;

@@ -1,6 +1,6 @@
 /**
- * The programs of an application that knows nothing of the mesh: `front` calls `cart` by HTTP, and that `stock` by gRPC, on one
- * channel. Each listens on its pod's address only. A response names the pod of `stock`, and the callers that agents proved.
+ * A mesh-unaware application: `front` calls `cart` over HTTP, and `cart` calls `stock` over one gRPC channel. Each
+ * listens only on its pod's address. A response names the `stock` pod and the authenticated callers.
  */
 import { createServer } from "node:http";
 import { hostname } from "node:os";

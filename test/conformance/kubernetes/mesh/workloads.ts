@@ -1,4 +1,4 @@
-/** The team's manifests in `npm run e2e -- kubernetes`. */
+/** The application manifests for `npm run e2e -- kubernetes`. */
 
 export const NAMESPACE = "shop";
 export const PORT = 8080;
@@ -49,7 +49,7 @@ export const ACCOUNTS = ["orders", "web", "legacy", "report"].map((name) =>
   object("v1", "ServiceAccount", name),
 );
 
-/** Gets its agent from the webhook. Its Service also lists the instance outside. */
+/** The `orders` Deployment, with a webhook-injected agent, and a Service that also lists the external instance. */
 export function orders(version: string): object[] {
   const container = {
     args: ["orders", String(PORT)],
@@ -70,12 +70,12 @@ export function legacy(replicas: number): object[] {
   return [deployment("legacy", replicas, pod), service("legacy", "weir.mesh/import")];
 }
 
-/** For `weir inject`. */
+/** The `web` pod, which gets its agent from `weir inject`. */
 export const WEB = object("v1", "Pod", "web", {
   spec: template("web", { args: ["web", String(PORT)] }).spec,
 });
 
-/** For `weir inject`. */
+/** Returns a Job that gets its agent from `weir inject`. */
 export function job(name: string): object {
   const { metadata, spec } = template("report", { args: ["job"] });
   const pod = { metadata, spec: { ...spec, restartPolicy: "Never" } };
@@ -92,7 +92,7 @@ export function idlePod(name: string, labels: object): object {
   );
 }
 
-/** Three services as a team would write them without a mesh, on the account `default`, plus the label. */
+/** Three ordinary services on the `default` service account. Their only mesh setting is the agent label. */
 export function store(): object[] {
   const env = [{ name: "POD_IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }];
   const httpGet = { path: "/healthz", port: PORT };
@@ -113,7 +113,7 @@ export function store(): object[] {
   ];
 }
 
-/** A `stock` without an agent, for the Service to turn to. */
+/** A `stock` pod without an agent, used as the target of a blue-green switch. */
 export function greenStock(): object {
   const env = [{ name: "POD_IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }];
   const readinessProbe = { tcpSocket: { port: PORT }, periodSeconds: 1 };

@@ -68,7 +68,7 @@ export class RealNode {
     ]);
   }
 
-  /** Folders of its disk, as the default storage class. */
+  /** Returns a default StorageClass and PersistentVolumes that are backed by folders on the node. */
   volumes(): object[] {
     const annotations = { "storageclass.kubernetes.io/is-default-class": "true" };
     const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: ["node"] }];
@@ -90,13 +90,13 @@ export class RealNode {
     this.#first = this.#stage.foreign("node", this.#command);
   }
 
-  /** Every process of the node ends at once. Its disk stays. */
+  /** Kills every process of the node, and keeps its disk. */
   async cutPower(): Promise<void> {
     this.#first?.signal("SIGKILL");
     await this.#first?.exited;
   }
 
-  /** Of the first process of a pod's only container. */
+  /** Returns the pid of the first process in a pod's only container. */
   pid(pod: string): number {
     const isFirst = (id: string): boolean => {
       try {
@@ -141,7 +141,7 @@ function settingsFiles(folder: string, kubeconfig: string): Record<string, strin
   };
 }
 
-/** One below each of this process's own, whose limits stay in force. */
+/** Creates a child of each of this process's cgroups, so that the parents' limits still apply. */
 function ownCgroups(name: string): string[] {
   if (existsSync("/sys/fs/cgroup/cgroup.controllers"))
     throw new Error("the real node needs a machine with cgroups v1");
@@ -153,7 +153,7 @@ function ownCgroups(name: string): string[] {
     mkdirSync(group);
     for (const file of controllers === "cpuset" ? ["cpuset.cpus", "cpuset.mems"] : [])
       writeFileSync(join(group, file), readFileSync(join(group, "..", file)));
-    // Dozens of processes would otherwise weigh as one.
+    // Raise the CPU share, because the node's dozens of processes would otherwise get the share of one.
     if (existsSync(join(group, "cpu.shares"))) writeFileSync(join(group, "cpu.shares"), "4096");
     return group;
   });

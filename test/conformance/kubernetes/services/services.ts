@@ -1,4 +1,4 @@
-/** The controller's copies of services, with the chart's rights, a real API server, and pods without agents. */
+/** Tests the controller's service import and export, with the chart's RBAC, a real API server and agentless pods. */
 import { get } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -19,7 +19,7 @@ const SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 const TIMEOUT_MS = 120_000;
 const MANY = 250;
 
-/** Longer than a controller waits before it repeats a write that seems to have had no effect. */
+/** Longer than the controller's delay before it retries a write that had no visible effect. */
 const QUIET_MS = 5_000;
 
 const MANIFESTS = `
@@ -195,7 +195,7 @@ export function scenario(_options: unknown, say: Say): Promise<Run> {
   });
 }
 
-/** @returns 0 without a response */
+/** @returns the HTTP status, or 0 if there is no response */
 function statusThroughAgent(host: string): Promise<number> {
   return new Promise((resolve) => {
     get("http://127.0.0.1:15001/", { headers: { host } }, (response) =>
