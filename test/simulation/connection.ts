@@ -5,46 +5,43 @@ import type { Links } from "./links.ts";
 import { Pipe } from "./pipe.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** Pings every 10 s, 5 s for their answer: both sides then take the connection for dead. */
+/** The ping interval (10 s) plus the ping timeout (5 s). After that, both sides drop the connection. */
 const KEEPALIVE_MS = 15_000;
 
-/** UNAVAILABLE. */
+/** The gRPC status code. */
 const UNAVAILABLE = 14;
 
-/** The program's end of a stream at the server. */
+/** The server-side handlers of a stream. */
 export interface ServerEnd {
-  /** The client writes nothing more. */
+  /** Called when the client has finished sending. */
   halfClosed(): void;
   writable(): void;
-  /** Called once, whichever side ended it. */
+  /** Called once when the stream closes, whichever side closed it. */
   closed(): void;
 }
 
 export type StreamPurpose = "watch" | "attach";
 
-/** The client's end. */
 export interface ClientEnd {
   ended(end: StreamEnd): void;
 }
 
-/** A server at an address. */
 export interface Listener {
   readonly process: SimProcess;
   readonly accept: (connection: Connection) => ServerEnd | undefined;
 }
 
-/** The network, as a connection needs it. */
+/** The part of the simulated network that a connection uses. */
 export interface Surroundings extends Links {
   readonly listeners: ReadonlyMap<string, Listener>;
   forget(connection: Connection): void;
 }
 
-/** One bidirectional stream on a connection of its own. */
+/** A simulated connection that carries one bidirectional stream. */
 export class Connection {
   readonly client: SimProcess;
-  /** The replica that is connected to. */
+  /** The name of the target replica. */
   readonly address: string;
-  /** What is asked for there. */
   readonly purpose: StreamPurpose;
   readonly #network: Surroundings;
   readonly #up: Pipe;
@@ -75,11 +72,11 @@ export class Connection {
       () => client,
       () => this.#server?.run(() => this.#serverEnd?.writable()),
     );
-    // The first segment finds out what listens; the machine answers it, even for a frozen process.
+    // The first segment looks up the listener. The OS responds to it, even if the process is frozen.
     this.#up.open(() => this.#accept());
   }
 
-  /** Sets the client's end, which is told when the stream ends. */
+  /** Sets the client-side handler that is notified when the stream ends. */
   listen(clientEnd: ClientEnd): void {
     this.#clientEnd = clientEnd;
   }
@@ -88,35 +85,35 @@ export class Connection {
     return this.client.name === name || this.address === name;
   }
 
-  /** A message to the server. */
+  /** Sends a message to the server. */
   send(task: (end: ServerEnd) => void): void {
     this.#up.send(() => {
       if (this.#serverEnd !== undefined) task(this.#serverEnd);
     });
   }
 
-  /** A message to the client. @returns false on back-pressure. */
+  /** Sends a message to the client. @returns false on back-pressure. */
   answer(task: () => void): boolean {
     return this.#down.send(() => {
       if (this.#clientEnd !== undefined) task();
     });
   }
 
-  /** The client goes: what it wrote still arrives, nothing reaches it any more. */
+  /** Closes the client side. Messages that the client has sent still arrive, but it receives no more. */
   closeClient(): void {
     if (this.#clientEnd === undefined) return;
     this.#clientEnd = undefined;
     this.#up.send(() => this.#closeServer());
   }
 
-  /** The server ends the stream after what it wrote. */
+  /** Ends the stream from the server side, after the messages already sent. */
   endServer(error?: MeshError): void {
     if (this.#serverEnd === undefined) return;
     this.#down.send(() => this.#endClient(endOf(error)));
     this.#closeServer();
   }
 
-  /** What is under way is lost; both sides hear of it. */
+  /** Drops the messages in flight, and notifies both sides that the connection is lost. */
   break(message: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -132,7 +129,7 @@ export class Connection {
     if (!isServer && process !== this.client) return;
     const { name } = process;
     const other = isServer ? this.client.name : this.address;
-    // A reset that cannot pass is noticed by pings.
+    // If the link is cut, the reset is lost and the peer detects the failure by a ping timeout.
     if (!this.#network.link(name, other).isCut) this.break("reset by peer");
   }
 
@@ -170,7 +167,7 @@ export class Connection {
     clientEnd?.ended(end);
   }
 
-  /** Later, so that a program never hears of the end inside its own call. */
+  /** Notifies the server asynchronously, so that `closed` never runs inside one of the server's own calls. */
   #closeServer(): void {
     const end = this.#serverEnd;
     this.#serverEnd = undefined;

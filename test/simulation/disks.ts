@@ -11,19 +11,19 @@ import type {
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** What outlives the processes of one replica. */
+/** A replica's persistent state, which survives process restarts. */
 export class ReplicaDisk {
   header: SnapshotHeader | undefined;
   records: readonly SnapshotRecord[] = [];
   journal: JournalEntry[] = [];
   peerCopies: SavedPeerCopies | undefined;
-  /** Of one write, uniformly. */
+  /** The range of the uniformly distributed write latency. */
   latencyMs: readonly [number, number] = [0.1, 5];
   isFull = false;
-  /** Counts machines: what was on its way to the last one does not reach the next. */
+  /** Incremented by each wipe, so that writes that were in flight do not reach the new disk. */
   machine = 0;
 
-  /** A new machine. */
+  /** Erases the disk, as if the machine had been replaced. */
   wipe(): void {
     this.machine++;
     this.header = undefined;
@@ -39,8 +39,8 @@ export interface DiskWorld {
 }
 
 /**
- * The store of one process on its replica's disk. Writes end in the order in which they began. What a
- * process that dies had begun may be on the disk afterwards, or not.
+ * Creates a process's registry store on a simulated disk. Writes complete in order. A write that is in flight when the
+ * process dies may or may not reach the disk.
  */
 export function storeOn(disk: ReplicaDisk, process: SimProcess, world: DiskWorld): RegistryStore {
   let lastMs = 0;
@@ -89,7 +89,7 @@ export function storeOn(disk: ReplicaDisk, process: SimProcess, world: DiskWorld
   };
 }
 
-/** An agent's file. */
+/** The simulated file that holds an agent's last known good state. */
 export class AgentDisk {
   saved: SavedKnowledge | undefined;
 

@@ -6,7 +6,7 @@ import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";
 
-/** Everything runs and every link passes. */
+/** Clears all faults: restarts or resumes every process, and restores every link. */
 export function heal(world: World): void {
   world.say("everything is healed");
   world.network.heal();
@@ -27,7 +27,7 @@ export function heal(world: World): void {
   }
 }
 
-/** What is not yet as it must become after the last fault; `undefined` when all is well. */
+/** Returns why the system has not converged after the last fault, or `undefined` if it has. */
 export function whyNotConverged(world: World): string | undefined {
   const reason = whyReplicasDiffer(world.replicas);
   if (reason !== undefined) return reason;
@@ -42,7 +42,7 @@ export function whyNotConverged(world: World): string | undefined {
   return whyBack(world);
 }
 
-/** Every running process is registered by its own session, and those that lost their ids were notified. */
+/** Checks that every running process is registered at the replica, or knows it was superseded or evicted. */
 function whyClientsAreMissing(world: World, { plane, name }: SimReplica): string | undefined {
   if (plane === undefined) return `${name} is away`;
   for (const client of world.clients) {
@@ -64,7 +64,7 @@ function whyClientsAreMissing(world: World, { plane, name }: SimReplica): string
   return undefined;
 }
 
-/** Replicas that lost their disks list an older process of that id, which the agent saw replaced. */
+/** Whether a replica that lost its disk lists an older process for this id, which the agent saw replaced. */
 function isOldListedFor(world: World, agent: SimAgent, key: ServiceKey, held: Endpoint): boolean {
   return world.replicas.some(({ plane }) => {
     const listed = plane?.replica.registry.services.get(key)?.records.get(held.id);
@@ -72,7 +72,7 @@ function isOldListedFor(world: World, agent: SimAgent, key: ServiceKey, held: En
   });
 }
 
-/** I4: no instance whose end was confirmed is listed anywhere. */
+/** Invariant I4: no replica or agent lists an instance whose deregistration was confirmed. */
 function whyBack(world: World): string | undefined {
   for (const { registrationId, key } of world.ledger.out()) {
     for (const { name, plane } of world.replicas) {
@@ -82,7 +82,7 @@ function whyBack(world: World): string | undefined {
       }
     }
     for (const agent of world.agents) {
-      // It may keep what it could read, below a newer process that it cannot.
+      // An old agent may keep a stale endpoint when it cannot parse the newer process that replaced it.
       if (agent.isOld) continue;
       const endpoints = agent.plane?.table.entry(key)?.set.endpoints() ?? [];
       const held = endpoints.find((endpoint) => endpoint.registrationId === registrationId);

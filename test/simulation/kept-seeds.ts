@@ -1,4 +1,4 @@
-/** Seeds that found something once: what they found must stay found. */
+/** Regression seeds, each with the bug that it exposed. */
 export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: string }[] = [
   { seed: 5, found: "a wall clock that was set right dated registrations an hour ahead" },
   {

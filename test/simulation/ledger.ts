@@ -2,35 +2,35 @@ import type { ServiceKey } from "../../src/core/model/names.ts";
 import type { AttachServerEnd } from "./attach-link.ts";
 import type { ReplicaDisk } from "./disks.ts";
 
-/** The truth about one process of an instance, whatever any replica believes. */
+/** The true state of one instance process, independent of any replica's view. */
 export interface LedgerEntry {
   readonly registrationId: string;
   readonly key: ServiceKey;
   readonly instanceId: string;
-  /** Whether its client keeps a registration of that id. */
+  /** Whether the process's client still maintains the given registration. */
   readonly keeps: (registrationId: string) => boolean;
-  /** Something listens there. */
+  /** Whether the process is still listening. */
   readonly isRunning: () => boolean;
-  /** Its client asked to take it out. */
+  /** Whether the client asked to deregister the process. */
   isLeaving: boolean;
-  /** An operator asked to evict it. */
+  /** Whether an operator asked to evict the process. */
   isEvicted: boolean;
-  /** A replica confirmed its end: it must never come back while any replica remembers that. */
+  /** Whether a replica confirmed the removal. The process must not reappear while any replica remembers that. */
   isOut: boolean;
-  /** When an operator last took a drain of it back. */
+  /** When an operator last undrained the process. */
   undrainedAtMs: number;
-  /** The replicas that know its end. */
+  /** The replicas that know of the removal. */
   readonly rememberedBy: Set<string>;
-  /** The sessions that kept it last, by replica. */
+  /** The latest session that held this registration, by replica. */
   readonly sessions: Map<string, AttachServerEnd>;
-  /** A replica decided that its lease was over, and had reason to. */
+  /** Whether a replica expired the lease for a valid reason. */
   hasExpired: boolean;
   readonly leaseMs: number;
-  /** Shared by all ids that the process has had: when it started, and when a replica first accepted it. */
+  /** When the process started and was first accepted by a replica. Shared by all its registration ids. */
   readonly life: { readonly startedAtMs: number; acceptedAtMs: number };
 }
 
-/** What really happened: the checkers compare what replicas and agents believe with it. */
+/** The ground truth about instance processes. Checkers compare the state of replicas and agents with it. */
 export class Ledger {
   readonly #entries = new Map<string, LedgerEntry>();
   readonly #successors = new Map<string, string>();
@@ -58,7 +58,7 @@ export class Ledger {
     else siblings.push(registrationId);
   }
 
-  /** A process that was superseded registered again, under a new id. */
+  /** Records that a superseded process registered again under a new id. */
   renamed(former: string, registrationId: string): void {
     const entry = this.#entries.get(former);
     if (entry === undefined) return;
@@ -67,7 +67,7 @@ export class Ledger {
     this.#successors.set(former, registrationId);
   }
 
-  /** Also under a new id of which its client has not heard yet. */
+  /** Marks a registration as leaving, along with any successor id that its client has not received yet. */
   leaves(registrationId: string): void {
     const entry = this.#entries.get(registrationId);
     if (entry === undefined || entry.isLeaving) return;
@@ -90,7 +90,7 @@ export class Ledger {
     return ids.flatMap((id) => this.#entries.get(id) ?? []).filter((one) => one.life !== life);
   }
 
-  /** That replica said, and wrote down, that it is out. */
+  /** Records that a replica confirmed and persisted the removal of a registration. */
   answeredOut(registrationId: string, replica: string): void {
     const entry = this.#entries.get(registrationId);
     if (entry === undefined) return;
@@ -98,12 +98,12 @@ export class Ledger {
     entry.rememberedBy.add(replica);
   }
 
-  /** That replica has seen its end, whichever one reported it. */
+  /** Records that a replica has seen the removal of a registration, whichever replica originated it. */
   ended(registrationId: string, replica: string): void {
     this.#entries.get(registrationId)?.rememberedBy.add(replica);
   }
 
-  /** A replica forgets what is not on its disk; an end that no replica remembers may be undone. */
+  /** Records a crash: the replica forgets unpersisted removals. A removal that all replicas forget may be undone. */
   died(replica: string, { header, journal }: ReplicaDisk): void {
     const tombstones = [...(header?.tombstones ?? [])];
     for (const entry of journal) if ("fence" in entry) tombstones.push(entry.fence);
@@ -116,7 +116,7 @@ export class Ledger {
     }
   }
 
-  /** Every process that was answered to be out. */
+  /** Yields every process whose removal was confirmed. */
   *out(): Iterable<LedgerEntry> {
     for (const entry of this.#entries.values()) if (entry.isOut) yield entry;
   }

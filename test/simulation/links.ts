@@ -1,17 +1,17 @@
 import type { Random } from "../../src/core/model/random.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** How the messages of one direction travel. */
+/** The state of one direction of a network link. */
 export interface LinkState {
-  /** Nothing passes: TCP keeps it and sends it again. */
+  /** Whether the link is down. As with TCP, messages are retransmitted once it is back up. */
   isCut: boolean;
-  /** Between these, uniformly. */
+  /** The range of the uniformly distributed message delay. */
   delayMs: readonly [number, number];
-  /** So long the receiver takes over each message: it reads slowly. */
+  /** The time that the receiver spends on each message, to simulate a slow reader. */
   readMs: number;
 }
 
-/** The way between processes, by their names. */
+/** The network links between processes, looked up by process name. */
 export interface Links {
   readonly timeline: Timeline;
   readonly random: Random;

@@ -1,5 +1,3 @@
-/** `npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break NAME] [--json]`. */
-
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
@@ -11,7 +9,7 @@ import type { Order, Outcome } from "./worker.ts";
 
 const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_BREAKS).join("|")}] [--json]`;
 
-/** Failing seeds that are named; more of them say nothing new. */
+/** The maximum number of failing seeds printed for each kind of violation. */
 const MAX_NAMED = 20;
 
 async function main(): Promise<number> {
@@ -58,12 +56,12 @@ async function main(): Promise<number> {
     for (const [name, figure] of Object.entries(figures))
       process.stdout.write(`${name.padEnd(30)} ${figure}\n`);
   }
-  // A planted fault has to be found.
+  // With an injected bug, the run succeeds only if some seed detects the bug.
   const isGood = values.break === "" ? failed.length === 0 : failed.length > 0;
   return isGood ? 0 : 1;
 }
 
-/** Prints the shortest run that was found for a seed. @returns 1 when it fails. */
+/** Shrinks a failing plan and prints its trace. @returns the exit code: 1 if the plan fails */
 async function explain(whole: Plan, planted: string): Promise<number> {
   const { seed, replicaCount } = whole;
   const { plan, result } = await shrink(whole, ALL_BREAKS[planted]);
@@ -81,7 +79,7 @@ async function explain(whole: Plan, planted: string): Promise<number> {
   return 1;
 }
 
-/** The failing seeds by what went wrong, most of them first. */
+/** Groups the failing seeds by kind of violation, largest group first. */
 function kindsOf(failed: readonly Outcome[]): [string, number[]][] {
   const kinds = new Map<string, number[]>();
   for (const { seed, violation = "" } of failed) {
@@ -91,7 +89,7 @@ function kindsOf(failed: readonly Outcome[]): [string, number[]][] {
   return [...kinds].sort(([, a], [, b]) => b.length - a.length);
 }
 
-/** Spreads the seeds over the cores. */
+/** Runs the seeds in parallel, with one worker per core. */
 async function runAll(whole: Order): Promise<Outcome[]> {
   const every = Math.min(availableParallelism(), Math.max(1, whole.count));
   const outcomes: Outcome[] = [];

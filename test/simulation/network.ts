@@ -6,7 +6,7 @@ import type { Timeline } from "./timeline.ts";
 
 const CALM_DELAY_MS: readonly [number, number] = [0.2, 2];
 
-/** How often connections are looked at, as HTTP/2 pings do. */
+/** The interval of the simulated HTTP/2 pings. */
 const PING_MS = 5_000;
 
 /** Streams between processes: ordered, reliable while they last, and breakable. */
@@ -15,7 +15,6 @@ export class Network implements Surroundings {
   readonly random: Random;
   readonly #links = new Map<string, LinkState>();
   readonly #connections = new Set<Connection>();
-  /** Listeners by name. */
   readonly listeners = new Map<string, Listener>();
 
   constructor(timeline: Timeline, random: Random) {
@@ -44,7 +43,7 @@ export class Network implements Surroundings {
     if (!isCut) this.#wake();
   }
 
-  /** Every link is as in a calm network. */
+  /** Restores every link to its fault-free state. */
   heal(): void {
     for (const link of this.#links.values()) {
       link.isCut = false;
@@ -54,7 +53,7 @@ export class Network implements Surroundings {
     this.#wake();
   }
 
-  /** The machine of a dead process resets its connections. */
+  /** Resets the connections of a dead process, as its OS would. */
   died(process: SimProcess): void {
     for (const connection of [...this.#connections]) connection.sideDied(process);
   }
@@ -63,7 +62,7 @@ export class Network implements Surroundings {
     this.#connections.delete(connection);
   }
 
-  /** Breaks one of the open connections of that name; false when there is none. */
+  /** Breaks one open connection of the named process. Returns false if there is none. */
   breakOne(name: string, choice: number): boolean {
     const open = [...this.#connections].filter((connection) => connection.isOf(name));
     const broken = open[choice % Math.max(1, open.length)];
@@ -83,7 +82,7 @@ export class Network implements Surroundings {
   }
 }
 
-/** Of `NAME:PORT`. */
+/** Returns the name in a `NAME:PORT` address. */
 function nameOf(address: string): string {
   return address.slice(0, address.indexOf(":"));
 }

@@ -11,7 +11,7 @@ import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";
 
-/** An operator's calls. Refusals are ordinary: what was seen a moment ago may be gone. */
+/** Runs an operator's call on a replica. Ignores `MeshError`, because the target may just have disappeared. */
 export function call(replica: SimReplica, work: () => Promise<void>): void {
   replica.process.run(() => {
     work().catch((error: unknown) => {
@@ -31,7 +31,7 @@ export function drain(world: World, { who, what, durationMs }: Step): void {
     const startedMs = world.timeline.nowMs;
     const result = await plane.replica.drain(lease, durationMs, new AbortController().signal);
     world.say(`drain of ${lease.registrationId}: ${result.outcome}`);
-    // Taken back meanwhile, at a replica that this one may not hear: the answer speaks of a moment that is over.
+    // The result is stale if the instance was undrained meanwhile, possibly at an unreachable replica.
     const { undrainedAtMs = 0 } = world.ledger.find(lease.registrationId) ?? {};
     const isOver = replica.plane !== plane || undrainedAtMs >= startedMs;
     if (result.outcome === "safe" && !isOver) checkSafe(world, replica, lease);
@@ -64,10 +64,10 @@ export function evict(world: World, { who, what }: Step): void {
   });
 }
 
-/** SAFE says that the process may be killed: no agent that counts may send it anything any more. */
+/** Checks a SAFE drain result: no agent that the drain waits for may still send requests to the process. */
 function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
   const record = asked.plane?.replica.registry.find(lease);
-  // Undrained or gone meanwhile: the answer speaks of a moment that is over.
+  // The result is stale if the instance was undrained or removed meanwhile.
   if (record?.isDraining !== true || isUndrained(world, record, lease)) return;
   const replicas = world.replicas.filter((replica) => isCounted(asked, replica));
   for (const agent of world.agents) {
@@ -76,12 +76,12 @@ function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
     if (entry === undefined || its.length === 0) continue;
     if (isJustBack(world, asked, agent, lease.service)) continue;
     const { upstream } = entry;
-    // What it acknowledged before it crashed need not be in its file: known until it is heard again.
+    // A known limit: a restarted agent's file may lack updates that it acknowledged, until it reconnects.
     if (entry.origin !== "live") continue;
     if (!its.every((replica) => canUseOthers(replica, agent, lease))) continue;
-    // Each replica spoke for a moment of its own: since then the others may have left.
+    // Each replica responded at a different time, and the other instances may have left since.
     if (world.replicas.length > 1 && !its.every((replica) => hasOthers(replica, lease))) continue;
-    // Or they left, and the agent has not received those that came instead.
+    // The other instances may also have left before the agent received their replacements.
     const isAlone = !entry.set.endpoints().some(isOrdinary);
     if (isAlone && !its.includes(asked)) continue;
     const isPicked = upstream.candidates.some(({ endpoint }) => isOf(endpoint, lease));
@@ -97,7 +97,7 @@ function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
   }
 }
 
-/** Another replica undrained it meanwhile, and the one that was asked has not received that yet. */
+/** Whether any replica has a later undrain than `record`, which the queried replica has not received yet. */
 function isUndrained(world: World, { operatorRevision }: InstanceRecord, lease: LeaseKey): boolean {
   return world.replicas.some(({ plane }) => {
     const known = plane?.replica.registry.find(lease);
@@ -105,7 +105,7 @@ function isUndrained(world: World, { operatorRevision }: InstanceRecord, lease: 
   });
 }
 
-/** It was away for so long that it no longer counted, and came back to a replica that had answered before. */
+/** Whether the agent had stopped counting for drains, and just reconnected to a replica that already responded. */
 function isJustBack(world: World, asked: SimReplica, agent: SimAgent, key: ServiceKey): boolean {
   if (asked.countedAgents(key).has(agent.name)) return false;
   return world.replicas.every((replica) => {
@@ -114,7 +114,7 @@ function isJustBack(world: World, asked: SimReplica, agent: SimAgent, key: Servi
   });
 }
 
-/** A replica that has been silent for this long counts as gone, with all agents that were connected to it. */
+/** Whether a drain at `asked` waits for a replica and its agents. Not after `LOST_AGENT_MS` of silence. */
 function isCounted(asked: SimReplica, { name, plane }: SimReplica): boolean {
   if (plane === undefined) return false;
   if (name === asked.name) return true;
@@ -123,9 +123,9 @@ function isCounted(asked: SimReplica, { name, plane }: SimReplica): boolean {
 }
 
 /**
- * False for an agent that cannot use all instances that the replica counts on: it cannot read an endpoint,
- * or has seen the end of one that a replica without its disk let in again. It sends to the one that
- * it has, drained or not.
+ * Whether the agent can use all other instances that the replica lists. It cannot if an endpoint is unreadable, or if
+ * it saw the removal of an endpoint that a replica readmitted after disk loss. Such an agent keeps using the instance
+ * that it has, even if drained.
  */
 function canUseOthers({ plane }: SimReplica, agent: SimAgent, lease: LeaseKey): boolean {
   const records = plane?.replica.registry.services.get(lease.service)?.records.values() ?? [];
@@ -147,7 +147,7 @@ function isOf(endpoint: { registrationId: string }, { registrationId }: LeaseKey
   return endpoint.registrationId === registrationId;
 }
 
-/** A replica, and one of the instances that it lists. */
+/** Picks a replica, and one of the instances that it lists. */
 export function choose(
   { replicas }: World,
   who: number,

@@ -1,19 +1,19 @@
 import type { Links } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** Messages that a stream takes before it asks its writer to wait, as in Node's object mode. */
+/** The number of buffered messages at which a stream signals back-pressure, as in Node's object mode. */
 const HIGH_WATER = 16;
 
-/** One direction of a stream: keeps its order, and keeps what a cut link holds up. */
+/** One direction of a stream. Delivers messages in order, and buffers them while the link is cut. */
 export class Pipe {
   readonly #network: Links;
   readonly #from: string;
   readonly #to: string;
   readonly #receiver: () => SimProcess | undefined;
   readonly #drained: () => void;
-  /** In flight, oldest first. */
+  /** The messages in flight, oldest first. */
   #queue: (() => void)[] = [];
-  /** Arrivals that a cut link held up. */
+  /** The number of messages that are waiting for a cut link. */
   #held = 0;
   #lastDueMs = 0;
   #unread = 0;
@@ -34,7 +34,7 @@ export class Pipe {
     this.#drained = drained;
   }
 
-  /** The first segment, which no process has to read. */
+  /** Sends the connection's first segment, which arrives even if no process reads it. */
   open(arrived: () => void): void {
     this.#schedule(arrived);
   }
@@ -64,7 +64,7 @@ export class Pipe {
     this.#held = 0;
   }
 
-  /** The link may pass again. */
+  /** Retries the messages that a cut link held up. */
   wake(): void {
     const count = this.#held;
     this.#held = 0;

@@ -1,7 +1,7 @@
 import type { Random } from "../../src/core/model/random.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 
-/** What can go wrong in a world. Each seed switches on a random subset. */
+/** The base fault kinds. Each seed enables a random subset. */
 export const FAULTS = [
   "crash_replica",
   "stop_replica",
@@ -34,14 +34,14 @@ export const FAULTS = [
 
 export type Fault = (typeof FAULTS)[number];
 
-/** What people and programs do when nothing goes wrong. */
+/** The normal actions of operators and programs, as opposed to faults. */
 const OPERATIONS = ["pick", "start", "stop", "health", "drain", "undrain", "evict"] as const;
 
 export type StepKind = Fault | (typeof OPERATIONS)[number];
 
-/** One thing that happens, and how long to wait before it. Numbers choose among what is there then. */
+/** One action and the delay before it. `who` and `what` are random numbers that select its target at run time. */
 export interface Step {
-  /** A `StepKind`, or a kind of a feature. */
+  /** A `StepKind`, or a step kind that a feature defines. */
   readonly kind: string;
   readonly waitMs: number;
   readonly who: number;
@@ -49,25 +49,25 @@ export interface Step {
   readonly durationMs: number;
 }
 
-/** A whole run: the same plan gives the same run. */
+/** The input of a simulation run. The same plan always produces the same run. */
 export interface Plan {
   readonly seed: number;
   readonly replicaCount: number;
   readonly agentCount: number;
   readonly clientCount: number;
   readonly settleAfterMs: number;
-  /** By name. */
+  /** The names of the enabled features. */
   readonly features: readonly string[];
   readonly steps: readonly Step[];
 }
 
-/** Of most runs; the least that is worth a seed. */
+/** The number of steps in a run without long silences, and the minimum that makes a seed worthwhile. */
 export const STEPS = 520;
 
-/** How often an operation is chosen, out of ten steps. */
+/** The fraction of steps that are operations rather than faults. */
 const OPERATION_SHARE = 0.65;
 
-/** Requests are what most of a mesh's life consists of. */
+/** The relative frequency of each operation. Requests (`pick`) dominate, as in a real mesh. */
 const OPERATION_WEIGHTS: Readonly<Record<(typeof OPERATIONS)[number], number>> = {
   pick: 8,
   start: 3,
@@ -78,10 +78,10 @@ const OPERATION_WEIGHTS: Readonly<Record<(typeof OPERATIONS)[number], number>> =
   evict: 1,
 };
 
-/** Of worlds with long silences: fewer steps, further apart. */
+/** The number of steps in runs with long silences, whose steps are fewer and further apart. */
 const SLOW_STEPS = 200;
 
-/** What such worlds always have. */
+/** The faults that are always enabled in runs with long silences. */
 const SLOW_FAULTS: readonly Fault[] = [
   "vanished_client",
   "twin_client",
@@ -90,17 +90,17 @@ const SLOW_FAULTS: readonly Fault[] = [
   "crash_replica",
 ];
 
-/** Three is what people run; one of them alone meets other code. */
+/** Three replicas is the usual deployment. A single replica exercises different code. */
 const REPLICA_COUNTS = [1, 2, 3, 3, 3, 4];
 
-/** Every other seed has partitions and silences of minutes. */
+/** Whether the seed has partitions and silences that last minutes. True for even seeds. */
 export function isSlow(seed: number): boolean {
   return seed % 2 === 0;
 }
 
 /**
- * The steps of registry and replication; `features/all.ts` adds the others.
- * @param replicaCount instead of what the seed says; 0: as it says
+ * Generates a seed's registry and replication steps. `features/all.ts` adds the features' steps.
+ * @param replicaCount overrides the seed's replica count, unless it is 0
  * @param hasLongSilences whether partitions, pauses and absences last for up to ten minutes
  */
 export function planOf(seed: number, replicaCount = 0, hasLongSilences = isSlow(seed)): Plan {
@@ -141,7 +141,7 @@ export function randomStep(kind: string, random: Random, hasLongSilences: boolea
   };
 }
 
-/** Mostly close together, so that things meet; now and then long enough for leases to end. */
+/** Draws a delay: usually short so that steps overlap, and occasionally long enough for leases to expire. */
 function waitMs(random: Random, shortShare: number): number {
   const roll = random();
   if (roll < 0.35) return random() * 3;

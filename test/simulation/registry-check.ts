@@ -8,12 +8,12 @@ import type { Follower } from "../../src/ports/follower.ts";
 import type { LedgerEntry } from "./ledger.ts";
 import type { SimWorld } from "./sim-world.ts";
 
-/** Two clocks count the same minute. */
+/** The rounding tolerance between the replica's clock and the checker's clock over the budget window. */
 const ROUNDING_MS = 1;
 
 /**
- * Looks at what one replica tells its agents, as any protocol would: every removal has a true cause, and nothing
- * comes back.
+ * Checks the changes that one replica publishes to agents: every removal has a true cause, and no deregistered instance
+ * reappears.
  */
 export class RegistryCheck implements Follower {
   readonly #world: SimWorld;
@@ -22,7 +22,7 @@ export class RegistryCheck implements Follower {
   readonly #listed = new Map<ServiceKey, Map<InstanceId, Endpoint>>();
   /** Registrations that this process found on its disk. */
   readonly #restored: ReadonlySet<string>;
-  /** Expiries that this replica decided, for the budget. */
+  /** The expiries that this replica decided, to check against the expiry budget. */
   #expiries: { readonly atMs: number; readonly key: string }[] = [];
 
   constructor(world: SimWorld, name: string, restored: ReadonlySet<string>) {
@@ -74,7 +74,7 @@ export class RegistryCheck implements Follower {
     }
   }
 
-  /** @returns true for an expiry that this replica decided, and that counts */
+  /** Checks a removal. @returns true for an expiry by this replica that counts against the expiry budget */
   #gone(key: ServiceKey, { registrationId }: Endpoint, reason: RemovalReason): boolean {
     const entry = this.#world.ledger.find(registrationId);
     if (entry === undefined) return false;
@@ -87,7 +87,7 @@ export class RegistryCheck implements Follower {
     }
     if (reason !== "expired") this.#world.ledger.ended(registrationId, this.#name);
     if (isDecision) entry.hasExpired = true;
-    // The budget protects instances that are well: their clients, or the network, are silent.
+    // The budget only protects instances that are still running, but whose client or network is silent.
     const isCounted = isDecision && entry.isRunning() && !entry.isEvicted;
     if (isCounted) this.#expiries.push({ atMs: this.#world.timeline.nowMs, key });
     return isCounted;
@@ -102,12 +102,12 @@ export class RegistryCheck implements Follower {
       case "superseded":
         return this.#world.ledger.hasRival(entry);
       case "expired":
-        // A replica decided it, and others may hear of it long after; or the one that did lost its disk.
+        // The expiry may reach other replicas much later, or the replica that decided it may have lost its disk.
         return entry.hasExpired || !entry.isRunning();
     }
   }
 
-  /** Whether its client may be taken for dead here: it is, or its session at this replica was silent for a lease. */
+  /** Whether this replica may expire the entry: its client is dead, or has been silent for a whole lease. */
   #isSilent(entry: LedgerEntry): boolean {
     if (!entry.isRunning()) return true;
     if (this.#isUnreachable(entry)) return true;
@@ -118,7 +118,7 @@ export class RegistryCheck implements Follower {
     return this.#world.timeline.nowMs - sinceMs >= entry.leaseMs;
   }
 
-  /** No replica has heard its client for as long as an adopter probes. */
+  /** Whether no replica has had contact with the client for a lease plus an adopting replica's probing period. */
   #isUnreachable({ sessions, leaseMs }: LedgerEntry): boolean {
     const heardAtMs = [...sessions.values()].map((session) => session.heardAtMs);
     const sinceMs = Math.max(this.#startedAtMs, ...heardAtMs);

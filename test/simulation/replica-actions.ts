@@ -3,10 +3,10 @@ import type { Fault, Step } from "./plan.ts";
 import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";
 
-/** @returns false when it fits nothing now. */
+/** Performs a step. @returns false if the step is not applicable */
 export type Action = (world: World, step: Step) => boolean | undefined;
 
-/** Of the machines of replicas. */
+/** Faults of the replicas' machines. */
 export const REPLICA_ACTIONS = {
   crash_replica(world, { who, durationMs }) {
     const replica = replicaOf(world, who);
@@ -42,7 +42,7 @@ export const REPLICA_ACTIONS = {
   },
   clock_step(world, { who, what }) {
     const replica = replicaOf(world, who);
-    // Two clocks that differ by more than the retention make replicas forget what has ended.
+    // Limit the jump: replicas forget removals if their clocks differ by more than the tombstone retention.
     replica.wallStepMs = (what - 500) * (world.replicas.length === 1 ? 7_200 : 2_400);
     world.say(`the wall clock of ${replica.name} jumps to ${replica.wallStepMs} ms`);
     return true;
@@ -65,7 +65,7 @@ export const REPLICA_ACTIONS = {
   },
 } satisfies Partial<Record<Fault, Action>>;
 
-/** Of the bus between replicas. */
+/** Faults of the bus between replicas. */
 export const BUS_ACTIONS = {
   replica_partition: (world, step) => cut(world, step, true),
   replica_one_way_partition: (world, step) => cut(world, step, false),
@@ -96,7 +96,7 @@ export function replicaOf({ replicas }: World, who: number): SimReplica {
   return replica;
 }
 
-/** Between two groups; one of them may be a single replica. */
+/** Partitions the bus into two groups of replicas for the duration of the step. */
 function cut(world: World, { who, durationMs }: Step, isBothWays: boolean): boolean {
   const names = world.replicas.map(({ name }) => name);
   if (names.length === 1) return false;
@@ -119,12 +119,12 @@ function cut(world: World, { who, durationMs }: Step, isBothWays: boolean): bool
   return true;
 }
 
-/** Between 1 and 30 %. */
+/** Derives a fraction between 1 and 30 % from the step. */
 function share({ what }: Step): number {
   return 0.01 + (what / 1_000) * 0.29;
 }
 
-/** All links, or those of one replica. */
+/** Applies a fault to all bus links, or to one replica's links, for the duration of the step. */
 function spoil<K extends keyof LinkFaults>(
   world: World,
   { who, what, durationMs }: Step,

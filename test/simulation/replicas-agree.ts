@@ -5,7 +5,7 @@ import type { InstanceRecord } from "../../src/core/registry/record.ts";
 import { SERVICE_KEYS } from "./services.ts";
 import type { SimReplica } from "./sim-replica.ts";
 
-/** I2: all replicas hold the same records, and tell agents the same digest. */
+/** Invariant I2: all replicas hold the same records, and send agents the same digest. */
 export function whyReplicasDiffer([first, ...others]: readonly SimReplica[]): string | undefined {
   if (first?.plane === undefined) return `${first?.name} is away`;
   for (const other of others) {

@@ -2,10 +2,10 @@ import { ResourceHistory } from "../../src/apps/control-plane/resources/core/res
 import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** Until a replica's memory has a change of the store. */
+/** The delay before a store change reaches a replica's memory. */
 const FOLLOW_MS = 3;
 
-/** One process's view of the durable store. JetStream itself is not simulated: the store never fails. */
+/** Returns one process's delayed view of the store. JetStream is not simulated, so the store never fails. */
 export function followerOf(store: ResourceStore, process: SimProcess): ResourceStore {
   const history = new ResourceHistory([...store.history.revisions()]);
   return {

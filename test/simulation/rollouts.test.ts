@@ -2,34 +2,34 @@ import { expect, test } from "vitest";
 import { RELEASES, type ReleaseKind } from "./simulated-release.ts";
 import { simulateRollout, simulateRollouts } from "./simulated-rollout.ts";
 
-/** `npm run e2e -- rollout` runs 1,000 of each kind. */
+/** The release kinds with an expected verdict. `npm run e2e -- rollout` runs 1,000 of each kind. */
 const KINDS = (Object.keys(RELEASES) as ReleaseKind[]).filter(
   (kind) => RELEASES[kind].verdict !== undefined,
 );
 
-test.each(KINDS)("releases of the kind %s get the right verdict", (kind) => {
+test.each(KINDS)("rollouts of kind %s get the expected verdict", (kind) => {
   expect(simulateRollouts(5, kind)).toEqual({ right: 5, wrong: 0, stalled: 0 });
 });
 
-test.each(KINDS)("of 50 releases of the kind %s, none gets the wrong verdict [full]", (kind) => {
+test.each(KINDS)("none of 50 rollouts of kind %s gets the wrong verdict [full]", (kind) => {
   const { wrong, stalled } = simulateRollouts(50, kind);
   expect(wrong).toBe(0);
-  // Where up to a third of all requests fail anyway, a slow service needs over an hour to rule out 3 points more.
+  // With a baseline error rate of up to a third, a low-traffic service needs over an hour to rule out a 3-point rise.
   expect(stalled).toBeLessThanOrEqual(kind === "other_mix" ? 8 : 0);
 });
 
-test("too little traffic is neither promoted nor rolled back", () => {
+test("a rollout with too little traffic is neither promoted nor rolled back", () => {
   expect(simulateRollouts(100, "no_traffic")).toEqual({ right: 0, wrong: 0, stalled: 100 });
 });
 
 test.each(["stopped_traffic", "open_connections"] as const)(
-  "releases of the kind %s get no verdict",
+  "rollouts of kind %s stall without a verdict",
   (kind) => {
     expect(simulateRollouts(2, kind)).toEqual({ right: 0, wrong: 0, stalled: 2 });
   },
 );
 
-test.each(["one_fails", "one_slow"] as const)("the verdict on %s names the operation", (kind) => {
+test.each(["one_fails", "one_slow"] as const)("the verdict on a rollout of kind %s names the affected operation", (kind) => {
   for (let seed = 1; seed <= 5; seed++)
     expect(simulateRollout(seed, kind).reason).toMatch(
       /in (GET \/path-0|shop.v1.Orders\/Call0), .*\d/,

@@ -7,31 +7,31 @@ import type { Plan } from "./plan.ts";
 import { World } from "./world.ts";
 
 /**
- * After the last fault: a replica that starts anew settles after 30 s, and clients wait 10 s at most.
- * With several, unclaimed instances are adopted after two leases and some seconds of certainty, and a
- * minute later when the replica that should adopt them does not hold them.
+ * The time limit for convergence after the last fault. A restarted replica settles after 30 s, and clients wait at most
+ * 10 s. With several replicas, unclaimed instances are adopted after two leases plus a margin, or a minute later if the
+ * designated replica does not hold them.
  */
 const CONVERGED_WITHIN_MS = { alone: 75_000, several: 150_000 };
 
-/** Everything holds for longer than the longest lease: each one is renewed where it is kept. */
+/** How long convergence must hold. This exceeds the longest lease, so every lease must be renewed. */
 const STEADY_MS = 20_000;
 
 const POLL_EVERY_MS = 500;
 
 export interface RunResult {
   readonly seed: number;
-  /** What went wrong first; `undefined` when nothing did. */
+  /** The first invariant violation, if any. */
   readonly violation: string | undefined;
   readonly trace: readonly string[];
   readonly fired: ReadonlyMap<string, number>;
   readonly wronglyAllowed: number;
   readonly stepCount: number;
   readonly eventCount: number;
-  /** From the healing until everything agreed. */
+  /** The time from clearing all faults until convergence. */
   readonly convergedMs: number;
 }
 
-/** Runs one plan from its first step to agreement. */
+/** Runs a plan's steps, then clears all faults and waits for convergence. */
 export async function run(
   plan: Plan,
   options: { readonly planted?: Break | undefined; readonly isTracing?: boolean } = {},
@@ -83,7 +83,7 @@ async function advance(world: World, byMs: number): Promise<void> {
   await world.timeline.runUntil(world.timeline.nowMs + byMs, () => world.violation !== undefined);
 }
 
-/** @returns how long it took. */
+/** Clears all faults and waits for convergence. @returns the time to converge, in milliseconds */
 async function converge(world: World, features: readonly FeatureRun[]): Promise<number> {
   for (const feature of features) feature.heal?.();
   heal(world);

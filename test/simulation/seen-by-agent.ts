@@ -3,17 +3,17 @@ import type { Endpoint, Removal } from "../../src/core/model/endpoint.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";
 
 /**
- * What one process of an agent has been told of drains and ends, kept apart from the agent's own
- * fences: by this it is judged.
+ * The drains and removals that one agent process has received. Tracked independently of the agent's own state, so that
+ * the agent can be checked against them.
  */
 export class SeenByAgent {
   /** Operator revision at which a registration was seen draining. */
   readonly #draining = new Map<string, number>();
-  /** Operator revision that only a higher one brings back. */
+  /** The operator revision of each removed registration. Only a higher revision revives the registration. */
   readonly #gone = new Map<string, number>();
-  /** As it was seen last: a replica without its disk counts from 0 again. */
+  /** The last operator revision seen, not the highest: a replica that lost its disk counts from 0 again. */
   readonly #revisions = new Map<string, number>();
-  /** What each id was last, by service and id; and what was replaced there by a newer process. */
+  /** The last endpoint seen, by service and id. */
   readonly #last = new Map<string, Endpoint>();
   readonly #replaced = new Set<string>();
 
@@ -36,7 +36,7 @@ export class SeenByAgent {
     }
   }
 
-  /** Upserts of the same update win over the removal of their own registration. */
+  /** Records removals. An upsert of the same registration in the same update overrides its removal. */
   removals(removals: readonly Removal[], upserts: readonly Endpoint[]): void {
     for (const { registrationId, reason } of removals) {
       if (reason === "expired") continue;
@@ -46,7 +46,7 @@ export class SeenByAgent {
     }
   }
 
-  /** It saw a newer process in its place. */
+  /** Whether the agent has seen a newer process replace this endpoint. */
   wasReplaced({ registrationId }: Endpoint): boolean {
     return this.#replaced.has(registrationId);
   }

@@ -3,10 +3,10 @@ import type { Plan, Step } from "./plan.ts";
 import { type RunResult, run } from "./run.ts";
 import { kindOf } from "./violation-kind.ts";
 
-/** Runs that finding a shorter plan may cost: some seconds. */
+/** The maximum number of runs spent on shrinking a plan. They take a few seconds in total. */
 const MAX_ATTEMPTS = 200;
 
-/** A plan that still fails, and how. */
+/** A minimized plan and the result of running it. */
 export interface Shrunk {
   readonly plan: Plan;
   readonly result: RunResult;

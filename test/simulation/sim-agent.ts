@@ -12,7 +12,7 @@ import { simWatchSource } from "./watch-link.ts";
 /** An agent that sends requests to every service. Its file outlives its processes. */
 export class SimAgent {
   readonly name: string;
-  /** It cannot read endpoints that are written in a newer way. */
+  /** Whether the agent is an old version, which cannot parse endpoints in a newer format. */
   isOld = false;
   process: SimProcess;
   plane: DataPlane | undefined;
@@ -64,7 +64,7 @@ export class SimAgent {
     this.#world.network.died(this.process);
   }
 
-  /** Sends a request, which takes a while. */
+  /** Simulates a request that lasts `takesMs`. */
   pick(what: number, takesMs: number): void {
     const { plane, process } = this;
     const key = SERVICE_KEYS[what % SERVICE_KEYS.length];

@@ -3,14 +3,14 @@ import type { FakeBus } from "../support/replication/fake-bus.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** The bus of one process: what arrives for it waits while it stands still, and is lost when it is dead. */
+/** One process's bus. Incoming messages are queued while the process is paused, and dropped once it is dead. */
 export class SimBus implements Bus {
   readonly #bus: FakeBus;
   readonly #process: SimProcess;
   readonly #timeline: Timeline;
   readonly #threw: (error: unknown) => void;
 
-  /** @param threw called when a listener throws, which a bus must survive and no listener should do */
+  /** @param threw called if a listener throws. Listeners should not throw, but the bus must survive it. */
   constructor(
     bus: FakeBus,
     process: SimProcess,
@@ -25,7 +25,7 @@ export class SimBus implements Bus {
 
   get state(): BusState {
     const { state } = this.#bus;
-    // A process counts from when its machine booted.
+    // A process's clock counts from the boot of its machine.
     const agoMs = this.#timeline.nowMs - state.sinceMs;
     return { ...state, sinceMs: this.#process.clock.nowMs() - agoMs };
   }

@@ -11,25 +11,25 @@ import { SimProcess } from "./sim-process.ts";
 import type { SimWorld } from "./sim-world.ts";
 import { simWatchSource } from "./watch-link.ts";
 
-/** Instances that one client may keep, over both services. */
+/** The maximum number of instances per client, across both services. */
 const MAX_INSTANCES = 3;
 
-/** Short ones, so that leases end within a run. */
+/** Lease durations, short enough to expire during a run. */
 const LEASES_MS = [3_000, 5_000, 15_000];
 
-/** A process that registers instances, and starts anew under the same ids after a crash. */
+/** A client that registers instances, and restarts with the same instance ids after a crash. */
 export class SimClient {
   readonly name: string;
   process: SimProcess;
   plane: DataPlane | undefined;
-  /** Its machine has gone from the network: nothing there refuses a connection. */
+  /** Whether the client's machine has left the network, so that connections time out instead of being refused. */
   hasVanished = false;
-  /** The instances that it should keep. */
+  /** The instances that the client should keep registered. */
   readonly wanted = new Map<string, LocalInstance>();
   readonly #world: SimWorld;
   readonly #ids: string;
 
-  /** @param ids whose instance ids it uses: a twin uses another client's. */
+  /** @param ids the name of the client whose instance ids are used, so that two clients can compete for an id */
   constructor(world: SimWorld, name: string, ids = name) {
     this.#world = world;
     this.name = name;
@@ -78,7 +78,7 @@ export class SimClient {
     this.#world.network.died(this.process);
   }
 
-  /** Keeps one more instance, or the same one as a new process. */
+  /** Registers an instance. If the instance is already registered, replaces it with a new process. */
   want(what: number, isUnreadable: boolean): void {
     const service = SERVICES[what % SERVICES.length] ?? SERVICES[0];
     const id = `${this.#ids}-${what % MAX_INSTANCES}` as InstanceId;
@@ -105,7 +105,7 @@ export class SimClient {
     if (plane !== undefined && this.process.isRunning) this.#add(plane, local);
   }
 
-  /** Wants the same instances, at its own address. */
+  /** Copies another client's desired instances, using this client's address. */
   copy({ wanted }: SimClient): void {
     const address = { kind: "ip", value: this.host } as const;
     for (const [key, local] of wanted) {
@@ -113,7 +113,7 @@ export class SimClient {
     }
   }
 
-  /** Takes one instance out. */
+  /** Deregisters one instance. */
   leave(what: number): void {
     const keys = [...this.wanted.keys()];
     const key = keys[what % Math.max(1, keys.length)];
@@ -128,12 +128,12 @@ export class SimClient {
     this.plane?.setHealth(view.key, what % 3 === 0 ? "unhealthy" : "healthy", "");
   }
 
-  /** The address of its machine, which it has for itself. */
+  /** The IP address of the client's machine, unique to this client. */
   get host(): string {
     return `10.0.0.${this.name.slice(1)}`;
   }
 
-  /** True while a process of it listens there, perhaps without answering. */
+  /** Whether a process of this client listens on the port, even if it is unresponsive. */
   isListening(port: number): boolean {
     if (this.plane === undefined) return false;
     return [...this.wanted.values()].some(({ instance }) => instance.ports[0]?.port === port);
@@ -143,7 +143,7 @@ export class SimClient {
     return this.plane?.instances() ?? [];
   }
 
-  /** A port of its own for each instance id. */
+  /** Returns a distinct port for each instance id. */
   #portOf(service: (typeof SERVICES)[number], what: number): number {
     const block = 100 * Number(this.#ids.slice(1));
     return 8_000 + block + 10 * SERVICES.indexOf(service) + (what % MAX_INSTANCES);

@@ -13,9 +13,9 @@ import { STORE } from "./store.ts";
 import { WEIGHTS } from "./weights.ts";
 import { WRONG_CLOCKS } from "./wrong-clocks.ts";
 
-/** A feature joins the simulation by one line here. */
+/** All simulated features. Register a new feature here. */
 export const FEATURES: readonly Feature[] = [
-  // In the order of their hooks: a later one sees the options that earlier ones made.
+  // Hooks run in this order: each feature receives the options that the previous features produced.
   WEIGHTS,
   PROCESS_ORDER,
   READINESS,
@@ -39,8 +39,8 @@ export const ALL_BREAKS: Readonly<Record<string, Break>> = Object.assign(
 );
 
 /**
- * The plan of a seed with the steps of its features between the others, whose times stay as they are.
- * @param replicaCount instead of what the seed says; 0: as it says
+ * Returns a seed's plan with its features' steps interleaved. The base steps keep their times.
+ * @param replicaCount overrides the seed's replica count, unless it is 0
  */
 export function wholePlanOf(seed: number, replicaCount = 0): Plan {
   const plan = planOf(seed, replicaCount);

@@ -3,35 +3,35 @@ import type { Fault, Step } from "../plan.ts";
 import type { ReplicaHooks } from "../sim-world.ts";
 import type { World } from "../world.ts";
 
-/** A part of the control plane in the simulation: what happens to it, and what must hold. */
+/** A simulated part of the control plane, with its steps and invariants. */
 export interface Feature<Kind extends string = string> {
   readonly name: string;
-  /** Whether a seed has it. Each feature costs time, so most are in a share of the seeds. */
+  /** Whether the feature is enabled for a seed. Features cost time, so most run in only some seeds. */
   readonly isIn: (seed: number) => boolean;
-  /** Its kinds of steps, and about how many of each a run has. Names are unique among all features. */
+  /** The approximate number of steps per run, by step kind. Kinds are unique across all features. */
   readonly steps: Readonly<Record<Kind, number>>;
-  /** Those of its steps that are faults, and are counted as such. */
+  /** The step kinds that count as faults. */
   readonly faults?: readonly NoInfer<Kind>[];
-  /** Faults after which its laws cannot hold: its seeds go without them. */
+  /** Faults that would violate this feature's invariants. Seeds with the feature omit them. */
   readonly excludes?: readonly Fault[];
-  /** Bugs that its laws must find, by the names that `--break` takes. */
+  /** Injectable bugs that the invariants must detect, keyed by their `--break` name. */
   readonly breaks?: Readonly<Record<string, Break>>;
   /** Called before any process starts. */
   readonly open: (world: World) => FeatureRun<NoInfer<Kind>>;
 }
 
-/** A feature in one run. Laws that hold at all times call `world.violate` when they are broken. */
+/** A feature's state and hooks for one run. Continuous invariants report failures with `world.violate`. */
 export interface FeatureRun<Kind extends string = string> extends ReplicaHooks {
   /** Awaited before any process starts. */
   prepare?(): Promise<void>;
   /** Called after the run, however it ended. */
   close?(): void;
-  /** Each returns false when its step fits nothing now. */
+  /** The handler for each step kind. A handler returns false if the step is not applicable. */
   readonly actions: Readonly<Record<Kind, (step: Step) => unknown>>;
-  /** Ends its faults after the last step, before the dead processes start again. */
+  /** Clears the feature's faults after the last step, before dead processes are restarted. */
   heal?(): void;
   /** How much longer than usual the system may take to converge, by design. */
   readonly moreTimeMs?: number;
-  /** What is not yet as it must become after the last fault; `undefined` when all is well. */
+  /** Returns why the feature has not converged after the last fault, or `undefined` if it has. */
   whyNotConverged?(): string | undefined;
 }

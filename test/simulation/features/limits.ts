@@ -12,13 +12,13 @@ const SERVICE = serviceKey(NAMESPACE, SERVICES[1]);
 const RATE = 100;
 const SPEC = JSON.stringify({ rates: [{ name: "all", perSecond: RATE, shared: true }] });
 
-/** A share that rose wrongly may stay for this long, because messages are late or lost. */
+/** How long an agent may keep an excessive share of the rate, because messages are late or lost. */
 const EXCESS_MS = 6_000;
 
-/** After this time with the same demand and reports without a gap, every replica knows an agent's demand. */
+/** Every replica knows an agent's demand once it has been constant and regularly reported for this long. */
 const STEADY_MS = 8_000;
 
-/** One agent's requests. Two agents always want more than the rate. */
+/** One agent's simulated load. Any two agents together exceed the rate limit. */
 interface Caller {
   readonly agent: SimAgent;
   perSecond: number;
@@ -28,7 +28,7 @@ interface Caller {
   roseAtMs: number;
 }
 
-/** Agents share one rate, and their demand shifts. */
+/** Simulates agents that share one rate limit while their demand changes. */
 export const LIMITS: Feature<"shift_demand"> = {
   name: "limits",
   isIn: (seed) => seed % 12 === 2 || seed % 12 === 5,
@@ -104,7 +104,7 @@ function noteReports(world: World, { watches }: ControlPlane, callers: readonly 
   };
 }
 
-/** No agent is given the part of another one that reports all the time, whatever divides their replicas. */
+/** Checks that no agent gets the share of another agent that keeps reporting, even across partitions. */
 function checkExcess(world: World, callers: readonly Caller[]): void {
   const { nowMs } = world.timeline;
   for (const caller of callers) {

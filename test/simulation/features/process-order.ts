@@ -11,10 +11,10 @@ import { SimClient } from "../sim-client.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
 
-/** Times are whole milliseconds, and a request takes up to two. */
+/** The tolerance for ordering processes: timestamps are whole milliseconds, and a request takes up to 2 ms. */
 const RESOLUTION_MS = 10;
 
-/** Three machines deploy one instance id in turn. No process yields to one that registered before it started. */
+/** Three machines deploy the same instance id in turn. An older process must never supersede a newer process. */
 export const PROCESS_ORDER: Feature<"redeploy" | "slow_bus" | "moved_client"> = {
   name: "process-order",
   isIn: (seed) => seed % 5 === 1,
@@ -23,11 +23,11 @@ export const PROCESS_ORDER: Feature<"redeploy" | "slow_bus" | "moved_client"> = 
   steps: { redeploy: 40, slow_bus: 4, moved_client: 30 },
   faults: ["slow_bus", "moved_client"],
   breaks: {
-    /** Replicas take the delay of heartbeats for a difference of clocks. */
+    /** Replicas mistake heartbeat delay for clock offset. */
     "delay-as-offset": { plant: plantDelayAsOffset },
-    /** A replica that has not heard of a process dates it anew, whatever its lease token says. */
+    /** A replica gives an unknown process a new registration time, ignoring the time in its lease token. */
     "token-date": { plant: () => plantDates((given) => [given, undefined]) },
-    /** A process that was superseded returns as the newest one. */
+    /** A superseded process that registers again is treated as the newest process. */
     "return-as-newest": { plant: () => plantDates((_, claimed) => [undefined, claimed]) },
   },
   open(world) {
@@ -46,7 +46,7 @@ export const PROCESS_ORDER: Feature<"redeploy" | "slow_bus" | "moved_client"> = 
   },
 };
 
-/** The old process ends a moment before its successor starts, some seconds after, or not at all. */
+/** Starts a successor process. The old process exits just before that, some seconds later, or never. */
 function redeploy(world: World, machines: readonly SimClient[], { who, what }: Step): void {
   const next = machines[who % machines.length];
   const leave = (): void => {
@@ -57,7 +57,7 @@ function redeploy(world: World, machines: readonly SimClient[], { who, what }: S
   else if (what % 3 === 1) world.timeline.after(4 * what, leave);
 }
 
-/** All that one replica receives is late by seconds. */
+/** Delays all bus messages to one replica by 1 to 4 seconds. */
 function slowBus(world: World, { who, what, durationMs }: Step): boolean {
   const { name } = replicaOf(world, who);
   const others = world.replicas.filter((one) => one.name !== name);
@@ -70,7 +70,7 @@ function slowBus(world: World, { who, what, durationMs }: Step): boolean {
   return links.length > 0;
 }
 
-/** A single replica that crashes knows no more than its last snapshot. */
+/** Process order is checked only with several replicas: a lone replica that crashes has only its last snapshot. */
 function isJudged({ replicas }: World): boolean {
   return replicas.length > 1;
 }
@@ -79,7 +79,7 @@ function isEarlier(one: LedgerEntry, other: LedgerEntry): boolean {
   return one.life.acceptedAtMs + RESOLUTION_MS < other.life.startedAtMs;
 }
 
-/** @param silent processes that a replica took for dead, or that a later one superseded: an older one may then have the id for a while */
+/** @param silent processes considered dead or superseded, whose id an older process may hold temporarily */
 function follow(
   world: World,
   plane: ControlPlane,
@@ -96,17 +96,17 @@ function follow(
       if (entry === undefined) return;
       if (reason === "expired" || isSuspect) silent.add(entry.life);
       if (reason !== "superseded" || silent.has(entry.life) || !entry.isRunning()) return;
-      // It has no claim, even where the eviction has not arrived.
+      // An evicted process has no right to the id, even at replicas that have not received the eviction.
       if (entry.isEvicted) return;
-      // A later process ended it elsewhere, and the news of that one may follow the news of one that returned after it.
+      // A later process superseded it at another replica, and those updates may arrive here out of order.
       if (world.ledger.rivalsOf(entry).some((rival) => isEarlier(entry, rival))) {
         silent.add(entry.life);
         return;
       }
-      // The ledger learns of a registration when the registry is done with it.
+      // Deferred, because the ledger records a registration only after the registry has processed it.
       queueMicrotask(() => {
         const state = plane.registry.records.stateOf(service.key, id);
-        // One message may bring a later process that has ended, and an earlier one that has returned since.
+        // One message may contain both a later process that has ended and an earlier process that has re-registered.
         const place = state.findIndex((one) => one.registrationId === registrationId);
         const rivals = state
           .slice(0, Math.max(1, place))

@@ -14,27 +14,30 @@ import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
 import { knows } from "./known-replicas.ts";
 
-/** A replica notices within 8 s, its clients leave within 10 s, and one that does not is disconnected after 5 s. */
+/** The longest stay at an isolated replica: 8 s to detect, 10 s for clients to leave, 5 s to disconnect them. */
 const FIRST_STAY_MS = 30_000;
 
-/** Of a client that has come back often, since every replica may be cut off. */
+/** The longest stay at an isolated replica for a client that keeps returning, as all replicas may be isolated. */
 const LONGEST_STAY_MS = 330_000;
 
-/** A replica that has been out of contact for this long has sent its clients away. */
+/** A replica that has been out of contact for this long has disconnected its clients. */
 const APART_MS = 25_000;
 
-/** One run of a replica, as the network sees it. */
+/** The observed bus connectivity of one replica process. */
 interface Run {
   readonly bus: Bus;
   readonly startedAtMs: number;
   hasConnected: boolean;
-  /** Since when it has been running without the bus. */
+  /** When the running replica was first seen without a bus connection. */
   offSinceMs: number | undefined;
-  /** The streams that each agent has had while it was cut off. */
+  /** The streams that each agent opened while the replica was cut off. */
   readonly visits: Map<string, Set<unknown>>;
 }
 
-/** A replica without the bus claims nothing and keeps no client, and no instance is announced that callers cannot learn of. */
+/**
+ * Checks that a replica without the bus gives no authoritative responses and sheds its clients, and that an instance is
+ * reported ready only when callers can discover it.
+ */
 export const READINESS: Feature<"lone_start"> = {
   name: "readiness",
   isIn: (seed) => seed % 5 !== 0,
@@ -52,7 +55,7 @@ export const READINESS: Feature<"lone_start"> = {
     "lone-keeps-clients": {
       plant: () => replaced(StreamTurnover.prototype, "setCutOff", () => undefined),
     },
-    /** An instance is ready for a deploy once one replica has it. */
+    /** An instance is reported ready as soon as a single replica has it. */
     "ready-at-once": { plant: () => replaced(ClusterContact.prototype, "isShared", () => true) },
   },
   open(world) {
@@ -80,7 +83,7 @@ function loneStart(world: World, { who, durationMs }: Step): boolean {
 class ReadinessLaws {
   readonly #world: World;
   readonly #runs = new Map<string, Run>();
-  /** By `FROM TO`: when messages last passed, and when they last had not for long. */
+  /** When each link last worked, and when it was last in a long outage. Keyed by `FROM TO`. */
   readonly #ways = new Map<string, { passedAtMs: number; apartAtMs: number }>();
   readonly #announced = new Set<string>();
 
@@ -114,7 +117,7 @@ class ReadinessLaws {
     }
   }
 
-  /** Only the first time counts: a later outage does not take it back. */
+  /** Checks that the other replicas have each instance reported as ready. Only the first report is checked. */
   announced(name: string, records: readonly InstanceRecord[]): void {
     const { replicas, timeline } = this.#world;
     for (const { service, id, instance } of records) {
@@ -128,7 +131,7 @@ class ReadinessLaws {
           continue;
         if (state.some((process) => process.registrationId === registrationId)) continue;
         if (other.isStopping || timeline.nowMs - run.startedAtMs < APART_MS) continue;
-        // A client asks every 5 s, so the response may be about the time before an outage.
+        // Clients poll every 5 s, so the response may describe the state before an outage.
         const offMs = timeline.nowMs - (this.#runs.get(name)?.offSinceMs ?? timeline.nowMs);
         if (offMs > 10_000 || !this.#wereApart(name, other.name))
           this.#world.violate(`${name} announced ${registrationId}, which ${other.name} lacks`);
@@ -173,7 +176,7 @@ class ReadinessLaws {
     if (isUp(from) && isUp(to) && !bus.link(from.name, to.name).isCut) way.passedAtMs = nowMs;
   }
 
-  /** Until a moment ago: a replica that returns has no clients yet. */
+  /** Whether two replicas were partitioned within the last 10 s. A replica that just rejoined has no clients. */
   #wereApart(one: string, other: string): boolean {
     return [`${one} ${other}`, `${other} ${one}`].some(
       (key) => this.#world.timeline.nowMs - (this.#ways.get(key)?.apartAtMs ?? 0) < 10_000,

@@ -10,12 +10,15 @@ import { knows } from "./known-replicas.ts";
 import { type Life, mayHaveLostDisk, RegistryProgram } from "./registry-program.ts";
 import { openPorts, type Ports, PROTOCOLS, REPORT_MS } from "./registry-protocols.ts";
 
-/** A replica takes its own silence about a Consul service for a fact, whichever others it hears. */
+/** Injected bug: a replica treats missing Consul reports as a failure, even when cut off from its peers. */
 const SILENCE_IS_FACT: Break = { plant: () => () => undefined };
 
 type Kind = "restart_program" | "crash_program" | "program_partition";
 
-/** Programs register by Consul, Eureka, Nacos and unary calls. One that is well and whose reports are confirmed stays passing. */
+/**
+ * Simulates registration by Consul, Eureka, Nacos and unary calls. A healthy program whose reports are confirmed must
+ * stay passing.
+ */
 export const REGISTRIES: Feature<Kind> = {
   name: "registries",
   isIn: (seed) => seed % 7 < 3,
@@ -24,7 +27,7 @@ export const REGISTRIES: Feature<Kind> = {
   breaks: { "silence-is-fact": SILENCE_IS_FACT },
   open(world) {
     const ports = new Map<string, Ports>();
-    // Consul's TTL twice: a service's last instance is kept anyway.
+    // Two programs use Consul's TTL check, because a service's last instance is never expired.
     const programs = [...PROTOCOLS, ...PROTOCOLS.slice(0, 1)].map(
       (protocol, i) => new RegistryProgram(world, ports, i, protocol),
     );
@@ -68,7 +71,7 @@ function crash(world: World, { life, name }: RegistryProgram): boolean {
   return true;
 }
 
-/** From one replica or several, in both directions. */
+/** Partitions the program from one or more replicas, in both directions. */
 function cut(world: World, program: RegistryProgram, { what, durationMs }: Step): boolean {
   if (program.isCutOff) return false;
   const mask = 1 + (what % (2 ** world.replicas.length - 1));
@@ -91,7 +94,10 @@ function isAt({ instance }: InstanceRecord, { host, port }: Life): boolean {
   return instance.address.value === host && instance.ports[0]?.port === port;
 }
 
-/** A replica may hear late of a process before it at the same place, so only the first one there is judged at every moment. */
+/**
+ * Checks that no healthy program is removed or marked critical. Only the first process with an id is checked, because a
+ * replica may learn of a predecessor late.
+ */
 function follow(
   world: World,
   programs: readonly RegistryProgram[],
@@ -120,9 +126,9 @@ function follow(
 function whyWrong(world: World, program: RegistryProgram): string | undefined {
   const { life, lives, protocol } = program;
   const key = serviceKey("default", protocol.service);
-  // Such a program never learns that its registration was lost, or was given up while its port was out of reach.
+  // A program that sends no reports never learns that its registration was lost, or removed after failed probes.
   const mayBeLost = protocol.report === undefined && (mayHaveLostDisk(world) || !life?.isSteady);
-  // A replica may have dated a process before the one whose id it took, or forgotten it. Reports name only the id.
+  // Reports carry only the id, and a replica may have misordered or forgotten the processes that shared that id.
   const isTwin = lives.some((one) => one.id === life?.id && one !== life);
   const hadWrongClock = world.fired.has("clock_step") || world.fired.has("wrong_clock_boot");
   if (isTwin && (hadWrongClock || mayHaveLostDisk(world))) return undefined;

@@ -10,15 +10,15 @@ import {
 
 const REQUEST_TIMEOUT_MS = 2_500;
 
-/** Which replica gets a request: always the same, the first that confirms, or any, as behind a load balancer. */
+/** How a program picks a replica: always the same, the first that confirms, or randomly like a load balancer. */
 const CHOICES = ["fixed", "first", "any"] as const;
 
 /** One process of a program. */
 export interface Life extends Place {
   state: "starting" | "running" | "leaving" | "deregistered" | "over";
-  /** When a replica last confirmed its registration or a report. */
+  /** When a replica last confirmed this process's registration or report. */
   confirmedAtMs: number;
-  /** Each of its reports was confirmed in time, and every replica could reach its port. */
+  /** Whether all reports were confirmed in time, and every replica could always reach the process's port. */
   isSteady: boolean;
 }
 
@@ -48,12 +48,12 @@ export class RegistryProgram {
     }));
   }
 
-  /** The present process. */
+  /** The currently listening process. */
   get life(): Life | undefined {
     return this.lives.findLast(isListening);
   }
 
-  /** @param reuse what it has in common with the last process */
+  /** @param reuse what the new process shares with the previous process */
   start(reuse: "nothing" | "id" | "place"): void {
     const last = this.lives.at(-1);
     const { length } = this.lives;
@@ -70,7 +70,7 @@ export class RegistryProgram {
     this.#guarded(this.#keep(life));
   }
 
-  /** Deregisters once, as programs do when they end, and then calls `ended`. */
+  /** Sends one deregistration request, as a program does on exit, and then calls `ended`. */
   stop(life: Life, ended: () => void): void {
     life.state = "leaving";
     const leave = async (): Promise<void> => {
@@ -114,7 +114,7 @@ export class RegistryProgram {
     return "refused";
   }
 
-  /** A request that a frozen replica never read is dropped with its connection. */
+  /** Sends a request to one replica. A frozen replica never processes the request. */
   #send(index: number, request: Request, life: Life): Promise<Outcome> {
     const { replicas, network, timeline } = this.#world;
     const { name = "", process } = replicas[index] ?? {};
@@ -140,7 +140,7 @@ function isListening({ state }: Life): boolean {
   return state !== "deregistered" && state !== "over";
 }
 
-/** Whether a replica may have lost what it had confirmed, and not yet sent. */
+/** Whether a disk fault may have lost a registration that was confirmed but not yet replicated. */
 export function mayHaveLostDisk({ fired }: World): boolean {
   return fired.has("lost_disk") || fired.has("full_disk");
 }

@@ -15,7 +15,7 @@ import { simProber } from "../sim-prober.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";
 
-/** The ports of one run of a replica. */
+/** The registration APIs of one replica process. */
 export interface Ports {
   readonly plane: ControlPlane;
   readonly consul: RegistryApi;
@@ -23,7 +23,7 @@ export interface Ports {
   readonly nacos: RegistryApi;
 }
 
-/** One process of a program. */
+/** The identity and address of one program process. */
 export interface Place {
   readonly service: string;
   readonly id: string;
@@ -36,16 +36,16 @@ export type Outcome = "confirmed" | "unknown" | "refused";
 
 export type Request = (ports: Ports, place: Place) => Promise<Outcome>;
 
-/** A way to register without a session. */
+/** A registration protocol that has no session. */
 export interface Protocol {
   readonly service: string;
   readonly register: Request;
-  /** Left out by programs that register once, and are probed. */
+  /** Omitted for programs that register once and are then probed. */
   readonly report?: Request;
   readonly deregister: Request;
 }
 
-/** The TTL and the leases last five reports. */
+/** The report interval. The TTL and the leases last five intervals. */
 export const REPORT_MS = 3_000;
 
 export function openPorts(
@@ -124,7 +124,7 @@ function nacos(line: string): Request {
     send(ports.nacos, place, `${line}?serviceName=by-nacos&ip=${place.host}&port=${place.port}`);
 }
 
-/** As the mirror and the Kubernetes controller do it: unary calls, without a registration id. */
+/** Wraps a unary call without a registration id, as the mirror and the Kubernetes controller send them. */
 function unary(call: (plane: ControlPlane, place: Place) => Promise<boolean>): Request {
   return ({ plane }, place) =>
     call(plane, place).then(

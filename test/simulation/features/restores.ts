@@ -10,23 +10,23 @@ import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
 
-/** An operator who has repaired waits for the replicas to follow. */
+/** The interval between repairs, which gives replicas time to catch up. */
 const REPAIR_EVERY_MS = 20_000;
 
-/** JetStream is wiped or restored from a backup, and operators repair it. Only in seeds of `store`. */
+/** Simulates JetStream being wiped or restored from a backup, and then repaired. Requires the `store` feature. */
 export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"> = {
   name: "restores",
   isIn: (seed) => seed % 12 === 7 || seed % 12 === 10,
   steps: { store_backup: 3, store_restore: 2, store_repair: 8 },
   faults: ["store_restore"],
   breaks: {
-    /** A replica takes whatever the stream holds. */
+    /** A replica accepts the contents of a replaced stream without raising an alarm. */
     "store-fork": { plant: plantTrust },
   },
   open(world) {
     const jetStream = jetStreamOf(world);
     let backup: StreamContent | undefined;
-    /** The process that repairs now. */
+    /** The replica process that is running a repair. */
     let repairing: SimProcess | undefined;
     const repair = (): void => {
       if (repairing?.isAlive) return;
@@ -61,14 +61,17 @@ export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"
   },
 };
 
-/** What the replica knows must be in force afterwards. @returns its process, if one asks for a repair */
+/**
+ * Repairs the store at a replica that reports a replaced stream. That replica's resources must then stay in effect.
+ * @returns the replica's process, if any
+ */
 function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined {
   const laws = storeLawsOf(world);
   const alarmed = world.replicas.filter(
     ({ plane, process }) =>
       process.isRunning && plane?.admin.policyStore.problemKind === "replaced",
   );
-  // The others may only differ from the one that does not trust the stream.
+  // Prefer the replica that rejects the stream: the others may raise the alarm only because they differ from it.
   const distrusts = alarmed.find(
     ({ plane }) => plane?.resources.store.state.problemKind === "replaced",
   );
@@ -85,7 +88,7 @@ function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined 
     try {
       await store.shared?.repair();
     } catch (error) {
-      // Resources that filled the former stream leave no room for the reserve. The operator does as the error says.
+      // The restored resources leave no room for the reserve, so add storage as the error message advises.
       if (/storage is used up/.test(String(error))) jetStreamOf(world).capacityBytes *= 1.1;
       throw error;
     } finally {

@@ -11,7 +11,7 @@ import { isOrdinary } from "../agent-check.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { World } from "../world.ts";
 
-/** A decision may be stored this long after the list that it was made for. */
+/** The longest delay between reading an instance list and storing a rollout decision based on it. */
 const MAX_LAG_MS = 30_000;
 
 const REQUEST = { method: "GET", host: "", header: () => "" };
@@ -19,15 +19,18 @@ const REQUEST = { method: "GET", host: "", header: () => "" };
 const versionsIn = ({ retired = [] }: RolloutSpec): string[] =>
   retired.map((one) => `${one["version"]}`);
 
-/** The share holds by every way, a retired version stays so, and the only version that works is not retired. */
+/**
+ * Checks that all routes honour the traffic split, retired versions stay retired, and the only working version is never
+ * retired.
+ */
 export class RolloutLaws {
   readonly #world: World;
   readonly #service: ServiceKey;
   /** Another service, whose rule names a subset that holds all instances. */
   readonly #edge: ServiceRules;
-  /** When any replica last listed a healthy instance of each version. */
+  /** When any replica last listed a healthy instance, by version. */
   readonly #healthyAtMs = new Map<string, number>();
-  /** When any replica last listed none. */
+  /** When any replica last listed no healthy instance, by version. */
   readonly #lackingAtMs = new Map<string, number>();
 
   constructor(world: World, service: ServiceKey) {
@@ -51,7 +54,7 @@ export class RolloutLaws {
     for (const agent of agents) this.#checkShares(agent);
   }
 
-  /** Whether each old version has lately had no healthy instance at some replica. */
+  /** Whether every old version recently had no healthy instance at some replica. */
   lackedOld(spec: RolloutSpec): boolean {
     const sinceMs = this.#world.timeline.nowMs - MAX_LAG_MS;
     return [...this.#healthyAtMs.keys()]
@@ -84,7 +87,7 @@ export class RolloutLaws {
       world.violate(`the retired version ${back} returns`);
   }
 
-  /** A draw just below the share gives the new version, and one just above it the old one. */
+  /** Checks that a random draw just below the rollout's share picks the new version, and just above it the old. */
   #checkShares(agent: SimAgent): void {
     const upstream = agent.plane?.table.entry(this.#service)?.upstream;
     const rules = upstream?.rules;

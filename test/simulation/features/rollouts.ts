@@ -26,10 +26,10 @@ const ROLES = ["fresh", "old"] as const;
 const VERSIONS = [SLOW, GOOD, GOOD, SLOW, GOOD, ABSENT];
 const ACTIONS = ["pause", "resume", "resume", "abort", "promote", "undo", "apply"] as const;
 
-/** Of each version, at each agent. */
+/** The request rate per version and agent. */
 const REQUESTS_A_SECOND = 15;
 
-/** Operators roll out a good and a slow version, and agents report their requests. Only in seeds of `store`. */
+/** Simulates rollouts of a good and a slow version, with traffic reports. Requires the `store` feature. */
 export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
   name: "rollouts",
   isIn: (seed) => seed % 12 === 1 || seed % 12 === 4,
@@ -87,7 +87,7 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
         if (spec === undefined || isOver(spec) || spec.state === "paused") return undefined;
         if (spec.to["version"] === ABSENT && !laws.lackedOld(spec))
           return "the rollout of a version without instances goes on";
-        // It waits for an agent that refuses an update, and names it.
+        // A rollout waits for any agent that rejects an update, and reports that agent.
         if (world.agents.some(({ isOld }) => isOld)) return undefined;
         const hasTraffic = world.agents.some((agent) =>
           ROLES.every((role) => loadOf(agent, spec, role) !== undefined),
@@ -103,7 +103,7 @@ interface Stored {
   readonly stepSinceMs: number;
 }
 
-/** Each state that JetStream stores, against the one before. */
+/** Checks the transition from the previous stored rollout state, and returns the new state. */
 function judged(
   world: World,
   former: Stored | undefined,
@@ -118,7 +118,7 @@ function judged(
   if (former !== undefined && spec.startedAtMs < former.spec.startedAtMs)
     world.violate("an earlier rollout returns");
   if (!isSame) return { spec, stepSinceMs: nowMs };
-  // Without an old version it has all requests, and goes to the last step.
+  // With no old version left, the new version gets all requests and the rollout skips to the last step.
   const isAlone = spec.step > former.spec.step && laws.lackedOld(spec);
   const why = isAlone ? undefined : whyWrong(former, spec, changedBy === OPERATOR.name, nowMs);
   if (why !== undefined) world.violate(`a rollout ${why}`);
@@ -144,7 +144,7 @@ function whyWrong(
   return nowMs - stepSinceMs < PLAN.stepTimeMs ? "passes a step before its time" : undefined;
 }
 
-/** One second of requests, by the state of the rollout that this agent has. */
+/** Simulates one second of requests, according to the agent's copy of the rollout state. */
 function sendRequests(agent: SimAgent): void {
   const entry = agent.plane?.table.entry(SERVICE);
   const json = entry?.resources?.find(({ kind }) => kind === "Rollout")?.spec;

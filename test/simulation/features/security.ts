@@ -33,22 +33,22 @@ const STEPS = {
 
 type Kind = keyof typeof STEPS;
 
-/** Replicas have a CA, and members follow its trust. Only in seeds of `restores` in which disks may be lost. */
+/** Simulates the replicas' CA and its members. Runs only in `restores` seeds that allow disk loss. */
 export const SECURITY: Feature<Kind> = {
   name: "security",
   isIn: (seed) => (seed % 24 === 19 || seed % 24 === 22) && !PROCESS_ORDER.isIn(seed),
   steps: STEPS,
   faults: ["replica_restore", "replica_emptied", "replica_cloned", "clock_months_off"],
-  // One clock is wrong at a time.
+  // Only one clock may be wrong at a time.
   excludes: ["clock_step"],
   breaks: {
-    /** A replica of a strict cluster that has lost its CA serves all callers. */
+    /** In a strict cluster, a replica that has lost its CA serves all callers. */
     "unjoined-serves": { plant: () => replaced(Unjoined.prototype, "follow", () => undefined) },
-    /** A restored replica takes nothing back from members: neither what they refuse, nor their version. */
+    /** A restored replica does not recover revocations or the trust version from members. */
     "restore-forgets": {
       plant: () => replaced(SharedAuthority.prototype, "recall", () => undefined),
     },
-    /** Tokens and revocations are forgotten by the wall clock. */
+    /** Tokens and revocations expire by the wall clock instead of by running time. */
     "clock-forgets": {
       plant: () => replaced(RunningTime.prototype, "passedMs", (_state, _nowMs, wallMs) => wallMs),
     },
@@ -94,7 +94,7 @@ function open(world: World): FeatureRun<Kind> {
       replica_cloned: (step) => mishaps.clone(step),
       clock_months_off: (step) => mishaps.setClock(step),
     },
-    // A member that was refused waits a minute, and replicas may have to join first.
+    // A rejected member waits a minute before it retries, and replicas may have to rejoin first.
     moreTimeMs: 120_000,
     heal() {
       // A backup may bring back a flood of resources, and leave no room for the CA.

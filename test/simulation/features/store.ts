@@ -16,19 +16,19 @@ import type { SimReplica } from "../sim-replica.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
 
-/** Of the storage, for one large Route. */
+/** The size of one large Route, as a fraction of the storage capacity. */
 const LARGE_SHARE = 0.03;
 
 const FLOOD = Array.from({ length: 1.2 / LARGE_SHARE }, (_, n) => `flood-${n}`);
 
-/** A replica tries again to make room at its next check. */
+/** The time to recover from a JetStream fault: a replica retries freeing storage at its next check. */
 const CALM_AFTER_MS = 20_000;
 
 export const OPERATOR = { name: "operator", peer: "" };
 
 const FAULTS = ["store_election", "store_loses_answers", "store_fills"] as const;
 
-/** Replicas keep resources and their lease in a JetStream that fails and is small. */
+/** Simulates a small, unreliable JetStream that stores the resources and the leader lease. */
 export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release" | "flood"> = {
   name: "store",
   isIn: (seed) => seed % 3 === 1,
@@ -44,7 +44,7 @@ export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release"
   breaks: {
     /** Only replicas forget old revisions; NATS keeps 20 of each resource. */
     "old-revisions": { plant: () => replaced(StreamUsage.prototype, "beyond", () => []) },
-    /** Nothing is set aside for a deletion in a full store. */
+    /** No storage is reserved for deletions in a full store. */
     "store-reserve": {
       plant: () => replaced(NatsBucket.prototype, "reserve", async () => undefined),
     },
@@ -93,13 +93,13 @@ export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release"
   },
 };
 
-/** Fills the store with resources in force, and deletes them again. */
+/** Fills the store with live resources, and then deletes them. */
 async function flood(world: World, replica: SimReplica, bytes: number): Promise<void> {
   for (const name of FLOOD) if (!(await change(world, replica, name, bytes))) break;
   for (const name of FLOOD) await change(world, replica, name, undefined);
 }
 
-/** A flood whose deletions met an outage leaves the store rightly full. */
+/** Deletes the flood's resources if the store is still full, because an outage made their deletion fail. */
 async function clearIfFull(world: World): Promise<void> {
   const replica = world.replicas.find(({ plane }) =>
     plane?.resources.store.state.problem.includes("storage is used up"),
@@ -108,7 +108,7 @@ async function clearIfFull(world: World): Promise<void> {
     for (const name of FLOOD) await change(world, replica, name, undefined);
 }
 
-/** @param bytes about the size of the Route; `undefined` deletes it. @returns whether it was confirmed */
+/** @param bytes the Route's approximate size; `undefined` deletes the Route. @returns true if confirmed */
 function change(
   world: World,
   replica: SimReplica,
@@ -149,7 +149,7 @@ function change(
   return promise;
 }
 
-/** Of a change for lack of storage, while NATS works and holds only Weir's data. */
+/** Checks that an out-of-storage error is justified, given that NATS works and holds only Weir's data. */
 function judgeRefusal(world: World, isDeletion: boolean): void {
   const { stream, capacityBytes } = jetStreamOf(world);
   if (isDeletion) world.violate("a deletion is refused for lack of storage");

@@ -14,7 +14,7 @@ export const WEIGHTS: Feature<"set_weight"> = {
   isIn: (seed) => seed % 3 === 0,
   steps: { set_weight: 30 },
   breaks: {
-    /** A replica that starts applies later changes of resources, but not the stored ones. */
+    /** A starting replica applies later resource changes, but ignores the resources already stored. */
     "weights-at-start": { plant: plantNoStoredResources },
   },
   open(world) {
@@ -44,7 +44,7 @@ function setWeight(world: World, step: Step, weight: number, weights: Map<string
   });
 }
 
-/** Every replica serves the last confirmed weight of each id, whichever process has the id now, and whatever its state. */
+/** Checks that every replica serves each id's last confirmed weight, whatever its current process and state. */
 function whyWeightIsLost(
   { replicas }: World,
   weights: ReadonlyMap<string, number>,

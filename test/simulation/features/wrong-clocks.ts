@@ -7,7 +7,7 @@ import { SECURITY } from "./security.ts";
 
 const DAY_MS = 86_400_000;
 
-/** Each exceeds the retention of tombstones, which limits the fault `clock_step`. */
+/** Clock errors that exceed the tombstone retention. The `clock_step` fault stays below that retention. */
 const ERRORS_MS = [2, 75, 3_650, -2, -75].map((days) => days * DAY_MS);
 
 /** A machine boots with a clock that is wrong by days or years, until time synchronization corrects it. */

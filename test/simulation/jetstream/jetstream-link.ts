@@ -29,18 +29,18 @@ import {
 const ANSWER_WITHIN_MS = 1_500;
 const RETRY_MS = 2_000;
 
-/** Few, so that writes come between those of one read. */
+/** The delivery batch size. It is small, so that writes interleave with the messages of one read. */
 const MESSAGES_AT_ONCE = 4;
 
-/** The way of one process to JetStream. It is connected while its bus is. */
+/** One process's connection to the simulated JetStream. It is up whenever the process's bus is connected. */
 export class JetStreamLink {
-  /** Set while the leader's cell is refused for lack of storage. */
+  /** Set while writes of the leader lease fail for lack of storage. */
   leaseTrouble: PolicyTrouble | undefined;
   readonly #world: World;
   readonly #jetStream: SimJetStream;
   readonly #process: SimProcess;
   readonly #bus: Bus | undefined;
-  /** Counts connections and their ends. */
+  /** Incremented on every connect and disconnect. */
   #session = 0;
 
   constructor(world: World, process: SimProcess, bus: Bus | undefined) {
@@ -116,7 +116,7 @@ export class JetStreamLink {
     });
   }
 
-  /** A request takes effect before its answer arrives, and also when that never does. */
+  /** Simulates a request. The request takes effect before the response arrives, even if the response is lost. */
   #ask<T>(serve: () => T, session = this.#session): Promise<T> {
     const { timeline, random } = this.#world;
     const jetStream = this.#jetStream;
@@ -201,7 +201,7 @@ export class JetStreamLink {
     };
   }
 
-  /** A message that is removed before its turn is never reported. */
+  /** Subscribes to the stream. A message that is removed before its delivery is skipped. */
   #follow(session: number, listener: Parameters<BucketStream["follow"]>[0]): () => void {
     const jetStream = this.#jetStream;
     const { replacedCount } = jetStream;

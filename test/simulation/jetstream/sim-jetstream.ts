@@ -4,30 +4,30 @@ import { bytesOf, type StreamContent } from "./sim-stream.ts";
 
 const OF_WORLD = new WeakMap<World, SimJetStream>();
 
-/** The one that all features of a world share. */
+/** Returns the JetStream that all features of a world share. */
 export function jetStreamOf(world: World): SimJetStream {
   const jetStream = OF_WORLD.get(world) ?? new SimJetStream(world);
   OF_WORLD.set(world, jetStream);
   return jetStream;
 }
 
-/** The storage of NATS, with the stream of resources and the leader's cell. `jetstream-link.ts` is a replica's way to it. */
+/** Simulated NATS storage: the resource stream and the leader lease. Replicas access it via `JetStreamLink`. */
 export class SimJetStream {
-  /** Most are too small for replicas to measure, because large specs cost time. */
+  /** In most seeds the capacity is too small for replicas to measure, because large specs slow the run. */
   capacityBytes: number;
-  /** As for a stream of an earlier release, and a server before 2.10.4, in some seeds. */
+  /** Varies by seed, like `miscountsTrimming`, to cover streams of older releases and servers before 2.10.4. */
   readonly allowsRemoval: boolean;
   readonly miscountsTrimming: boolean;
   stream: StreamContent | undefined;
   cell: { readonly revision: number; readonly value: string } | undefined;
-  /** Times until which there is no leader, answers are lost, and other streams have all storage. */
+  /** When each fault ends: no JetStream leader, lost responses, and storage used up by other streams. */
   readonly faultsUntilMs = { election: 0, answers: 0, storage: 0 };
   /** When a request last failed for another reason than the size of Weir's own data. */
   disturbedAtMs = Number.NEGATIVE_INFINITY;
   /** Counts the times that an operator replaced the stream, which ends its watches without notice. */
   replacedCount = 0;
   readonly onStored = new Set<(message: StreamMessage) => void>();
-  /** Of connections: they break when NATS restarts. */
+  /** Listeners that drop their connection when NATS restarts. */
   readonly onRestart = new Set<() => void>();
   readonly #world: World;
 
@@ -38,7 +38,7 @@ export class SimJetStream {
     this.miscountsTrimming = world.random() < 0.5;
   }
 
-  /** A server accepts the message that takes it over its limit, and none after it. */
+  /** Like NATS, accepts the message that exceeds the capacity, and rejects all later messages. */
   get isFull(): boolean {
     if (!this.has("storage")) return bytesOf(this.stream?.messages ?? []) > this.capacityBytes;
     this.disturbedAtMs = this.#world.timeline.nowMs;
@@ -49,7 +49,7 @@ export class SimJetStream {
     return this.#world.timeline.nowMs < this.faultsUntilMs[fault];
   }
 
-  /** Each replica has a NATS server beside it, which needs a majority of the others; the first one breaks a tie. */
+  /** Whether the replica's local NATS server can respond, which needs a majority. The first server breaks ties. */
   answers(name: string): boolean {
     const { replicas, bus } = this.#world;
     const reached = replicas.filter(
@@ -61,7 +61,7 @@ export class SimJetStream {
     return !this.has("election") && votes > replicas.length / 2;
   }
 
-  /** @param isRestart of the servers; otherwise only the stream is replaced */
+  /** Replaces the stream. @param isRestart whether the NATS servers restart too */
   replace(stream: StreamContent | undefined, isRestart: boolean): void {
     this.stream = stream;
     this.replacedCount++;

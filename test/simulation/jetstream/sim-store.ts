@@ -17,12 +17,12 @@ const COPIES = new WeakMap<ReplicaDisk, { machine: number; saved: SavedResources
 
 const SIGNERS = new WeakMap<SimProcess, ValueSigner | undefined>();
 
-/** To be called before the options of that process are made. */
+/** Sets the signer for a process's stored values. Must be called before `withJetStream`. */
 export function signWith(process: SimProcess, signer: ValueSigner | undefined): void {
   SIGNERS.set(process, signer);
 }
 
-/** The last good copy of the resources. */
+/** Returns the last good copy of the resources on a disk. */
 export function copyOn(disk: ReplicaDisk): SavedResources | undefined {
   const copy = COPIES.get(disk);
   return copy?.machine === disk.machine ? copy.saved : undefined;
@@ -32,7 +32,7 @@ export function keepCopyOn(disk: ReplicaDisk, saved: SavedResources): void {
   COPIES.set(disk, { machine: disk.machine, saved });
 }
 
-/** The options of a replica with the shipped store and lease, over the simulated JetStream. */
+/** Adds the production resource store and leader lease to the options, backed by the simulated JetStream. */
 export function withJetStream(
   world: World,
   options: ControlPlaneOptions,
@@ -50,7 +50,7 @@ export function withJetStream(
   });
   if (cluster === undefined) return { ...options, resourceStore: store };
   const leadership = new LeaderLease({ replicaId, clock, log, cell: way.cell });
-  // Beside the replica's own, for which no run is long enough.
+  // A second janitor runs with an advanced clock, because no run is long enough for the replica's own janitor.
   const monthLater = { ...clock, wallMs: () => clock.wallMs() + KEEP_HISTORY_MS };
   new Janitor({ leadership, store, log, clock: monthLater, intervalMs: 20_000 });
   return { ...options, resourceStore: store, cluster: { ...cluster, leadership } };

@@ -5,7 +5,7 @@ import type {
   StreamMessage,
 } from "../../../src/apps/control-plane/resources/ports/bucket-stream.ts";
 
-/** What a stream has, and a backup of it. */
+/** An immutable snapshot of a stream, also used as a backup. */
 export interface StreamContent {
   readonly description: string;
   readonly depth: number;
@@ -53,7 +53,7 @@ export function without(
   return { ...stream, messages: stream.messages.filter((one) => !isRemoved(one)) };
 }
 
-/** As NATS enforces limits: `max_bytes` removes the oldest messages, also the only one of a key. */
+/** Applies the limits as NATS does: `max_bytes` removes the oldest messages, even a key's only message. */
 export function limited(stream: StreamContent): StreamContent {
   const counts = new Map<string, number>();
   let bytes = 0;

@@ -14,19 +14,19 @@ export function storeLawsOf(world: World): StoreLaws {
   return laws;
 }
 
-/** The kinds that features of the simulation deliver to agents. */
+/** The resource kinds that simulated features deliver to agents. */
 const FOR_AGENTS = ["Route", "Rollout", "Limits"];
 
-/** The true order of all changes, and what must hold of it. */
+/** Records the true order of all resource changes, and checks the store's invariants against it. */
 export class StoreLaws {
-  /** From then on, a replica may take another side's resources. */
+  /** Set by the first repair. After a repair, a replica may adopt resources from a diverged history. */
   hasRepair = false;
   readonly #world: World;
-  /** By change and revision number, because a restored stream gives its numbers again. */
+  /** Each change's position, keyed by change id and revision, because a restored stream reuses revisions. */
   readonly #orders = new Map<string, number>();
-  /** A repair may store a change again under its former number. */
+  /** Each change's first position, because a repair may store a change again under the same revision. */
   readonly #firstOrders = new Map<string, number>();
-  /** What must be in force at the end, unless something was stored later. */
+  /** The specs that must be in effect at the end of the run, unless a later change was stored. */
   readonly #promised = new Map<ResourceKey, { order: number; spec: string | undefined }>();
   #count = 0;
 
@@ -46,23 +46,23 @@ export class StoreLaws {
     });
   }
 
-  /** Changes stored so far. */
+  /** The number of changes stored so far. */
   get count(): number {
     return this.#count;
   }
 
-  /** @param order as of which it holds */
+  /** Expects the revision to stay in effect. @param order only changes after this position may replace it */
   promise(revision: Revision, order = this.#orderOf(revision)): void {
     const { key, spec } = revision;
     if (order >= (this.#promised.get(key)?.order ?? 0)) this.#promised.set(key, { order, spec });
   }
 
-  /** An operator has decided for other content. */
+  /** Drops all expectations, because an operator has replaced the store's content. */
   forgetPromises(): void {
     this.#promised.clear();
   }
 
-  /** No running replica goes back to an earlier state of a resource, unless an operator's repair says so. */
+  /** Checks that a running replica never rolls a resource back, except after an operator's repair. */
   follow(name: string, store: ResourceStore): void {
     const held = new Map(store.history.latest().map((one) => [one.key, one]));
     store.watch((key) => {

@@ -3,7 +3,7 @@ import type { SecureMesh } from "./secure-mesh.ts";
 import type { SimMember } from "./sim-member.ts";
 import type { TrustChanges } from "./trust-changes.ts";
 
-/** After the last fault, all have the same trust, and whatever is valid is accepted everywhere. */
+/** Returns why security has not converged: all nodes must have the same trust and accept all valid credentials. */
 export function whyNotSecure(mesh: SecureMesh, changes: TrustChanges): string | undefined {
   const { running, machines, laws } = mesh;
   const authority = running[0]?.ca?.shared.current.authority;

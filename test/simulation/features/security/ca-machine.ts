@@ -13,24 +13,24 @@ import type { World } from "../../world.ts";
 import { CaProcess } from "./ca-process.ts";
 import type { SimTls } from "./sim-tls.ts";
 
-/** By its supervisor, after a replica has ended itself. */
+/** The delay before the supervisor restarts a replica that has exited. */
 const RESTART_MS = 15_000;
 
-/** What a state directory holds of the CA and the resources. */
+/** The CA files and the resources in a replica's state directory. */
 export interface StateFolder {
   readonly files: ReplicaFiles;
   readonly resources: SavedResources | undefined;
-  /** Has the mark of `weir restore`. */
+  /** Whether the directory has the marker that `weir restore` writes. */
   readonly isRestored: boolean;
 }
 
 /** The CA's files and clock on the machine of a replica. */
 export class CaMachine {
   readonly replica: SimReplica;
-  /** Of the wall clock that the CA reads. */
+  /** The offset of the wall clock that the CA reads. */
   offsetMs = 0;
   isRestored = false;
-  /** The last one, which may be dead. */
+  /** The most recent CA process, which may be dead. */
   run: CaProcess | undefined;
   readonly #world: World;
   readonly #tls: SimTls;
@@ -42,7 +42,7 @@ export class CaMachine {
     this.#tls = tls;
   }
 
-  /** `undefined` after the disk was lost, or the replica was revoked: operators move that file away. */
+  /** `undefined` after disk loss, or after the replica was revoked, when operators remove its CA file. */
   get files(): ReplicaFiles | undefined {
     return this.#held?.machine === this.replica.disk.machine ? this.#held.files : undefined;
   }
@@ -82,13 +82,13 @@ export class CaMachine {
     );
   }
 
-  /** Starts the replica anew on an empty disk, or one with that folder. */
+  /** Restarts the replica on a new disk that contains `folder`, or is empty. */
   replace(folder?: StateFolder): void {
     const { replica } = this;
     if (replica.plane !== undefined) replica.kill();
     replica.disk.wipe();
     this.#world.ledger.died(replica.name, replica.disk);
-    // The laws of the registry have limits after it.
+    // Counted as a lost disk, because some registry invariants are relaxed after that fault.
     this.#world.count("lost_disk");
     this.isRestored = folder?.isRestored ?? false;
     if (folder !== undefined) this.files = folder.files;

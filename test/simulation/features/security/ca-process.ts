@@ -37,7 +37,7 @@ export interface CaProcessOptions {
 
 const STRANGER = { certificateName: undefined };
 
-/** The CA in one process of a replica, wired as `weir server` does, and what its port says to callers. */
+/** The CA of one replica process, wired as in `weir server`, with its port's authentication checks. */
 export class CaProcess {
   readonly process: SimProcess;
   readonly clock: Clock;
@@ -46,7 +46,7 @@ export class CaProcess {
   readonly isRestored: boolean;
   readonly #tls: SimTls;
   readonly #authenticator: Authenticator;
-  /** By certificate, as for a connection. */
+  /** Caches verified members by certificate chain, as a connection would. */
   readonly #verified = new Map<string, Member>();
   #plane: ControlPlane | undefined;
 
@@ -86,14 +86,14 @@ export class CaProcess {
     return this.ca && this.#plane && new MemberCalls(this.ca, this.#plane.access.guard, quietLog);
   }
 
-  /** @returns why a client that trusts `roots` refuses this port; `undefined` when it does not */
+  /** @returns why a client that trusts `roots` rejects this replica's certificate; `undefined` if it accepts */
   whyUntrusted(roots: string, wallMs: number): string | undefined {
     const cert = this.ca?.callers.certificates.current().cert ?? "";
     const why = this.#tls.whyUnverified(cert, roots, wallMs);
     return why && `the certificate of ${this.process.name} ${why}`;
   }
 
-  /** @returns why it is refused, for one that is */
+  /** @returns the caller's identity, or the reason why the certificate chain is rejected */
   identify(chain: string): Identity | string {
     if (this.ca === undefined) return "this replica has no CA";
     const peer = { ...STRANGER, member: this.#memberOf(this.ca, chain) };

@@ -6,11 +6,11 @@ import { digestOf } from "../../../../src/io/identity/keys.ts";
 import type { CaProcess } from "./ca-process.ts";
 import type { SimMember } from "./sim-member.ts";
 
-/** Something that a caller shows, and that operators can end. */
+/** A certificate, a token or anonymous access, which operators can invalidate. */
 export interface Credential {
   readonly name: string;
   isAcceptedBy(replica: CaProcess): boolean;
-  /** Whether that state or receipt has its end. */
+  /** Whether `refusals` invalidates this credential. */
   isEndedIn(refusals: Refusals): boolean;
 }
 

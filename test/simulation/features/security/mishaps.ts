@@ -20,7 +20,7 @@ import { ADMIN, pick } from "./trust-changes.ts";
 const MONTHS_MS = 60 * DAY_MS;
 const UNSIGNED = /^the key ([\w-]+)\.([\w-]+)\.(\w+) .* apply the resource again/;
 
-/** What happens to machines, and how operators bring a replica back. */
+/** Injects machine faults, and performs the operator's recovery steps for replicas. */
 export class Mishaps {
   readonly #mesh: SecureMesh;
   /** The one machine whose clock is wrong. */
@@ -79,7 +79,7 @@ export class Mishaps {
     this.#wrong = undefined;
   }
 
-  /** It comes back at any replica. */
+  /** Turns a member off temporarily. The member may reconnect to any replica. */
   switchOff({ who, durationMs }: Step): void {
     const { world, members } = this.#mesh;
     const member = pick([...members.keys()], who);
@@ -89,7 +89,7 @@ export class Mishaps {
     world.timeline.after(durationMs, () => member.process.isAlive || member.start());
   }
 
-  /** The runbooks for each replica without a CA: a join, or else a restore. */
+  /** Follows the runbook for each replica without a CA: rejoins it, or restores it from the backup. */
   mend(): void {
     const { machines, running, world } = this.#mesh;
     for (const machine of machines) {
@@ -142,7 +142,10 @@ export class Mishaps {
   }
 }
 
-/** Strict mode refuses what a replica without the CA stored while JetStream said permissive, and names this step. */
+/**
+ * Reapplies an unsigned resource, as strict mode's error advises. A replica without the CA may have stored the resource
+ * while the cluster was permissive.
+ */
 function applyAgain(replica: SimReplica): void {
   const { store } = replica.plane?.resources ?? {};
   const [, namespace, name = "", kind = ""] = UNSIGNED.exec(store?.state.problem ?? "") ?? [];

@@ -12,27 +12,27 @@ import type { SimMember } from "./sim-member.ts";
 
 const STORED = "whose end JetStream held when it started";
 
-/** What one process of a replica must refuse. */
+/** The credentials that one replica process must reject. */
 interface Duties {
-  /** From now on, and why. */
+  /** Credentials that must always be rejected, with the reason. */
   readonly always: Map<Credential, string>;
-  /** After a restore, or once it has read JetStream, which has held these ends since the process started. */
+  /** Invalidations held by JetStream since process start. Enforced after a restore, or once JetStream is read. */
   readonly stored: Set<Credential>;
   readonly replacedCount: number;
 }
 
-/** Nothing that was ended is accepted again by a replica or member that had heard of it, or could have. */
+/** Checks that no replica or member accepts an invalidated credential once it has, or could have, been notified. */
 export class RefusalLaws {
   readonly #world: World;
-  /** Whose end was asked for. */
+  /** Credentials whose invalidation was requested. */
   readonly #asked = new Set<Credential>();
-  /** Whose end was confirmed, by the times that JetStream had been replaced. */
+  /** Credentials whose invalidation was confirmed, with JetStream's `replacedCount` at that time. */
   readonly #confirmed = new Map<Credential, number>();
-  /** Tokens that end within the run, and when. */
+  /** The expiry times of tokens that expire during the run. */
   readonly #expiring = new Map<Credential, number>();
   readonly #duties = new Map<CaProcess, Duties>();
   readonly #members = new Map<SimMember, { heard: Set<Credential>; pins: string[] }>();
-  /** The last state that JetStream stored, unless it was replaced since. */
+  /** The invalidated credentials in the last stored CA state. Stale if JetStream has been replaced since. */
   #stored: { readonly ended: Set<Credential>; readonly replacedCount: number } | undefined;
 
   constructor(world: World) {
@@ -57,7 +57,7 @@ export class RefusalLaws {
     this.#expiring.set(credential, atMs);
   }
 
-  /** @param change is to end them all. @throws what it throws */
+  /** @param change must invalidate all credentials in `ended`. @throws any error from `change` */
   async end(
     ended: Credential[],
     replica: CaProcess,
@@ -86,7 +86,7 @@ export class RefusalLaws {
     look();
   }
 
-  /** See `TransportOptions`. */
+  /** See `TransportOptions.greets`. */
   greets(member: SimMember, replica: CaProcess): () => void {
     const { heard = [], pins = [] } = this.#members.get(member) ?? {};
     const [shown, pin] = [[...heard], pins.at(-1)];
@@ -100,14 +100,14 @@ export class RefusalLaws {
     const { receipt = "", pin = "" } = member.identity?.trust() ?? {};
     const { heard, pins } = this.#members.get(member) ?? { heard: new Set(), pins: [pin] };
     const ended = this.#endedFor(member, receipt);
-    // A replica from before a rotation cannot check a later receipt.
+    // A replica restored from before a root rotation cannot verify a later receipt.
     const isBack = pins.includes(pin) && pin !== pins.at(-1);
     const forgotten = isBack ? undefined : [...heard].find((one) => !ended.has(one));
     if (forgotten) this.#world.allowWrongly(`${member.name} forgets the end of ${forgotten.name}`);
     this.#members.set(member, { heard: ended, pins: [...pins.filter((one) => one !== pin), pin] });
   }
 
-  /** Asks each replica that runs. */
+  /** Checks that every running replica rejects the credentials that it must reject. */
   check(): void {
     const { replacedCount } = jetStreamOf(this.#world);
     for (const [replica, duties] of this.#duties) {
@@ -124,7 +124,10 @@ export class RefusalLaws {
     }
   }
 
-  /** Each end that was confirmed, or that is still known somewhere, reaches all. @param members those that are not shut out */
+  /**
+   * Checks that every confirmed or still known invalidation has reached all nodes. @param members the members that are
+   * not locked out
+   */
   whyNotConverged(members: readonly SimMember[]): string | undefined {
     const replicas = [...this.#duties].filter(([{ process }]) => process.isAlive);
     const { replacedCount } = jetStreamOf(this.#world);
@@ -158,7 +161,7 @@ export class RefusalLaws {
     return new Set([...this.#asked].filter((one) => one.isEndedIn(refusals)));
   }
 
-  /** By the mode and the revocations that it enforces, and the deleted tokens of its receipt. */
+  /** Returns the credentials that a member rejects, based on its mode, revocations and receipt. */
   #endedFor(member: SimMember, receipt: string): Set<Credential> {
     const { revoked = [], mode } = member.identity?.trust() ?? {};
     const kept: Refusals = JSON.parse(receipt.slice(receipt.indexOf(" ") + 1) || '{"deleted":[]}');

@@ -25,7 +25,7 @@ import { type MemberDependencies, SimMember } from "./sim-member.ts";
 import { simSigner } from "./sim-signer.ts";
 import { SimTls } from "./sim-tls.ts";
 
-/** Members renew within a run, and some expire. */
+/** A certificate lifetime short enough that members renew during a run, and some certificates expire. */
 const SHORT_LIFE_MS = 300_000;
 
 /** The machines of a cluster with a CA. */
@@ -34,11 +34,11 @@ export class SecureMesh implements MemberDependencies {
   readonly tls = new SimTls();
   readonly laws: RefusalLaws;
   readonly machines: readonly CaMachine[];
-  /** Those that have joined. */
+  /** The members that have joined, with their certificates. */
   readonly members = new Map<SimMember, Credential>();
-  /** Is never revoked. */
+  /** The operator's identity, which is never revoked. */
   readonly operator: SimMember;
-  /** The last one, with the copy of the first replica's key. */
+  /** The latest backup, which includes the first replica's key. */
   backup: StateFolder | undefined;
 
   constructor(world: World) {
@@ -48,7 +48,7 @@ export class SecureMesh implements MemberDependencies {
     this.operator = new SimMember(this, "the operator");
   }
 
-  /** As after `weir init` and the joins of all replicas and of two services. */
+  /** Sets up the state after `weir init`, with all replicas and two services joined. */
   async found(): Promise<void> {
     const { random } = this.world;
     const nowMs = this.operator.process.clock.wallMs();
@@ -83,7 +83,7 @@ export class SecureMesh implements MemberDependencies {
     this.members.set(member, certificateOf(member));
   }
 
-  /** The replicas that run with a CA. */
+  /** The running replicas that have a CA. */
   get running(): CaProcess[] {
     return this.machines.flatMap(({ run }) => (run?.ca && run.process.isRunning ? run : []));
   }

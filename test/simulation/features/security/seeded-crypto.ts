@@ -3,18 +3,18 @@ import { syncBuiltinESMExports } from "node:module";
 import type { Random } from "../../../../src/core/model/random.ts";
 import { replaced } from "../../breaks.ts";
 
-/** Of ECDSA with P-256 in DER; half of all signatures have it. */
+/** The length of half of all DER-encoded ECDSA P-256 signatures. */
 const SIGNATURE_BYTES = 71;
 
 const { createPrivateKey, createPublicKey, sign, verify } = crypto;
 
-/** The same in every run. */
+/** A cache of deterministic keys, shared by all runs. */
 const KEYS: KeyObject[] = [];
 
 /**
- * The cryptography stays real, but keys and ids follow the seed and signatures have one length, since sizes decide when
- * JetStream is full. Each key is parsed once, which costs more than using it.
- * @returns puts it back
+ * Makes keys and ids follow the seed, and fixes the signature length, since sizes decide when JetStream is full. The
+ * cryptography stays real. Parsed keys are cached, because parsing costs more than signing.
+ * @returns a function that undoes the patches
  */
 export function seedCrypto(random: Random): () => void {
   let keyCount = 0;
@@ -58,7 +58,7 @@ function parsedOnce(parse: (text: KeyText) => KeyObject): (text: KeyText) => Key
   };
 }
 
-/** Weir exports each kind of key in one format. */
+/** Caches the key's first export. This is safe because Weir exports each kind of key in one format. */
 function exportedOnce(key: KeyObject): KeyObject {
   const exported = key.export.bind(key) as (options: object) => unknown;
   let text: unknown;

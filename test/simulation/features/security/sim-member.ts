@@ -13,19 +13,19 @@ import { simTransport } from "./sim-transport.ts";
 export interface MemberDependencies {
   readonly world: World;
   find(address: string): CaProcess | undefined;
-  /** See `TransportOptions`. */
+  /** See `TransportOptions.greets`. */
   greets(member: SimMember, replica: CaProcess): () => void;
   learned(member: SimMember): void;
 }
 
-/** A machine with an identity: the shipped renewal and following of trust. */
+/** A simulated machine with an identity. Runs the production code for certificate renewal and trust updates. */
 export class SimMember {
   readonly name: string;
-  /** Of its wall clock. */
+  /** The offset of the member's wall clock. */
   offsetMs = 0;
   holder = "";
   process: SimProcess;
-  /** Set once it has joined. */
+  /** Set once the member has joined. */
   identity: KeptIdentity | undefined;
   readonly #deps: MemberDependencies;
   #saved: SavedIdentity | undefined;

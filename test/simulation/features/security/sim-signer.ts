@@ -5,11 +5,11 @@ import type {
 } from "../../../../src/apps/control-plane/identity/ports/signer.ts";
 
 interface Content {
-  /** As `X509Certificate` shows it. */
+  /** In the format of `X509Certificate.subject`. */
   readonly subject: string;
   readonly publicKey: Buffer;
   readonly timesMs: readonly number[];
-  /** Only a leaf has one. */
+  /** The SPIFFE ID. Only leaf certificates have one. */
   readonly id?: string;
 }
 
@@ -19,7 +19,7 @@ const ATTRIBUTES: Readonly<Record<string, string>> = { CN: "550403", OU: "55040b
 const OID = { ecdsaWithSha256: "2a8648ce3d040302", constraints: "551d13", names: "551d11" };
 const TRUE = Buffer.from("0101ff", "hex");
 
-/** Encodes what Weir reads of a certificate. The shipped signer waits for threads, so its runs would differ. Source: RFC 5280, 4.1. */
+/** Signs minimal certificates (RFC 5280, 4.1). The production signer uses threads, which is not deterministic. */
 export const simSigner: Signer = async (order) => {
   if (order.type === "check") return "";
   const { subject, publicKey, timesMs, id } = contentOf(order);

@@ -1,15 +1,15 @@
 import type { X509Certificate } from "node:crypto";
 import { certificatesIn } from "../../../../src/io/identity/keys.ts";
 
-/** When all certificates of a path are valid. */
+/** The period in which all certificates of a chain are valid. */
 type Validity = readonly [fromMs: number, untilMs: number];
 
-/** What OpenSSL checks in a handshake: signatures up to a trusted root, and times. */
+/** Simulates OpenSSL's handshake checks: signatures up to a trusted root, and validity periods. */
 export class SimTls {
   readonly #parsed = new Map<string, X509Certificate[]>();
   readonly #paths = new Map<string, Map<string, Validity | undefined>>();
 
-  /** @returns why the chain is refused, in the words of Weir's clients; `undefined` when it is verified */
+  /** @returns why the chain is rejected, worded as by Weir's clients; `undefined` if it is valid */
   whyUnverified(chain: string, roots: string, wallMs: number): string | undefined {
     const paths = this.#paths.get(roots) ?? new Map<string, Validity | undefined>();
     this.#paths.set(roots, paths);

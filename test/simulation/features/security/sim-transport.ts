@@ -21,14 +21,14 @@ const NOTICE_MS = 2_000;
 
 export interface TransportOptions {
   readonly world: World;
-  /** Of the member's process. */
+  /** The clock of the member's process. */
   readonly clock: Clock;
   readonly find: (address: string) => CaProcess | undefined;
-  /** Called when a member begins to follow a replica. @returns called once the replica has taken the call */
+  /** Called when a member starts to follow a replica. @returns a callback for when the replica accepts the call */
   readonly greets: (replica: CaProcess) => () => void;
 }
 
-/** What a client shows and trusts; without `roots` it checks nothing. */
+/** A client's certificate and trusted roots. Without `roots`, the client does not verify the server. */
 interface Shown {
   readonly roots?: string;
   readonly cert?: string;
@@ -36,7 +36,7 @@ interface Shown {
 
 type Handler<T> = (calls: MemberCalls, principal: Principal, signal: AbortSignal) => T | Promise<T>;
 
-/** A member's calls of the identity service, with the checks of TLS and of the replica's port. */
+/** Simulates a member's transport to the identity service, including TLS and authentication checks. */
 export function simTransport(options: TransportOptions): IdentityTransport {
   const connect = (address: string, shown: Shown) => new SimConnection(options, address, shown);
   return {
@@ -110,7 +110,7 @@ class SimConnection implements IdentityConnection {
     if (calls === undefined || this.#whyFailed)
       throw new MeshError("UNREACHABLE", this.#whyFailed ?? "it speaks no TLS");
     const response = await handle(calls, this.#principal(), this.#closed.signal);
-    // The port ends a call with its credential.
+    // Authenticate again: the real server aborts a call whose credential is invalidated meanwhile.
     this.#principal();
     return response;
   }

@@ -11,46 +11,46 @@ import { type Credential, type SimToken, STRANGER, tokenOf } from "./credentials
 import type { SecureMesh } from "./secure-mesh.ts";
 import type { SimMember } from "./sim-member.ts";
 
-/** Each costs time. */
+/** Limited because each member slows the run. */
 const MAX_MEMBERS = 7;
 
-/** A backup can follow no more successions than the state keeps. */
+/** A restored backup can only catch up with as many root rotations as the CA state retains. */
 const MAX_ROTATIONS = 4;
 
-/** Steps choose among this many of the last tokens, as earlier ones are mostly used or lost. */
+/** Steps choose among this many recent tokens, because older tokens are mostly used up or lost. */
 const RECENT = 3;
 
 const SHORT_TTL_MS = 5_000;
 
 export const ADMIN = { name: "spiffe://weir/operator/admin", peer: "" };
 
-/** A token that was confirmed, and outlasts the run. */
+/** A token whose creation was confirmed, and that does not expire during the run. */
 interface Made {
   readonly token: SimToken;
-  /** Of JetStream at that time. */
+  /** JetStream's `replacedCount` when the token was created. */
   readonly replacedCount: number;
   joinCount: number;
 }
 
-/** What operators do with tokens, holders, the mode and the root, also on a machine whose clock is wrong. */
+/** Operator actions on tokens, holders, the security mode and the root, also on machines with a wrong clock. */
 export class TrustChanges {
   readonly #mesh: SecureMesh;
   readonly #made: Made[] = [];
   readonly #revoked: string[] = [];
   #rotationCount = 0;
-  /** Of JetStream, at the first rotation of the root. */
+  /** JetStream's `replacedCount` at the first root rotation. */
   #rotatedAtCount: number | undefined;
 
   constructor(mesh: SecureMesh) {
     this.#mesh = mesh;
   }
 
-  /** A restore may have brought back a former root. */
+  /** Whether a restore may have brought back an earlier root. */
   get mayHaveLostRoot(): boolean {
     return this.#rotatedAtCount !== undefined && !this.#isKept(this.#rotatedAtCount);
   }
 
-  /** The tokens that no step has ended, and no restore of JetStream may have lost. */
+  /** The tokens that no step has invalidated, and that no JetStream restore may have lost. */
   get validTokens(): SimToken[] {
     return this.#made
       .filter(({ replacedCount }) => this.#isKept(replacedCount))
@@ -72,7 +72,7 @@ export class TrustChanges {
       const made = tokenOf(name, token.id, text, isBearer);
       const isLasting = ttlMs > SHORT_TTL_MS && token.expiresAtMs > WALL_START_MS + DAY_MS;
       if (isLasting) this.#made.push({ token: made, replacedCount, joinCount: 0 });
-      // By a clock that is behind, any token is over when it is made.
+      // If the replica's clock is behind, even a long-lived token is already expired when it is created.
       else this.#mesh.laws.expires(made, token.expiresAtMs);
     });
   }
@@ -96,7 +96,7 @@ export class TrustChanges {
     if (token) this.#end(who, `deletes ${token.name}`, [token], (one) => one.deleteToken(token.id));
   }
 
-  /** A holder, or a token with all that joined with it. */
+  /** Revokes a holder, or a token and all members that joined with it. */
   revoke({ who, what }: Step): void {
     const { members, operator } = this.#mesh;
     const token = what % 3 === 0 ? pick(this.#made.slice(-RECENT), what >> 2)?.token : undefined;
@@ -132,7 +132,7 @@ export class TrustChanges {
       await administration.rotate({ step, own: undefined, leafLifeMs: undefined });
       await replica.ca?.prepare();
       const after = whyOut();
-      // After `finish` it may have to renew, and time may have ended a certificate.
+      // After `finish` the operator may have to renew, and a certificate may also have simply expired.
       const isLockedOut = typeof before === "object" && /not signed|replaced/.test(String(after));
       if (isLockedOut && step !== "finish")
         world.violate(`a rotation locks out its operator: ${after}`);
