@@ -76,7 +76,7 @@ test("close waits until another client's request to the instance has finished", 
   expect(await closed).toMatchObject({ outcome: "safe" });
 });
 
-test("the last instance of a service does not hold up its program's end", async () => {
+test("closing the last instance of a service does not wait for the drain deadline", async () => {
   const { address } = await aControlPlaneServer();
   await aMesh(address, { subscribe: ["orders"] });
   const mesh = await aMesh(address);
@@ -87,7 +87,7 @@ test("the last instance of a service does not hold up its program's end", async 
   expect(await states(address).catch(() => [])).toEqual([]);
 });
 
-test("one id twice in one process is an error; after a close it is free again", async () => {
+test("registering one id twice in a process fails until the first registration is closed", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   const first = await mesh.register({ service: "orders", id: "a", port: 8_080 });
@@ -101,7 +101,7 @@ test("one id twice in one process is an error; after a close it is free again", 
   });
 });
 
-test("a second process takes an id over, and the first one hears of it and stops [full]", async () => {
+test("when a second process registers the same id, the first is notified that it is superseded [full]", async () => {
   const { address } = await aControlPlaneServer();
   const first = await aMesh(address);
   const second = await aMesh(address);
@@ -118,7 +118,7 @@ test.each([
   { options: { service: "orders" }, says: "port" },
   { options: { service: "orders", port: 1, metadata: { "bad key!": "x" } }, says: "metadata" },
   { options: { service: "orders", port: 1, wieght: 3 }, says: "did you mean weight?" },
-])("register names the bad field: $says [full]", async ({ options, says }) => {
+])("register's error names the invalid field: $says [full]", async ({ options, says }) => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   await expect(mesh.register(options)).rejects.toMatchObject({
@@ -132,14 +132,14 @@ test.each([
   { options: { controlPlane: ["nowhere"] }, says: "controlPlane" },
   { options: { timeouts: { connect: 5 } }, says: "timeouts.connect" },
   { options: { servces: [] }, says: "did you mean services?" },
-])("connect names the bad option: $says", async ({ options, says }) => {
+])("connect's error names the invalid option: $says", async ({ options, says }) => {
   await expect(Mesh.connect(options as object)).rejects.toMatchObject({
     code: "INVALID_ARGUMENT",
     message: expect.stringContaining(says),
   });
 });
 
-test("without a control plane connect fails in time, and says how to get one", async () => {
+test("without a control plane, connect times out and explains how to start one", async () => {
   const controlPlane = [`127.0.0.1:${await freePort()}`];
   const failed = Mesh.connect({ controlPlane, timeoutMs: 300, log: quietLog });
   await expect(failed).rejects.toMatchObject({
@@ -152,7 +152,7 @@ test("without a control plane connect fails in time, and says how to get one", a
   await expect(aborted).rejects.toThrow("enough");
 });
 
-test("what an earlier run knew is enough to start without a control plane [full]", async () => {
+test("a mesh starts without a control plane from the state that an earlier run saved [full]", async () => {
   const { address, stop } = await aControlPlaneServer();
   const { port } = await aServer((_, response) => response.end("served"));
   await registered(address, "a", port);
@@ -165,7 +165,7 @@ test("what an earlier run knew is enough to start without a control plane [full]
   expect(await (await second.fetch("http://orders.weir/")).text()).toBe("served");
 });
 
-test("pick waits for an endpoint, counts it until its end, and goes elsewhere the second time [full]", async () => {
+test("pick waits for an endpoint, counts the request until it ends, and avoids endpoints that were already tried [full]", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   const waiting = mesh.pick("orders", { timeoutMs: WITHIN_MS });
@@ -188,7 +188,7 @@ test("pick waits for an endpoint, counts it until its end, and goes elsewhere th
   expect(first.load.inFlight).toBe(0);
 });
 
-test("pick: no endpoint in time, an unknown service, and an aborted wait [full]", async () => {
+test("pick rejects for an unknown service, for a service without endpoints, and when aborted [full]", async () => {
   const { address } = await aControlPlaneServer();
   await registered(address, "a", 8_080);
   const api = connectApi(address);
@@ -213,7 +213,7 @@ test("pick: no endpoint in time, an unknown service, and an aborted wait [full]"
   await expect(waiting).rejects.toThrow("enough");
 });
 
-test("without its control plane a mesh says so, and serves on [full]", async () => {
+test("a mesh that loses its control plane emits disconnected, and keeps routing requests [full]", async () => {
   const { address, stop } = await aControlPlaneServer();
   const { port } = await aServer((_, response) => response.end("served"));
   await registered(address, "a", port);
@@ -225,7 +225,7 @@ test("without its control plane a mesh says so, and serves on [full]", async () 
   expect(await (await mesh.fetch("http://orders.weir/")).text()).toBe("served");
 });
 
-test("a closed mesh refuses everything with a sentence, and closing twice is closing once [full]", async () => {
+test("a closed mesh rejects every operation with a clear error, and close is idempotent [full]", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   await Promise.all([mesh.close(), mesh.close()]);
@@ -235,7 +235,7 @@ test("a closed mesh refuses everything with a sentence, and closing twice is clo
   await expect(mesh.register({ service: "orders", port: 1 })).rejects.toMatchObject(closed);
 });
 
-/** A server that has taken a request and holds its answer back. */
+/** Sends a request to a server that withholds its response until `finish` is called. */
 async function holding() {
   const { address } = await aControlPlaneServer();
   const arrived = Promise.withResolvers<() => void>();
@@ -246,7 +246,7 @@ async function holding() {
   return { mesh, answer, finish: await arrived.promise };
 }
 
-test("close lets a request under way end [full]", async () => {
+test("close lets a request in flight complete [full]", async () => {
   const { mesh, answer, finish } = await holding();
   const closed = mesh.close();
   finish();
@@ -254,7 +254,7 @@ test("close lets a request under way end [full]", async () => {
   await closed;
 });
 
-test("a request that outlasts the close is cut with a sentence, and not sent again [full]", async () => {
+test("a request that outlasts the close timeout fails with a clear error, and is not retried [full]", async () => {
   const { mesh, answer } = await holding();
   const failed = expect(answer).rejects.toMatchObject({
     code: "CLOSED",
@@ -270,14 +270,14 @@ test("after close nothing keeps the process alive [full]", async () => {
   const program = fileURLToPath(new URL("../../support/mesh/closing-program.ts", import.meta.url));
   const running = new RunningProcess(process.execPath, [program, address], {});
   await running.line(/^closed$/m);
-  // From here on, because the start takes as long as the machine likes. A handle that is left would hold the process.
+  // Start the timeout only here, because startup time varies. A leaked handle would keep the process alive.
   const patience = setTimeout(() => running.child.kill("SIGKILL"), 8_000);
   expect(await running.exited).toBe(0);
   clearTimeout(patience);
   expect(running.stdout).toBe("served\nclosed\n");
 });
 
-test("a program that closes on signals leaves the mesh first, and ends its own server then [full]", async () => {
+test("closeOnSignal deregisters the instance before it closes the program's own server [full]", async () => {
   const { address } = await aControlPlaneServer();
   await registered(address, "other", 9_999);
   const library = new URL("../../../src/apps/library/main.ts", import.meta.url).href;
@@ -292,7 +292,7 @@ test("a program that closes on signals leaves the mesh first, and ends its own s
     });`;
   const program = new RunningProcess(process.execPath, ["--input-type=module", "-e", script], {});
   await program.line(/^up$/m);
-  // Below npm one Ctrl-C comes twice.
+  // Under npm, one Ctrl-C delivers SIGINT twice.
   program.child.kill("SIGINT");
   expect(await program.end("SIGINT")).toBe(0);
   expect(program.stdout).toBe("up\nlistens true\n");

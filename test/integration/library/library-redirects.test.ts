@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service.ts";
 
-/** Answers `/STATUS?to=LOCATION` with that redirect, and everything else with what it was asked. */
+/** Responds to `/STATUS?to=LOCATION` with that redirect, and echoes all other requests. */
 const moved: RequestListener = (request, response) => {
   const url = new URL(request.url ?? "", "http://moved.weir");
   const status = Number(url.pathname.slice(1));
@@ -22,7 +22,7 @@ function from(status: number, to: string): string {
   return `http://moved.weir/${status}?to=${encodeURIComponent(to)}`;
 }
 
-test("each redirect is followed to another service, with the method and the body that its status asks for", async () => {
+test("mesh.fetch follows each redirect status to another service, with the method and body that the status requires", async () => {
   const mesh = await aMeshOf(SERVICES);
   const methods = { GET: "", HEAD: "", POST: "item", PUT: "item" };
   const arrived: Record<string, string> = {};
@@ -49,7 +49,7 @@ test("each redirect is followed to another service, with the method and the body
   });
 });
 
-test("a redirect leads out of the mesh, and from there into it", async () => {
+test("mesh.fetch follows redirects out of the mesh and into it", async () => {
   const { port } = await aServer(moved);
   const mesh = await aMeshOf(SERVICES);
   const outside = `http://127.0.0.1:${port}`;
@@ -57,13 +57,13 @@ test("a redirect leads out of the mesh, and from there into it", async () => {
   expect(out.url).toBe(`${outside}/there`);
   const { headers } = (await out.json()) as SeenRequest;
   expect(headers.host).toBe(`127.0.0.1:${port}`);
-  // Another origin must not learn it.
+  // The Authorization header must not be sent to another origin.
   expect(headers.authorization).toBeUndefined();
   const back = await mesh.fetch(`${outside}/307?to=http://other.weir/back`);
   expect(((await back.json()) as SeenRequest).headers.host).toBe("other.weir");
 });
 
-test("a relative address means the same service, and a status without an address is the answer", async () => {
+test("a relative redirect stays on the same service, and a 3xx response without Location is returned as is", async () => {
   const mesh = await aMeshOf(SERVICES);
   const relative = await mesh.fetch(`${from(302, "../there?b")}#part`);
   expect(relative.url).toBe("http://moved.weir/there?b");
@@ -74,7 +74,7 @@ test("a relative address means the same service, and a status without an address
   }
 });
 
-test("the program can have the redirect itself, or none", async () => {
+test("mesh.fetch supports the redirect modes manual and error", async () => {
   const mesh = await aMeshOf(SERVICES);
   for (const status of STATUSES) {
     const manual = await mesh.fetch(from(status, "/there"), { redirect: "manual" });
@@ -87,7 +87,7 @@ test("the program can have the redirect itself, or none", async () => {
   expect(mesh.inFlight).toBe(0);
 });
 
-test("redirects that cannot be followed say why", async () => {
+test("a redirect that cannot be followed fails with the reason", async () => {
   const mesh = await aMeshOf({
     ...SERVICES,
     circle: (_, response) => response.writeHead(302, { location: "/" }).end(),
@@ -98,7 +98,7 @@ test("redirects that cannot be followed say why", async () => {
     [from(302, "http://nobody.weir/"), {}, { code: "NO_ENDPOINT" }],
     [from(302, "https://other.weir/"), {}, { code: "INVALID_ARGUMENT" }],
     [from(302, "ftp://other.weir/"), {}, { name: "TypeError" }],
-    // What was read once cannot be sent again.
+    // A stream body cannot be sent a second time.
     [from(307, "/there"), { method: "POST", body, duplex: "half" }, { name: "TypeError" }],
   ];
   for (const [url, init, expected] of cases) {

@@ -7,7 +7,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
-/** Two servers of `orders` that answer with their name, and echo what they are sent. */
+/** Starts two instances of `orders` that respond with their name, and record requests in `seen`. */
 async function twoServers(policy = "round_robin") {
   const { address } = await aControlPlaneServer();
   const defaults = { protocol: "http1" as const, policy };
@@ -29,7 +29,7 @@ async function twoServers(policy = "round_robin") {
   return { address, seen };
 }
 
-test("fetch and request go to each endpoint in turn, under the service's name", async () => {
+test("fetch and request alternate between endpoints, and send the service name as the Host header", async () => {
   const { address, seen } = await twoServers();
   const mesh = await aMesh(address);
   const answers: string[] = [];
@@ -53,7 +53,7 @@ test.each([
     body: () => Readable.from([Buffer.from("hel"), Buffer.from("lo")]),
     length: "",
   },
-])("a body of $kind arrives [full]", async ({ body }) => {
+])("a request body given as $kind reaches the service [full]", async ({ body }) => {
   const { address, seen } = await twoServers();
   const mesh = await aMesh(address);
   const { dispatcher } = mesh;
@@ -63,7 +63,7 @@ test.each([
   expect(seen[0]?.body).toBe("hello");
 });
 
-test("fetch takes the platform's Request, with its method, headers and body [full]", async () => {
+test("mesh.fetch accepts a native Request with its method, headers and body [full]", async () => {
   const { address, seen } = await twoServers();
   const mesh = await aMesh(address);
   const platform = new Request("http://orders.weir/x", { method: "POST", body: "hello" });
@@ -71,7 +71,7 @@ test("fetch takes the platform's Request, with its method, headers and body [ful
   expect(seen[0]).toEqual({ host: "orders.weir", url: "/x", body: "hello" });
 });
 
-test("the platform's own fetch takes the dispatcher too, by itself and for the whole process [full]", async () => {
+test("the native fetch works with the mesh dispatcher, both per request and as the global dispatcher [full]", async () => {
   const { address, seen } = await twoServers();
   const mesh = await aMesh(address);
   const options: object = { dispatcher: mesh.dispatcher, method: "POST", body: "hello" };
@@ -86,14 +86,14 @@ test("the platform's own fetch takes the dispatcher too, by itself and for the w
   });
 });
 
-test("every other host is reached as without a mesh [full]", async () => {
+test("requests to hosts outside the mesh are sent directly [full]", async () => {
   const { address } = await twoServers();
   const { port } = await aServer((_, response) => response.end("outside"));
   const mesh = await aMesh(address);
   expect(await (await mesh.fetch(`http://127.0.0.1:${port}/`)).text()).toBe("outside");
 });
 
-test("an endpoint that refuses connections costs no request, whatever its method [full]", async () => {
+test("requests of any method are retried when an endpoint refuses the connection [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer((incoming, response) => {
     incoming.resume().on("end", () => response.end("alive"));
@@ -117,7 +117,7 @@ test("an endpoint that refuses connections costs no request, whatever its method
   expect(mesh.inFlight).toBe(0);
 });
 
-test("an unknown service, one without endpoints, and https: typed errors that say what to do [full]", async () => {
+test("an unknown service, an https URL and an invalid service name each fail with a typed error [full]", async () => {
   const { address } = await twoServers();
   const mesh = await aMesh(address);
   await expect(mesh.fetch("http://nobody.weir/")).rejects.toMatchObject({
@@ -134,7 +134,7 @@ test("an unknown service, one without endpoints, and https: typed errors that sa
   });
 });
 
-test("an endpoint that resets: a typed error with its cause, for a POST without a second try [full]", async () => {
+test("a connection reset fails a POST with a typed error and its cause, without a retry [full]", async () => {
   const { address } = await aControlPlaneServer();
   let count = 0;
   const { port } = await aServer((incoming) => {
@@ -150,7 +150,7 @@ test("an endpoint that resets: a typed error with its cause, for a POST without 
   expect(mesh.inFlight).toBe(0);
 });
 
-test("an endpoint that resets once: a short body of an idempotent request is sent again, a long one not [full]", async () => {
+test("after a connection reset, an idempotent request is retried with a short body but not with a long body [full]", async () => {
   const { address } = await aControlPlaneServer();
   let isFirst = true;
   const { port } = await aServer(async (incoming, response) => {
@@ -168,7 +168,7 @@ test("an endpoint that resets once: a short body of an idempotent request is sen
   expect(isFirst).toBe(false);
 });
 
-test("a response that breaks off: its body fails, and nothing stays in flight [full]", async () => {
+test("a truncated response fails its body, and leaves no request in flight [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer((incoming, response) => {
     response.writeHead(200, { "content-length": 100 });
@@ -184,7 +184,7 @@ test("a response that breaks off: its body fails, and nothing stays in flight [f
   expect(mesh.inFlight).toBe(0);
 });
 
-test("a body that errors half way: the program gets its own error, and no endpoint is blamed [full]", async () => {
+test("a request whose body stream fails rejects with the stream's own error, not an endpoint error [full]", async () => {
   const { address } = await twoServers();
   const mesh = await aMesh(address);
   async function* broken() {
@@ -201,7 +201,7 @@ test("a body that errors half way: the program gets its own error, and no endpoi
   expect(mesh.inFlight).toBe(0);
 });
 
-test("the stream of a request that nobody could take is destroyed, not left open [full]", async () => {
+test("a request's body stream is destroyed if no endpoint is available [full]", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   const body = new Readable({ read() {} });
@@ -215,7 +215,7 @@ test("the stream of a request that nobody could take is destroyed, not left open
   expect(body.destroyed).toBe(true);
 });
 
-test("a request is aborted while it waits for an answer, and while it waits for a service [full]", async () => {
+test("a request can be aborted while it waits for a response, and while it waits for a service [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(() => undefined);
   await registered(address, "a", port);
@@ -231,7 +231,7 @@ test("a request is aborted while it waits for an answer, and while it waits for 
   }
 });
 
-test("a timeout of the service's settings is a typed error [full]", async () => {
+test("exceeding the service's configured timeout fails with a typed error [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(() => undefined);
   await registered(address, "a", port);
@@ -240,7 +240,7 @@ test("a timeout of the service's settings is a typed error [full]", async () => 
     code: "TIMEOUT",
     detail: { info: { reason: "UT" } },
   });
-  // The endpoint waits for the program, and not the other way round.
+  // Here the endpoint waits for the caller's request body, so the timeout has a different reason.
   const body = new Readable({ read() {} });
   body.push("the beginning");
   const { dispatcher } = mesh;
@@ -254,7 +254,7 @@ test.each([
   { whose: "undici's", Socket: WebSocket },
   { whose: "the platform's", Socket: globalThis.WebSocket as unknown as typeof WebSocket },
 ])(
-  "$whose WebSocket is one request that lasts as long as it is open [full]",
+  "$whose WebSocket counts as one request in flight while it is open [full]",
   async ({ Socket }) => {
     const { address } = await aControlPlaneServer();
     const { server, port } = await aServer(() => undefined);
@@ -275,7 +275,7 @@ test.each([
   },
 );
 
-test("whatever happens to many requests at once, nothing stays in flight and no connection leaks [full]", async () => {
+test("after many concurrent requests succeed, fail or abort, none stays in flight and no connection leaks [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer((incoming, response) => {
     const kind = Number(incoming.url?.slice(1)) % 4;
@@ -300,7 +300,7 @@ test("whatever happens to many requests at once, nothing stays in flight and no 
   await waitUntil("every connection is closed", async () => (await open()) === 0);
 });
 
-test("open event streams do not take the connections of other requests [full]", async () => {
+test("open event streams do not exhaust the connection pool for other requests [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(({ url }, response) =>
     url === "/events"

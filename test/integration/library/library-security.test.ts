@@ -9,7 +9,7 @@ import { TestCa } from "../../support/security/certificates.ts";
 
 const TOKEN = "a-token-of-a-test-that-is-long-enough";
 
-/** A control plane that wants a client certificate and a token, and what gets in. */
+/** Starts a control plane that requires a client certificate and a token. @returns valid credentials for it */
 async function guarded({ days = 30, names = "IP:127.0.0.1" } = {}) {
   const folder = scratchFolder();
   const ca = new TestCa(folder);
@@ -26,7 +26,7 @@ async function guarded({ days = 30, names = "IP:127.0.0.1" } = {}) {
   return { address, folder, ca, tls: { ca: ca.path, ...client }, token: TOKEN };
 }
 
-test("with certificate and token a program registers, is drained and sends requests", async () => {
+test("with a certificate and a token, a program can register, send requests and drain", async () => {
   const { address, tls, token } = await guarded();
   const { port } = await aServer((_, response) => response.end("served"));
   const mesh = await aMesh(address, { tls, token });
@@ -43,7 +43,7 @@ test.each([
     says: "token",
   },
   { what: "no token", change: {}, code: "UNAUTHENTICATED", says: "token" },
-])("$what: refused at once, with what to do", async ({ change, code, says }) => {
+])("with $what, connect is rejected immediately with an actionable message", async ({ change, code, says }) => {
   const { address, tls } = await guarded();
   const options: object = { controlPlane: [address], tls, log: quietLog, ...change };
   await expect(Mesh.connect(options)).rejects.toMatchObject({
@@ -52,7 +52,7 @@ test.each([
   });
 });
 
-test("another CA, a name that is not the server's, and plaintext: why, in words [full]", async () => {
+test("connect explains its failure for a wrong CA, a wrong server name and plaintext [full]", async () => {
   const { address, tls, token } = await guarded({ names: "DNS:elsewhere" });
   const stranger = new TestCa(scratchFolder(), "stranger");
   const cases = [
@@ -60,7 +60,7 @@ test("another CA, a name that is not the server's, and plaintext: why, in words 
     { tls, says: /elsewhere|name/ },
     { tls: {}, says: /TLS/ },
   ];
-  // At once, because each takes its whole timeout, which must hold a handshake on a busy machine.
+  // Run the attempts concurrently: each takes its full timeout, which must allow for a handshake on a busy machine.
   const attempts = cases.map(async ({ tls: with_, says }) => {
     const options = {
       controlPlane: [address],
@@ -79,7 +79,7 @@ test("another CA, a name that is not the server's, and plaintext: why, in words 
   expect(mesh.isConnected).toBe(true);
 });
 
-test("files that cannot be used are named before anything is tried", async () => {
+test("connect reports unusable TLS files before it tries to connect", async () => {
   const { address, ca, tls, folder } = await guarded();
   const other = ca.issue();
   const missing = join(folder, "missing.pem");

@@ -3,7 +3,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
-/** Traces requests as OpenTelemetry's instrumentation of undici does: by the context in which they are created. */
+/** Traces requests like OpenTelemetry's undici instrumentation, using the async context in which each is created. */
 function tracing(): AsyncLocalStorage<string> {
   const current = new AsyncLocalStorage<string>();
   const created = (message: unknown) => {
@@ -24,7 +24,7 @@ test("a retry of a program's request belongs to the same trace as its first atte
     const { port } = await aServer(({ headers, socket }, response) => {
       seen.push(headers["traceparent"]);
       counts[i] = (counts[i] ?? 0) + 1;
-      // Breaks off on a connection that an earlier request has opened.
+      // Resets a connection that an earlier request opened.
       if (i === 0 && counts[i] === 2) socket.destroy();
       else response.end("ok");
     });
@@ -35,7 +35,7 @@ test("a retry of a program's request belongs to the same trace as its first atte
   for (const name of names) {
     await current.run(name, async () => (await mesh.fetch("http://orders.weir/")).text());
   }
-  // In turn, so that the third or the fourth request is tried twice.
+  // With round robin, the third or fourth request is retried.
   expect([...new Set(seen)]).toEqual(names);
   expect(seen).toHaveLength(5);
 });

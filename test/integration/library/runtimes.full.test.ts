@@ -12,14 +12,14 @@ const ROOT = join(import.meta.dirname, "../../..");
 const { engines, dependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 const lowest = (range: string) => [...(range.match(/\d+/g) ?? []), 0, 0].slice(0, 3).join(".");
 
-/** The code that uses private interfaces of Node, undici and grpc-js. */
+/** The tests of the code that uses private interfaces of Node, undici and grpc-js. */
 const TESTS = ["test/integration/library", "src/apps/library", "src/io/proxy/endpoint"];
 
-/** Kept between runs. */
+/** Installs the given Node and undici versions into a temporary folder that later runs reuse. */
 async function installed(node: string, undici: string) {
   const folder = join(tmpdir(), `weir-node-${node}-undici-${undici}`);
   const name = `node-${process.platform === "darwin" ? "bin-darwin" : "linux"}-${process.arch}`;
-  // npm writes it last.
+  // npm writes the lock file last, so it marks a complete installation.
   if (!existsSync(join(folder, "package-lock.json"))) {
     const packages = [`${name}@${node}`, `undici@${undici}`];
     await run("npm", ["install", "--prefix", folder, "--no-audit", "--no-fund", ...packages]);
@@ -28,7 +28,7 @@ async function installed(node: string, undici: string) {
   return { node: join(modules, name, "bin", "node"), undici: join(modules, "undici") };
 }
 
-// The newest ones are raised by hand, so that no release elsewhere fails a build here.
+// The newest versions are pinned and raised manually, so that an upstream release cannot break the build.
 test.each([
   ["oldest", lowest(engines.node), lowest(dependencies.undici)],
   ["newest", "26.15.1", "8.14.1"],
@@ -39,7 +39,7 @@ test.each([
     const { PATH, HOME, TMPDIR } = process.env;
     const env = {
       ...{ PATH: dirname(node) + delimiter + PATH, HOME, TMPDIR, WEIR_TEST_UNDICI: undici },
-      // This test has one of the suite's workers, and each further one would load all modules again.
+      // This test already occupies one of the suite's workers, and each extra worker would load all modules again.
       VITEST_MAX_WORKERS: "1",
     };
     const results = new Results();

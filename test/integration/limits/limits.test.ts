@@ -12,7 +12,7 @@ import { aRoutedMesh, askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.
 
 const ONCE = { rates: [{ name: "once", perSecond: 0.001, matches: [{ path: { prefix: "/a" } }] }] };
 
-test("an agent refuses requests and calls over a rate, also after a restart without a control plane", async () => {
+test("an agent rejects HTTP and gRPC requests over a rate limit, even after a restart without a control plane", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const flags = { stateDir: scratchFolder() };
@@ -44,7 +44,7 @@ test("an agent refuses requests and calls over a rate, also after a restart with
   expect((await askHttp1(listenAddress, "/a")).status).toBe(429);
 });
 
-test("a route to another service does not lead around that service's rate", async () => {
+test("a route to another service does not bypass that service's rate limit", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const { listenAddress } = await anAgent(mesh.address);
@@ -54,7 +54,7 @@ test("a route to another service does not lead around that service's rate", asyn
   expect([await ask(), await ask()]).toEqual([200, 429]);
 });
 
-test("an inbound listener learns of its service's concurrency limit, and queues", async () => {
+test("an inbound listener applies its service's concurrency limit, and queues requests", async () => {
   const mesh = await aRoutedMesh();
   const held: ServerResponse[] = [];
   const program = createServer(({ url }, response) =>
@@ -90,7 +90,7 @@ test("an inbound listener learns of its service's concurrency limit, and queues"
   expect((await Promise.all(answers)).map(({ status }) => status).sort()).toEqual([200, 200, 429]);
 });
 
-test("each visitor of a gateway has its own rate at the instances, and no refusal names the mesh", async () => {
+test("instances rate-limit each gateway client separately, and rejections reveal no mesh internals", async () => {
   const mesh = await aRoutedMesh();
   const { port } = await aServer((_, response) => response.end());
   const inbound = `127.0.0.1:${await freePort()}`;

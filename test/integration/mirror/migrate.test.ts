@@ -10,7 +10,7 @@ function aMigration(args: readonly string[]): WeirProcess {
   return migration;
 }
 
-/** Consul's API at an address. */
+/** A client for the Consul API at `address`. */
 function consulAt(address = "") {
   const put = async (path: string, body?: object) => {
     const url = `http://${address}/v1/agent/service/${path}`;
@@ -20,7 +20,7 @@ function consulAt(address = "") {
   return {
     register: () => put("register", SHOP),
     deregister: () => put(`deregister/${SHOP.ID}`),
-    /** `port tags` of all instances that may get requests. */
+    /** Returns `port tags` for each passing instance. */
     async find(service: string): Promise<string> {
       const answer = await fetch(`http://${address}/v1/health/service/${service}?passing`);
       const found = (await answer.json()) as { Service: { Port: number; Tags: string[] } }[];
@@ -29,7 +29,7 @@ function consulAt(address = "") {
   };
 }
 
-/** Registers `ORDER_SERVICE` as Eureka's clients do. */
+/** Registers `ORDER_SERVICE` in the same way as a Eureka client. */
 async function registerWithEureka(url: string): Promise<void> {
   const texts = { instanceId: "o1", hostName: "127.0.0.1", vipAddress: "order_service" };
   const port = { $: 7001, "@enabled": "true" };
@@ -39,7 +39,7 @@ async function registerWithEureka(url: string): Promise<void> {
   expect(status).toBe(204);
 }
 
-test("programs find each other while one moves from Consul to Weir and back", async () => {
+test("services stay discoverable in both registries while an instance migrates from Consul to Weir and back", async () => {
   const [old, weir] = await Promise.all([
     aControlPlaneServer({ consul: "127.0.0.1:0" }),
     aControlPlaneServer({ consul: "127.0.0.1:0" }),
@@ -74,14 +74,14 @@ test("programs find each other while one moves from Consul to Weir and back", as
   expect([await there.find("orders"), await here.find("orders")]).toEqual(["", "8081"]);
 });
 
-test("Eureka's clients find the instances of both sides, under the names that they know [full]", async () => {
+test("during a migration, Eureka clients find the instances of both registries under their original names [full]", async () => {
   const compatListeners = { eureka: "127.0.0.1:0" };
   const [old, weir] = await Promise.all([
     aControlPlaneServer(compatListeners),
     aControlPlaneServer(compatListeners),
   ]);
   const [there, here] = [old, weir].map((one) => `http://${one.compatListeners.eureka}/eureka`);
-  /** `vipAddress port` of all instances. */
+  /** Returns `vipAddress port` for each instance. */
   const listed = async (url = "") => {
     const text = await (await fetch(`${url}/apps/`)).text();
     const found = [...text.matchAll(/<port [^>]*>(\d+)<.*?<vipAddress>([^<]+)/gs)];

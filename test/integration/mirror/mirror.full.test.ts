@@ -9,7 +9,7 @@ import {
   hasZookeeper,
 } from "../../support/third-party/other-registries.ts";
 
-/** Mirrors between a real control plane and real registries. `npm run test:clients -- mirror` adds real programs. */
+/** Tests mirrors between a real control plane and real registries. `npm run test:clients -- mirror` adds real clients. */
 
 const REGISTRIES = [
   {
@@ -35,7 +35,7 @@ async function aMirror(args: readonly string[]): Promise<WeirProcess> {
 }
 
 for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
-  test.skipIf(!isInstalled)(`${kind}: both lists are alike, whichever part dies`, async () => {
+  test.skipIf(!isInstalled)(`${kind}: a mirror keeps both registries in sync through a crash of the mirror or the other registry`, async () => {
     const [other, server] = await Promise.all([start(), aControlPlaneServer()]);
     const api = await registered(server.address, "a", 8081);
     await registered(server.address, "b", 8082);
@@ -71,7 +71,7 @@ for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
     await first.end("SIGKILL");
     expect([await inWeir(), await inOther()]).toEqual([`a b ${kind}:x`, `${mark}a ${mark}b x`]);
 
-    // The next one goes on with what the first one wrote; another one beside it does no harm.
+    // A new mirror adopts the first mirror's entries, and a second concurrent mirror does no harm.
     const next = () => aMirror([kind, "--server", server.address, ...pair]);
     await Promise.all([next(), next()]);
     await registered(server.address, "c", 8083);

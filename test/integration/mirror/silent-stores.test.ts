@@ -15,7 +15,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { hasEtcd } from "../../support/third-party/other-registries.ts";
 
-/** Opens a session. @returns what it has reported so far */
+/** Opens a store session. @returns an array that collects the session's events */
 function follow(store: EntryStore): string[] {
   const news: string[] = [];
   const session = store.open([{ path: "/orders", mark: "weir" }], {
@@ -26,10 +26,10 @@ function follow(store: EntryStore): string[] {
   return news;
 }
 
-test("a ZooKeeper that stops answering is noticed, although pings still leave", async () => {
+test("an unresponsive ZooKeeper is detected, even though pings can still be sent", async () => {
   const framed = (...fields: Buffer[]) =>
     Buffer.concat([int(Buffer.concat(fields).length), ...fields]);
-  // A session, an empty folder, and then nothing.
+  // The fake sends a session response and an empty child list, and then stays silent.
   const server = createServer((socket) => {
     socket.on("error", () => undefined).resume();
     socket.write(
@@ -50,7 +50,7 @@ test("a ZooKeeper that stops answering is noticed, although pings still leave", 
 }, 60_000);
 
 test.skipIf(!hasEtcd)(
-  "a watch ends when its etcd member has lost the others [full]",
+  "an etcd watch ends when its member loses quorum [full]",
   async () => {
     const urls = async () => `http://127.0.0.1:${await freePort()}`;
     const members = [];

@@ -33,7 +33,7 @@ class NatsPod {
     this.replaceSecret(password);
   }
 
-  /** Also issues a certificate from a new CA. All files change at once, as they do in a pod. */
+  /** Replaces the password, and issues a certificate from a new CA. All files change atomically, as in a pod. */
   replaceSecret(password: string | Buffer): void {
     const directory = scratchFolder();
     const ca = new TestCa(directory, "ca");
@@ -71,7 +71,7 @@ class NatsPod {
     return server;
   }
 
-  /** Without `password`, reads the Secret as a replica does. */
+  /** Connects to NATS. Without `password`, reads the password from the Secret as a replica does. */
   async connect(password?: string) {
     const servers = [`tls://localhost:${this.#port}`];
     const settings = { servers, user: "weir", passwordFile: join(this.#secret, "password") };
@@ -102,7 +102,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       ["other white space at both ends", "\uFEFF \tsecret\u00A0\r\n"],
       ["several lines of Unicode", "pässwört\n密码🔑à"],
       ["the maximum length", "\u0001".repeat(4096)],
-    ])("accepts a password with %s, and no other password", async (_, password) => {
+    ])("the chart's NATS accepts a password with %s, and no other password", async (_, password) => {
       const pod = new NatsPod(password);
       await (await pod.start()).line(READY);
       await pod.connect();
@@ -114,14 +114,14 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       ["is longer than 4096 bytes", "a".repeat(4097)],
       ["is not UTF-8 text", Buffer.from([0x61, 0xff])],
       ["is a bcrypt hash", `$2a$11$${"a".repeat(53)}`],
-    ])("does not start with a password that %s", async (reason, password) => {
+    ])("the chart's NATS does not start with a password that %s", async (reason, password) => {
       const server = await new NatsPod(password).start();
       expect(await server.exited).toBe(1);
       expect(server.stderr).toContain(reason);
     });
 
     test.each([1, 3])(
-      "reloads certificate and password with nats.replicas=%i",
+      "the chart's NATS reloads its certificate and password with nats.replicas=%i",
       async (replicas) => {
         const pod = new NatsPod();
         const server = await pod.start(replicas);
@@ -133,7 +133,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       },
     );
 
-    test("keeps the password and its clients when a renewed Secret has an invalid password", async () => {
+    test("the chart's NATS keeps its password and its clients when a renewed Secret has an invalid password", async () => {
       const pod = new NatsPod();
       const server = await pod.start();
       await server.line(READY);
@@ -144,7 +144,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       await pod.connect("plain");
     });
 
-    test("refuses to cluster the volume of a single server, and keeps its data", async () => {
+    test("the chart's NATS refuses to cluster the volume of a single server, and keeps its data", async () => {
       const pod = new NatsPod();
       const bucket = async () => (await pod.connect()).jetstream().views.kv("resources");
       const single = await pod.start(1);
@@ -159,7 +159,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
     });
 
     test.skipIf(!findProgram(OLD_NATS_SERVER))(
-      "refuses to add an empty NATS 2.10 server",
+      "the chart's NATS refuses to add an empty NATS 2.10 server to a cluster",
       async () => {
         const server = await new NatsPod().start(3, findProgram(OLD_NATS_SERVER));
         expect(await server.exited).toBe(1);
@@ -167,7 +167,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       },
     );
 
-    test("refuses to run alone on the volume of a cluster", async () => {
+    test("the chart's NATS refuses to run alone on the volume of a cluster", async () => {
       const pod = new NatsPod();
       const clustered = await pod.start(3);
       await clustered.line(READY);

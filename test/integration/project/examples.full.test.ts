@@ -11,9 +11,9 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { buildPackageInto } from "../../support/programs/built-package.ts";
 import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 
-/** docs/start/adding-a-service.md and the programs in examples/, as real processes against a real control plane. */
+/** Tests docs/start/adding-a-service.md and the programs in examples/ as real processes, with a real control plane. */
 
-/** A build and a start on a busy machine. */
+/** Long enough to build and start on a busy machine. */
 const BUILD_TIMEOUT_MS = 600_000;
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
@@ -30,7 +30,7 @@ beforeAll(async () => {
   const { PATH = "" } = terminalEnvironment();
   environment = terminalEnvironment({ PATH: `${commands}:${PATH}` });
   const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
-  // Until it has settled no drain is safe.
+  // Settle quickly, because no drain is safe before the server has settled.
   server = start(["weir", "server", ...ports, "--settle-after", "1s"]);
   processes.length = 0;
   const [, controlPlane = ""] = await server.line(/gRPC API +(\S+)/);
@@ -47,7 +47,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** In a process group of its own, so that what a shell started ends with it. */
+/** Starts a command in its own process group, so that a shell's children are terminated with it. */
 function start(command: readonly string[], env: Record<string, string> = {}, below = "") {
   const [program = "", ...args] = command;
   const cwd = join(folder, below);
@@ -57,10 +57,10 @@ function start(command: readonly string[], env: Record<string, string> = {}, bel
   return process;
 }
 
-/** An agent of a test listens where nobody else does. */
+/** Environment variables that make an agent listen on free ports. */
 const AGENT = { WEIR_LISTEN: "127.0.0.1:0", WEIR_ADMIN: "127.0.0.1:0" };
 
-/** Starts the shell lines of docs/start/adding-a-service.md, on another port than 8080. */
+/** Runs a shell snippet of docs/start/adding-a-service.md, with port 8080 replaced by `port`. */
 function startDocumented(name: string, port: number, below = ""): RunningProcess {
   const lines = fencesIn("docs/start/adding-a-service.md", "run").get(name);
   if (lines === undefined)
@@ -87,7 +87,7 @@ async function left(service: string): Promise<void> {
   });
 }
 
-/** One GET through an agent, by host name. */
+/** Sends one GET request to `service` through an agent. @returns the status and the body */
 function askThrough(agent: string, service: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const headers = { host: `${service}.weir` };
@@ -105,7 +105,7 @@ async function addressOf(agent: RunningProcess): Promise<string> {
   return address;
 }
 
-test.skipIf(!hasPython)("any program joins by one line, and leaves with its agent", async () => {
+test.skipIf(!hasPython)("any program joins the mesh with the documented one-line command, and leaves when its agent stops", async () => {
   const agent = startDocumented("any-program", await freePort(), "python");
   const address = await addressOf(agent);
   await joined("hello");
@@ -115,7 +115,7 @@ test.skipIf(!hasPython)("any program joins by one line, and leaves with its agen
 });
 
 test.skipIf(!hasPython)(
-  "a plain Python service joins by an agent's two lines of YAML",
+  "a plain Python service joins the mesh through two lines of agent YAML",
   async () => {
     const port = await freePort();
     start(["python3", "app.py"], { PORT: String(port) }, "python");
@@ -131,7 +131,7 @@ test.skipIf(!hasPython)(
 );
 
 test.skipIf(!hasPython)(
-  "it also joins by weir register, and any agent sends requests to it",
+  "a Python service joins through weir register, and any agent can send requests to it",
   async () => {
     const port = await freePort();
     const app = start(["python3", "app.py"], { PORT: String(port) }, "python");
@@ -151,7 +151,7 @@ test.skipIf(!hasPython)(
   },
 );
 
-test("a Node service joins by three lines, and leaves on SIGTERM by itself", async () => {
+test("the Node example joins the mesh with three lines of code, and deregisters on SIGTERM", async () => {
   const [one] = [1, 2].map(() => start(["node", "service.mjs"], {}, "node"));
   await joined("hello", 2);
   const client = start(["node", "client.mjs"], {}, "node");
@@ -160,7 +160,7 @@ test("a Node service joins by three lines, and leaves on SIGTERM by itself", asy
   await joined("hello", 1);
 });
 
-test("gRPC services join by three lines, and every call of a client is balanced", async () => {
+test("the gRPC example joins the mesh with three lines of code, and a client's calls are balanced", async () => {
   const servers = [1, 2].map(() => start(["node", "server.mjs"], {}, "grpc"));
   await joined("orders", 2);
   const client = start(["node", "client.mjs"], {}, "grpc");
@@ -173,7 +173,7 @@ test("gRPC services join by three lines, and every call of a client is balanced"
   await joined("orders", 1);
 });
 
-test("what docs/start/adding-a-service.md shows of a file is in that file", () => {
+test("the file excerpts in docs/start/adding-a-service.md match the files", () => {
   const shown = fencesIn("docs/start/adding-a-service.md", "file");
   expect(shown.size).toBe(5);
   for (const [name, code] of shown) {

@@ -7,13 +7,13 @@ import { promisify } from "node:util";
 import { afterEach, beforeEach, expect, test } from "vitest";
 
 /**
- * Rules that never fire look like rules that are kept: each case plants one file that breaks a rule
- * into a copy of the layout, and the rule must say so.
+ * Checks that each import rule can fire, because a broken rule looks the same as an obeyed rule. Each case adds one
+ * violating file to a copy of the layout, and expects the rule to report it.
  */
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const cruiser = join(root, "node_modules/dependency-cruiser/bin/dependency-cruiser.mjs");
 
-/** Files that the planted ones import; they break nothing. */
+/** Files that the violating files import. They violate no rule themselves. */
 const INNOCENT: Record<string, string> = {
   "src/core/model/noun.ts": "export const noun = 1;\n",
   "src/core/replication/entry.ts": "export const entry = 1;\n",
@@ -52,7 +52,7 @@ async function plant(files: Record<string, string>): Promise<void> {
   }
 }
 
-/** Names of the rules that the planted tree breaks. */
+/** Returns the names of the rules that the test tree violates. */
 async function brokenRules(): Promise<string[]> {
   const config = join(root, ".dependency-cruiser.mjs");
   const args = [cruiser, "--config", config, "--output-type", "json", "src"];
@@ -64,7 +64,7 @@ async function brokenRules(): Promise<string[]> {
   return [...new Set(summary.violations.map(({ rule }) => rule.name))];
 }
 
-test("a layout that keeps the rules breaks none", async () => {
+test("a layout that follows the import rules has no violations", async () => {
   expect(await brokenRules()).toEqual([]);
 });
 

@@ -13,7 +13,7 @@ import { natsCredentials } from "../../support/nats/nats-credentials.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-/** docs/tasks/nats.md: every configuration of NATS that it shows, with replicas that it lets in. */
+/** Tests every NATS configuration shown in docs/tasks/nats.md with real replicas. */
 
 const DOC = "docs/tasks/nats.md";
 
@@ -30,12 +30,12 @@ function documented(kind: string, name: string): string {
   return text;
 }
 
-/** The file that the documented configurations include, in a folder of the test. */
+/** Inlines the documented permissions file in place of its `include`. */
 function withPermissions(text: string): string {
   const folder = scratchFolder();
   const path = join(folder, "weir-permissions.conf");
   writeFileSync(path, documented("nats", "permissions"));
-  // NATS includes relative to the file that says so, which a test writes elsewhere.
+  // NATS resolves includes relative to the configuration file, which the test writes to another folder.
   return text.replaceAll('include "weir-permissions.conf"', documented("nats", "permissions"));
 }
 
@@ -45,7 +45,7 @@ async function natsWith(config: string): Promise<NatsServerProcess> {
   return server;
 }
 
-/** The documented command line as settings, with files of the test. */
+/** Converts a documented command line to settings, replacing the values that are keys of `files`. */
 function flagsOf(name: string, files: Readonly<Record<string, string>>): Record<string, string> {
   const words = documented("flags", name).replaceAll("\\\n", " ").trim().split(/\s+/).slice(2);
   const flags: Record<string, string> = {};
@@ -71,7 +71,7 @@ async function aReplica(
   return server;
 }
 
-/** Two replicas meet, and a policy of one is in force at the other, without a word that NATS forbids. */
+/** Checks that two replicas find each other and share a policy, without any NATS permission error. */
 async function replicasWork(flags: Readonly<Record<string, string>>): Promise<void> {
   const servers = [await aReplica("one", flags), await aReplica("two", flags)];
   const [one, two] = servers.map(({ grpcAddress }) => connectApi(grpcAddress));
@@ -109,7 +109,7 @@ function fileOf(content: string): string {
 }
 
 describe.skipIf(findNatsServer() === undefined)("the configurations of docs/tasks/nats.md", () => {
-  test("user and password, with just the permissions that are shown", async () => {
+  test("the documented NATS password configuration works with exactly the documented permissions", async () => {
     const nats = await natsWith(withPermissions(documented("nats", "password")));
     const files = {
       "nats://10.0.0.1:4222": nats.url,
@@ -118,7 +118,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
     await replicasWork(flagsOf("password", files));
   });
 
-  test("both forms of flow control are permitted: newer servers can add domain and account", async () => {
+  test("the documented permissions allow flow control subjects with and without the domain and account of newer servers", async () => {
     const nats = await natsWith(withPermissions(documented("nats", "password")));
     const connection = await connect({ servers: nats.url, user: "weir", pass: "change-me" });
     onTestFinished(() => connection.close());
@@ -131,7 +131,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
     expect(first?.permissionContext?.subject).toBe("$JS.FC.KV_others.consumer.1");
   });
 
-  test("an nkey", async () => {
+  test("the documented NATS nkey configuration works", async () => {
     const key = nkeys.createUser();
     const shown = withPermissions(documented("nats", "nkey"));
     const nats = await natsWith(shown.replace(/nkey: "U\w+"/, `nkey: "${key.getPublicKey()}"`));
@@ -142,7 +142,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
     await replicasWork(flagsOf("nkey", files));
   });
 
-  test("creds of an operator, with a subject for each permission", async () => {
+  test("NATS operator credentials work with the documented permission subjects", async () => {
     const subjects = [...documented("nats", "permissions").matchAll(/"([^"]+)"/g)];
     const publish = subjects.map(([, subject = ""]) => subject);
     const { config, creds } = natsCredentials({ publish, subscribe: ["weir.prod.>"] });
@@ -151,7 +151,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
     await replicasWork(flagsOf("creds", files));
   });
 
-  test("TLS with certificates of both sides", async () => {
+  test("the documented NATS mutual TLS configuration works", async () => {
     const ca = new TestCa(scratchFolder());
     const server = ca.issue({ names: "IP:127.0.0.1" });
     const client = ca.issue({ commonName: "replica" });
@@ -170,7 +170,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
     await replicasWork(flagsOf("tls", files));
   });
 
-  test("without one of the permissions the missing subject is named", async () => {
+  test("a replica reports the denied subject if a documented NATS permission is missing", async () => {
     const shown = withPermissions(documented("nats", "password"));
     const missing = shown.replace('subscribe: { allow: ["weir.prod.>"] }', "");
     expect(missing).not.toBe(shown);
@@ -189,7 +189,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
     expect(denied.fix).toContain('allow: ["weir.prod.>"]');
   });
 
-  test("three servers that are configured as shown keep policies three times", async () => {
+  test("replicas store policies on a three-server NATS cluster that is configured as documented", async () => {
     const ports = await Promise.all(Array.from({ length: 6 }, () => freePort()));
     const routes = ports.slice(3);
     const servers = await Promise.all(
@@ -208,7 +208,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
   });
 });
 
-/** The documented server, on addresses of this machine. */
+/** One NATS server of the documented cluster configuration, on loopback addresses. */
 class ClusteredNats {
   readonly #config: string;
   readonly #port: number;
@@ -228,7 +228,7 @@ class ClusteredNats {
 
   async start(): Promise<NatsServerProcess> {
     const server = await NatsServerProcess.start({ config: this.#config, port: this.#port }).catch(
-      // Servers before 2.10 do not know it, and say so.
+      // Servers before 2.10 reject `sync_interval`, so retry without it.
       () => {
         const config = this.#config.replace(/^ *sync_interval: .*$/m, "");
         return NatsServerProcess.start({ config, port: this.#port });

@@ -13,16 +13,16 @@ import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { aCollector } from "../../support/telemetry/collector.ts";
 
-/** Each way of docs/start/installing.md, from a clone in which nothing is installed or built. */
+/** Tests each installation method of docs/start/installing.md from a fresh clone without dependencies or a build. */
 
-/** Installing and compiling on a busy machine. */
+/** Long enough to install and compile on a busy machine. */
 const INSTALL_TIMEOUT_MS = 600_000;
 
 const QUIET = ["--prefer-offline", "--no-audit", "--no-fund"];
 
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 
-/** Installs `what` into an empty project. */
+/** Installs the npm package specifier `what` into an empty project. */
 async function install(what: string): Promise<{ project: string; weir: string }> {
   const project = scratchFolder();
   writeFileSync(join(project, "package.json"), '{ "private": true, "type": "module" }\n');
@@ -30,7 +30,7 @@ async function install(what: string): Promise<{ project: string; weir: string }>
   return { project, weir: join(project, "node_modules", ".bin", "weir") };
 }
 
-/** Installs `what` below a prefix of the test's own. @returns the command. */
+/** Installs `what` globally under a temporary prefix. @returns the path of the `weir` command. */
 async function installGlobally(what: string): Promise<string> {
   const prefix = scratchFolder();
   await runIn(prefix, "npm", ["install", "--global", "--prefix", prefix, ...QUIET, what]);
@@ -43,7 +43,10 @@ function start(weir: string, args: readonly string[]): RunningProcess {
   return process;
 }
 
-/** The command runs a mesh that serves its dashboard, relays a request and sends its span. @returns the control plane. */
+/**
+ * Checks that the command serves the dashboard, relays a request and exports its span. @returns the control plane
+ * address.
+ */
 async function expectCommandWorks(weir: string): Promise<string> {
   const [server, admin, listen] = [await freePort(), await freePort(), await freePort()];
   const controlPlane = `127.0.0.1:${server}`;
@@ -69,7 +72,7 @@ async function expectCommandWorks(weir: string): Promise<string> {
   return controlPlane;
 }
 
-/** A program compiles against the package's types, and reaches a service through the library. */
+/** Checks that a program compiles against the package's types, and reaches a service through the library. */
 async function expectLibraryWorks(project: string, controlPlane: string): Promise<void> {
   const text = `import { Mesh } from "weir-mesh";
     const mesh = await Mesh.connect({ controlPlane: ["${controlPlane}"] });
@@ -105,14 +108,14 @@ test(
     const clone = freshClone();
     const { project, weir } = await install(clone);
     await expectLibraryWorks(project, await expectCommandWorks(weir));
-    // No developers' tools are left in it.
+    // The clone must not be left with development dependencies.
     expect(existsSync(join(clone, "node_modules", "typescript"))).toBe(false);
   },
   INSTALL_TIMEOUT_MS,
 );
 
 test(
-  "so does npm install of its git address",
+  "npm install of a git URL gives a package that works",
   async () => {
     const clone = freshClone();
     const author = ["-c", "user.name=a", "-c", "user.email=a@localhost"];

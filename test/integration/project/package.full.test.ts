@@ -9,15 +9,15 @@ import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 
-/** The package as a person gets it: packed, installed in an empty folder, and used from there. */
+/** Tests the package as users get it: packed, installed in an empty folder, and run from there. */
 
-/** Compiling, packing and installing fifty packages on a busy machine. */
+/** Long enough to compile, pack and install fifty packages on a busy machine. */
 const INSTALL_TIMEOUT_MS = 600_000;
 
-/** `import()` of the package; says its error's code and message. */
+/** A script that imports the package, and prints the code and message of any error. */
 const IMPORT = 'import("weir-mesh").catch(({ code, message }) => console.log(code, message))';
 
-/** Makes a Node believe that it is an old one. */
+/** A preload module that makes Node report an unsupported old version. */
 const OLD_NODE =
   'data:text/javascript,Object.defineProperty(process,"versions",{value:{...process.versions,node:"22.18.0"}})';
 
@@ -62,7 +62,7 @@ beforeAll(async () => {
   for (const name of ["one", "two"]) {
     const port = await startApplication(name);
     const to = ["register", "hello", `127.0.0.1:${port}`, "--server", controlPlane];
-    // In turn: eight requests reach both, and not only very probably.
+    // Round robin guarantees that the example's eight requests reach both instances.
     await start([...to, "--policy", "round_robin"]).line(/./);
   }
 }, INSTALL_TIMEOUT_MS);
@@ -76,7 +76,7 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-/** Runs JavaScript of the folder, as `node FILE`. @returns what it printed. */
+/** Runs `node FILE` in the installation folder. @returns its output. */
 async function node(file: string): Promise<string> {
   const env = terminalEnvironment({ WEIR_CONTROL_PLANE: controlPlane });
   return await runIn(folder, process.execPath, [file], env);
@@ -88,7 +88,7 @@ function example(name: string): string {
   return code;
 }
 
-test("it holds what it runs, declarations and maps, and nothing of tests", () => {
+test("the package contains the runtime files, declarations and source maps, and no tests", () => {
   const paths = packed.map(({ path }) => path);
   expect(paths).toEqual(
     expect.arrayContaining([
@@ -113,7 +113,7 @@ test("npx weir runs", async () => {
   );
 });
 
-test("the installed server knows what was registered, and describes its API", async () => {
+test("the installed server lists registered instances, and supports gRPC reflection", async () => {
   const ask = ["endpoints", "hello", "-o", "json", "--server", controlPlane];
   const { endpoints } = JSON.parse(await runIn(folder, weir, ask));
   expect(endpoints).toHaveLength(2);
@@ -124,14 +124,14 @@ test("the installed server knows what was registered, and describes its API", as
   );
 });
 
-test("the installed server has its dashboard, and the packages that a browser loads", async () => {
+test("the installed server serves its dashboard, including the browser packages", async () => {
   const [, url = ""] = (await server?.line(/dashboard +(\S+)\//)) ?? [];
   const files = await loadedFiles(url);
   expect(Object.keys(files)).toContain("/dashboard/packages/preact.js");
   expect(new Set(Object.values(files))).toEqual(new Set([200]));
 });
 
-test("the first example of docs/tasks/library.md balances over both, in JavaScript", async () => {
+test("the first example of docs/tasks/library.md balances over both instances, in JavaScript", async () => {
   writeFileSync(join(folder, "library.mjs"), example("library.mjs"));
   const printed = await node("library.mjs");
   expect(printed).toContain("hello from one");
@@ -158,12 +158,12 @@ test.each([{ skipLibCheck: true }, { skipLibCheck: false }])(
   },
 );
 
-test("too old a Node gets a sentence instead of what a package makes of it", async () => {
+test("importing the package in an unsupported Node version fails with a clear message", async () => {
   const said = await runIn(folder, process.execPath, ["--import", OLD_NODE, "-e", IMPORT]);
   expect(said).toMatch(/^NODE_TOO_OLD weir-mesh needs Node 22\.19 or newer, this is 22\.18\.0: /);
 });
 
-test("so does a Node that really is too old, where the machine has one", async () => {
+test("a real outdated Node, if the machine has one, also gets a clear version error", async () => {
   const candidates = ["/usr/bin/node", "/usr/local/bin/node"].filter((path) => existsSync(path));
   for (const candidate of candidates) {
     const version = await runIn(folder, candidate, ["-p", "process.versions.node"]);

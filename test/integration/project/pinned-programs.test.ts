@@ -11,7 +11,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 
 const { archive, checksums, member } = NATS_SERVER.release;
 
-/** A release server, and the options of a machine without Go that uses it. */
+/** Starts a fake release server. @returns its files, and install options that use it on a machine without Go */
 async function aMirror() {
   const cwd = scratchFolder();
   mkdirSync(dirname(join(cwd, member)));
@@ -48,7 +48,7 @@ test("an archive with a wrong checksum is not installed", async () => {
   expect(findProgram(NATS_SERVER, options.cache)).toBeUndefined();
 });
 
-test("the error says why each source failed", async () => {
+test("a failed program installation reports why each source failed", async () => {
   const { files, options } = await aMirror();
   files.delete(checksums);
   await expect(installProgram(NATS_SERVER, options)).rejects.toThrow(
