@@ -267,7 +267,7 @@ test.each(PORT_IDENTITIES)("the Nacos gRPC port grants exactly the rights of its
   expect(new Set(rows.map(([type]) => type))).toEqual(new Set(ANSWERS.keys()));
 });
 
-test("DNS refuses until its port has an identity", { timeout: 120_000 }, async () => {
+test("the DNS port refuses queries until an identity is assigned to it", { timeout: 120_000 }, async () => {
   const { server, api } = await clusterWithCallers();
   const resolver = new Resolver({ timeout: 20_000, tries: 1 });
   resolver.setServers([server().compatListeners.dns ?? ""]);

@@ -12,7 +12,10 @@ import { secureCluster } from "../../support/security/secure-cluster.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 import type { Need } from "./access-table.ts";
 
-/** `owner` is the service `orders`, and `other service` one of another namespace. Both bad certificates name an operator. */
+/**
+ * The kinds of test caller. `owner` is the service `orders`, and `other service` is in another namespace. Both invalid
+ * certificates name an operator.
+ */
 export const CALLERS = [
   "anonymous",
   "wrong CA",
@@ -24,7 +27,7 @@ export const CALLERS = [
 ] as const;
 export type Caller = (typeof CALLERS)[number];
 
-/** The callers that get through. Written down apart from the product's rules. */
+/** Returns the callers that should be allowed. Written independently of the product's authorization code. */
 export function allowedFor(need: Need, isAboutOrders: boolean): Caller[] {
   const members: Caller[] = ["reader", "owner", "other service", "operator"];
   if (need === "open") return [...CALLERS];
@@ -39,7 +42,7 @@ const PROTOS = readdirSync("proto", { recursive: true, encoding: "utf8" }).filte
   /^(weir\/v1|envoy\/service|grpc|nacos)\/.*\.proto$/.test(file),
 );
 
-/** By full name, for clients that were made without our code. */
+/** The gRPC service definitions by full name, loaded from the proto files without Weir's generated code. */
 export const SERVICES = loadSync(PROTOS, { includeDirs: ["proto"], keepCase: true }) as Record<
   string,
   ServiceDefinition
@@ -47,7 +50,7 @@ export const SERVICES = loadSync(PROTOS, { includeDirs: ["proto"], keepCase: tru
 
 const ANY = "127.0.0.1:0";
 
-/** A strict cluster with all ports, and a certificate for each caller. */
+/** Starts a strict cluster with all ports enabled, and issues a certificate for each caller. */
 export async function clusterWithCallers() {
   const cluster = await secureCluster(
     {},
@@ -69,12 +72,12 @@ export async function clusterWithCallers() {
     operator: cluster.operator.svids()[0],
   };
   const ca = cluster.operator.trust().roots;
-  // It keeps the connections of different certificates apart.
+  // The HTTPS agent pools connections separately per client certificate.
   const kept = new Agent({ keepAlive: true });
   onTestFinished(() => kept.destroy());
   return {
     ...cluster,
-    /** To be closed by the test. */
+    /** Creates a gRPC client for `caller`. The test must close the client. */
     grpc(caller: Caller, address = cluster.address): Client {
       const { cert, key } = pairs[caller] ?? {};
       const secure =
@@ -85,7 +88,7 @@ export async function clusterWithCallers() {
       };
       return new Client(address, secure || credentials.createInsecure(), options);
     },
-    /** @param call `METHOD /path` */
+    /** @param call the method and path, as `METHOD /path` */
     http(caller: Caller, address: string, call: string, body = "") {
       const [method, path] = call.split(" ");
       const { cert, key } = pairs[caller] ?? {};

@@ -51,14 +51,15 @@ async function aConnection(kind: string) {
       const next = (name: string) => ca.svids(name, { holder: `${name}.1`, lifeMs: 9 * HOUR_MS });
       identities.orders.change({ svids: await next("orders") });
       identities.web.change({ svids: await next("web") });
-      // A renewal is invisible to applications. Its last step is that the caller compares the instance's certificates.
+      // Applications cannot observe a renewal, so wait for its last step: the caller compares the instance's
+      // certificates.
       await waitUntil(() =>
         expect(
           judged.mock.contexts.map((peer) => (peer as VerifiedPeer).identity.holder),
         ).toContain("orders.1"),
       );
     },
-    /** Has both agents judge their connections at a later time, and again after the grace period. */
+    /** Makes both agents re-check their connections as if `hours` had passed, and again after the grace period. */
     judgeAfter(hours: number) {
       const atMs = Date.now() + hours * HOUR_MS;
       for (const laterMs of [0, 10_000]) {
@@ -71,7 +72,7 @@ async function aConnection(kind: string) {
 }
 
 test.each(["TCP", "WebSocket"])(
-  "a %s connection outlasts its certificates while both sides renew them, and no longer",
+  "a %s connection outlives its original certificates only while both sides renew them",
   async (kind) => {
     const { socket, renew, judgeAfter } = await aConnection(kind);
     await renew();
@@ -83,7 +84,7 @@ test.each(["TCP", "WebSocket"])(
   },
 );
 
-test("a renewal extends no other connection of the holder, and a revocation still ends the renewed one", async () => {
+test("a renewal does not extend the holder's other connections, and a revocation still closes the renewed connection", async () => {
   const { socket, inbound, identities, renew, judgeAfter } = await aConnection("TCP");
   const [{ cert, key }] = identities.web.svids();
   const options = { cert, key, rejectUnauthorized: false, ALPNProtocols: ["weir-tcp"] };

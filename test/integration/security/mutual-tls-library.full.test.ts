@@ -8,7 +8,7 @@ import { echoServers } from "../../support/proxy/echo-server.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
 import { secureCluster } from "../../support/security/secure-cluster.ts";
 
-// So that a test decides when a certificate is renewed.
+// Mocked so that the tests control when a certificate is renewed.
 vi.mock("../../../src/io/joined-identity.ts", () => ({ joinedIdentity: vi.fn() }));
 
 async function joinedLibraries() {
@@ -23,7 +23,7 @@ async function joinedLibraries() {
   return { cluster, web, orders, identities: [ofWeb, ofOrders] };
 }
 
-test("a library program serves and fetches with its identity", async () => {
+test("a program that uses the library serves and sends requests with its own identity", async () => {
   const { cluster, web, orders } = await joinedLibraries();
   const { port } = await aServer(echo);
   const registration = await orders.register({ service: "orders", port });
@@ -43,7 +43,7 @@ test("a library program serves and fetches with its identity", async () => {
 }, 60_000);
 
 test.each(["grpc", "http1"] as const)(
-  "calls of %s pass in strict mode, and none fails while both sides renew",
+  "%s calls succeed in strict mode, even while both sides renew their certificates",
   async (protocol) => {
     const { web, orders, identities } = await joinedLibraries();
     const [server] = await echoServers("ok");

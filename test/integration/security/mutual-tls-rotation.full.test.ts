@@ -19,7 +19,7 @@ import { echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 
 const [ca, next] = [await testAuthority(), await testAuthority()];
 
-/** Calls `send` from eight loops until the test ends. */
+/** Calls `send` in eight concurrent loops until it is stopped or the test ends. */
 function underLoad(send: () => Promise<string>) {
   const outcomes = new Map<string, number>();
   let [count, isOver] = [0, false];
@@ -43,7 +43,7 @@ function underLoad(send: () => Promise<string>) {
 }
 
 test.each(["http1", "grpc"])(
-  "no request of %s fails while leaves and root are replaced",
+  "no %s request fails while the leaf and root certificates are rotated",
   async (protocol) => {
     const mesh = await aJoinedMesh();
     const [grpc] = await echoServers("ok");
@@ -83,7 +83,7 @@ test.each(["http1", "grpc"])(
   },
 );
 
-test("a connection is asked to close before its certificate expires, and is refused afterwards", async () => {
+test("a busy connection is closed before its certificate expires, and an idle connection gets a 403 afterwards", async () => {
   const mesh = await aJoinedMesh();
   const orders = await mesh.beside(
     await ca.identity("orders"),
@@ -103,7 +103,7 @@ test("a connection is asked to close before its certificate expires, and is refu
     const response = await get(busy);
     return response.includes("connection: close") && { response, atMs: Date.now() };
   });
-  // A machine that stalls may pass the expiry first.
+  // On a stalled machine, the certificate may expire before this response.
   if (last.atMs < svid.expiresAtMs) expect(last.response).toContain("200 OK");
   await waitUntil("the expiry", () => Date.now() > svid.expiresAtMs);
   expect(await get(idle)).toMatch(/403.*expired/s);
@@ -112,7 +112,7 @@ test("a connection is asked to close before its certificate expires, and is refu
 test.each([
   ["its holder is revoked", { revoked: ["web"] }],
   ["its root is removed", { roots: next.trust.roots }],
-])("an open tunnel outlasts a renewal, and ends when %s", async (_, change) => {
+])("an open tunnel survives a renewal, and closes when %s", async (_, change) => {
   const mesh = await aJoinedMesh();
   const both = {
     web: await ca.identity("web", { holder: "web.1" }),
@@ -132,7 +132,7 @@ test.each([
   await closed(socket);
 });
 
-test("strict mode ends open tunnels in plaintext, at the instance and at the caller", async () => {
+test("switching to strict mode closes open plaintext tunnels at both the instance and the caller", async () => {
   const mesh = await aJoinedMesh();
   const { port } = await tcpService(echo);
   const both = { web: await ca.identity("web"), orders: await ca.identity("orders") };

@@ -26,7 +26,7 @@ const ca = await testAuthority();
 const CALLER = "x-weir-caller";
 const FORGED = { [CALLER]: idOf("admin"), x_weir_caller: idOf("admin") };
 
-/** `web` calls `orders`, whose program is at `port`. */
+/** Starts two agents: `web`, and `orders` in front of the server at `port`. */
 async function aPair(port: number, more = "") {
   const mesh = await aJoinedMesh();
   const identities = { web: await ca.identity("web"), orders: await ca.identity("orders") };
@@ -55,7 +55,7 @@ const callersIn = ({ body }: { body: string }) =>
   Object.entries(JSON.parse(body).headers).filter(([name]) => name.includes("caller"));
 
 test.each(["http1", "http2"])(
-  "a program of %s learns its caller, which no client can claim",
+  "an %s server receives the verified x-weir-caller header, which clients cannot forge",
   async (protocol) => {
     const port = protocol === "http1" ? (await aServer(echo)).port : await http2Program();
     const { web, inbound, identities } = await aPair(port, `defaults: { protocol: ${protocol} }`);
@@ -70,7 +70,7 @@ test.each(["http1", "http2"])(
   },
 );
 
-test("large bodies arrive whole in both directions", async () => {
+test("large bodies arrive intact in both directions over mutual TLS", async () => {
   const { port } = await aServer((request, response) => request.pipe(response));
   const { web } = await aPair(port);
   const bodies = [20_000, 70_000, 3_000_000].map((size) => randomBytes(size / 2).toString("hex"));
@@ -78,7 +78,7 @@ test("large bodies arrive whole in both directions", async () => {
   expect(answers.map(({ body }, i) => body === bodies[i])).toEqual([true, true, true]);
 });
 
-test("gRPC calls and streams pass [full]", async () => {
+test("gRPC calls and streams work over mutual TLS [full]", async () => {
   const [server] = await echoServers("a");
   const { web } = await aPair(server.port, "defaults: { protocol: grpc }");
   const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
@@ -86,12 +86,12 @@ test("gRPC calls and streams pass [full]", async () => {
   expect(await client.clientStream(["1", "2"])).toBe("a got 2");
 });
 
-test("WebSockets pass [full]", async () => {
+test("WebSockets work over mutual TLS [full]", async () => {
   const { web } = await aPair(await webSocketInstance("http1"));
   expect(await echoOnce(web as never, "hello")).toContain("hello");
 });
 
-test("TCP passes with its half-close, and a server may speak first, in TLS and in plaintext [full]", async () => {
+test("TCP supports half-close and server-first protocols, over mutual TLS and in plaintext [full]", async () => {
   const { port } = await tcpService((socket) => {
     socket.write("hello ");
     echoBytes(socket);
@@ -107,7 +107,7 @@ test("TCP passes with its half-close, and a server may speak first, in TLS and i
   expect(await textOf(direct(), "hello")).toBe("hello ");
 });
 
-test("a reset of a TCP program reaches its client as a failure [full]", async () => {
+test("a TCP server's reset reaches the client through both agents [full]", async () => {
   const { port } = await tcpService((socket) =>
     socket.once("data", () => socket.resetAndDestroy()),
   );
@@ -116,7 +116,7 @@ test("a reset of a TCP program reaches its client as a failure [full]", async ()
   await expect(allOf(socket)).rejects.toThrow("ECONNRESET");
 });
 
-test("a TCP connection goes to another instance when a program is down behind its agent [full]", async () => {
+test("a TCP connection goes to another instance when a server is down but its agent is up [full]", async () => {
   const { mesh, web } = await aPair(await freePort(), AS_TCP);
   await mesh.beside(await ca.identity("orders"), (await tcpService(echoBytes)).port, AS_TCP);
   await web.sees(2);
@@ -137,7 +137,7 @@ test("each port of an instance gets an inbound port [full]", async () => {
   expect(String(await allOf(web.connect().end("x")))).toBe("x");
 });
 
-test("a caller refuses an endpoint with another service's certificate, and sends it nothing [full]", async () => {
+test("a caller rejects an endpoint with another service's certificate, and sends no request [full]", async () => {
   let requestCount = 0;
   const { port } = await aServer((_, response) => response.end(String(++requestCount)));
   const mesh = await aJoinedMesh();
@@ -152,7 +152,7 @@ test("a caller refuses an endpoint with another service's certificate, and sends
   expect(body).toContain(`it is ${idOf("carts")}, and not ${idOf("orders")}`);
 });
 
-test("a caller refuses an endpoint of another CA [full]", async () => {
+test("a caller rejects an endpoint whose certificate is from another CA [full]", async () => {
   const mesh = await aJoinedMesh();
   await mesh.beside(await (await testAuthority()).identity("orders"), (await aServer(echo)).port);
   const web = await mesh.agent(await ca.identity("web"));
@@ -163,7 +163,7 @@ test("a caller refuses an endpoint of another CA [full]", async () => {
   });
 });
 
-test("a refused caller is told why, and the program sees nothing [full]", async () => {
+test("a rejected caller gets a 403 with the reason, and the request never reaches the server [full]", async () => {
   let requestCount = 0;
   const { port } = await aServer((_, response) => response.end(String(++requestCount)));
   const { inbound, identities } = await aPair(port);
@@ -194,7 +194,7 @@ test("a refused caller is told why, and the program sees nothing [full]", async 
 });
 
 test.each(["plaintext", "TLS"])(
-  "a refused caller without a certificate is asked to connect again: %s [full]",
+  "a %s HTTP/2 caller without a certificate gets a 403 and a GOAWAY [full]",
   async (kind) => {
     const { inbound } = await aPair((await aServer(echo)).port);
     const to = { host: "127.0.0.1", port: inbound };
@@ -213,7 +213,7 @@ test.each(["plaintext", "TLS"])(
   },
 );
 
-test("in strict mode no plaintext is sent, unless the service's Access says so [full]", async () => {
+test("a strict caller sends no plaintext unless the service's Access resource is permissive [full]", async () => {
   const mesh = await aJoinedMesh();
   await registered(mesh.address, "old", (await aServer(echo)).port);
   const identity = await ca.identity("web");
@@ -231,7 +231,7 @@ test("in strict mode no plaintext is sent, unless the service's Access says so [
   expect((await web.ask()).status).toBe(200);
 });
 
-test("probes go to the program itself, so they pass in strict mode [full]", async () => {
+test("health probes go directly to the server, so they pass in strict mode [full]", async () => {
   let isHealthy = true;
   const { port } = await aServer((_, response) => response.writeHead(isHealthy ? 200 : 500).end());
   const mesh = await aJoinedMesh();
@@ -248,7 +248,7 @@ test("probes go to the program itself, so they pass in strict mode [full]", asyn
   );
 });
 
-test("an agent does not start for a service that it did not join for, unless the instance has no inbound port [full]", async () => {
+test("an agent fails to start with an instance of a service that it has no identity for, unless inbound is none [full]", async () => {
   const mesh = await aJoinedMesh();
   const identity = await ca.identity("web");
   await expect(mesh.beside(identity, 8080)).rejects.toThrow(

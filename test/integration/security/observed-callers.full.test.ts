@@ -11,7 +11,7 @@ import { testAuthority } from "../../support/security/test-identity.ts";
 
 const ca = await testAuthority();
 
-test("callers are listed before strict mode, and suggested rules allow those with an identity", async () => {
+test("observed callers are listed in permissive mode, and the suggested rules allow the callers that have an identity", async () => {
   const mesh = await aJoinedMesh();
   const { port } = await aServer(echo);
   const identity = await ca.identity("orders");
@@ -52,7 +52,7 @@ test("callers are listed before strict mode, and suggested rules allow those wit
   );
 }, 60_000);
 
-test("an edge is encrypted while its source reaches all endpoints by TLS", async () => {
+test("a traffic edge is reported as encrypted only while its source reaches all endpoints over TLS", async () => {
   const mesh = await aJoinedMesh();
   const { port } = await aServer(echo);
   await mesh.beside(await ca.identity("orders"), port);

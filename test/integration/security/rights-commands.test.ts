@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { aTerminal } from "../../support/programs/commands.ts";
 
-test("a service learns its rights, and gets the one that a refusal asks for", {
+test("a service can query its rights, and applying the grant that a denial suggests gives it the missing right", {
   timeout: 120_000,
 }, async () => {
   const terminal = aTerminal();

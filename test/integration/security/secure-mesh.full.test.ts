@@ -22,7 +22,7 @@ import { writeTokens } from "../../support/security/secure-server.ts";
 
 const test = anyTest.runIf(hasTool("openssl"));
 
-/** Server, agent and command line as processes, with everything on: mutual TLS and tokens. */
+/** Tests the server, the agent and the CLI as real processes, with mutual TLS and tokens enabled. */
 
 const SERVER_TOKEN = "server-0123456789abcdef";
 const APP_TOKEN = "app-0123456789abcdef";
@@ -43,7 +43,7 @@ function start(args: readonly string[], env: Record<string, string> = {}): WeirP
   return weir;
 }
 
-/** The security of a program's own ports. */
+/** Returns the flags that protect a process's own ports with mutual TLS and tokens. */
 function ports(tokenFile: string): string[] {
   const { cert, key } = ca.issue();
   const tls = ["--tls-cert", cert, "--tls-key", key];
@@ -75,7 +75,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-/** One request to a program's TLS port. */
+/** Sends one HTTPS request with a client certificate. */
 function ask(where: string, path: string, headers: Record<string, string>) {
   const { cert, key } = ca.issue();
   const identity = { ca: ca.pem, cert: readFileSync(cert), key: readFileSync(key) };
@@ -93,7 +93,7 @@ function ask(where: string, path: string, headers: Record<string, string>) {
   });
 }
 
-test("the command line gets in with certificate and token, and says what is missing without", async () => {
+test("the CLI connects with a certificate and a token, and names whichever is missing", async () => {
   const tokenFile = writeTokens(join(folder, "ops-token"), SERVER_TOKEN);
   const good = start(["services", ...clientFlags, "--token-file", tokenFile]);
   expect(await good.exited).toBe(0);
@@ -169,7 +169,7 @@ test("an agent registers, watches and relays with certificates and tokens on eve
   await backend.stop();
 });
 
-test("an agent with a wrong token says so and what to do, and does not end", async () => {
+test("an agent with a wrong token logs how to fix it, and keeps running", async () => {
   const { cert, key } = ca.issue();
   const tokenFile = writeTokens(join(folder, "wrong-token"), "wrong-0123456789abcdef");
   const tls = ["--control-plane-tls-ca", ca.path, "--control-plane-tls-cert", cert];
@@ -180,7 +180,7 @@ test("an agent with a wrong token says so and what to do, and does not end", asy
   expect(agent.stderr).not.toContain("wrong-0123456789abcdef");
 });
 
-test("a command behind an agent starts although the agent's own ports ask for everything", async () => {
+test("an agent starts its wrapped command even when its own ports require mutual TLS and a token", async () => {
   const tokenFile = writeTokens(join(folder, "own-tokens"), APP_TOKEN);
   const own = [...ANY_PORT, ...ports(tokenFile), "--state-dir", join(folder, "agent-2")];
   const print = "console.log(process.env.WEIR_AGENT)";
@@ -189,14 +189,14 @@ test("a command behind an agent starts although the agent's own ports ask for ev
   expect(await agent.exited).toBe(0);
 });
 
-describe("a program with security that cannot work says why and does not start", () => {
+describe("startup with invalid security settings", () => {
   test.each([
     [["--tls-cert", "a.crt"], "give both --tls-cert FILE and --tls-key FILE"],
     [["--tls-client-ca", "a.crt"], "which needs --tls-cert and --tls-key"],
     [["--tls-cert", "a.crt", "--tls-key", "a.key"], "cannot use a.crt: there is no such file"],
     [["--token-file", "no-tokens"], "cannot use no-tokens: there is no such file"],
     [["--admin", "0.0.0.0:0"], "admin: 0.0.0.0:0 would accept plaintext from other machines"],
-  ])("%j", async (flags, why) => {
+  ])("the server and the agent fail to start with %j, and explain why", async (flags, why) => {
     for (const program of ["server", "agent"]) {
       const weir = start([program, ...ANY_PORT, ...flags]);
       expect(await weir.exited).not.toBe(0);
@@ -204,7 +204,7 @@ describe("a program with security that cannot work says why and does not start",
     }
   });
 
-  test("a token that would cross a network in plaintext", async () => {
+  test("an agent fails to start if its token would cross a network in plaintext", async () => {
     const tokenFile = writeTokens(join(folder, "far-token"), SERVER_TOKEN);
     const far = ["--control-plane", "192.0.2.1:7400", "--control-plane-token-file", tokenFile];
     const agent = start(["agent", ...ANY_PORT, ...far]);

@@ -7,7 +7,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import { aSecureServer } from "../../support/security/secure-server.ts";
 
-/** What strangers send to a TLS port ends their connection and nothing else. */
+/** Tests that invalid bytes on a TLS port close only the sender's connection. */
 let ca: TestCa;
 let addresses: readonly string[];
 
@@ -21,7 +21,7 @@ beforeEach(async () => {
 
 const portOf = (address: string): number => Number(address.split(":")[1]);
 
-/** Resolves when the other side ends the connection. */
+/** Sends `bytes`, and resolves when the server closes the connection. */
 function send(address: string, bytes: Buffer | string): Promise<void> {
   return new Promise((resolve) => {
     const socket = connectTcp(portOf(address), "127.0.0.1", () => socket.write(bytes));
@@ -48,7 +48,7 @@ test.each([
   ["a plaintext HTTP/2 preface", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\u0004\0\0\0\0\0"],
   ["random bytes", randomBytes(4_096)],
   ["a record of a handshake that is none", Buffer.from([0x16, 0x03, 0x01, 0x00, 0x04, 9, 9, 9, 9])],
-])("%s", async (_what, bytes) => {
+])("a TLS port closes the connection on %s, and keeps serving", async (_what, bytes) => {
   for (const address of addresses) {
     await send(address, bytes);
     expect(await handshake(address)).toBe(true);

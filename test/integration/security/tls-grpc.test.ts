@@ -27,7 +27,7 @@ beforeEach(() => {
 const accessOf = (settings: ControlPlaneAccessSettings) =>
   controlPlaneAccess(settings, systemClock, quietLog);
 
-/** Lists the services: works when the connection does. */
+/** Tests the connection by listing the services. Returns their number. */
 async function list(address: string, settings: ControlPlaneAccessSettings): Promise<number> {
   const api = connectApi(address, accessOf(settings));
   try {
@@ -40,7 +40,7 @@ async function list(address: string, settings: ControlPlaneAccessSettings): Prom
 const serve = (pair: PairFiles, clientCa?: string): Promise<SecureServer> =>
   aSecureServer({ tls: { ...pair, clientCa } });
 
-/** How a Watch stream that cannot be opened ends. */
+/** Opens a Watch stream that is expected to fail, and resolves with how the stream ended. */
 function watchEnd(address: string, settings: ControlPlaneAccessSettings): Promise<StreamEnd> {
   return new Promise((resolve) => {
     const hello = {
@@ -61,21 +61,21 @@ function watchEnd(address: string, settings: ControlPlaneAccessSettings): Promis
 }
 
 describe("a server's certificate", () => {
-  test("that its CA signed is believed, by address and by name", async () => {
+  test("a client accepts a server certificate from its CA, by address and by host name", async () => {
     const { address } = await serve(ca.issue());
     expect(await list(address, { ca: ca.path })).toBe(0);
     const byName = address.replace("127.0.0.1", "localhost");
     expect(await list(byName, { ca: ca.path })).toBe(0);
   });
 
-  test("of another CA is not, and the message names the file that was trusted", async () => {
+  test("a client rejects a server certificate from another CA, and names the CA file that it trusts", async () => {
     const { address } = await serve(new TestCa(folder, "other").issue());
     await expect(list(address, { ca: ca.path })).rejects.toThrow(
       `the certificate of ${address} is not signed by ${ca.path}`,
     );
   });
 
-  test("for another host is not, unless its name is expected", async () => {
+  test("a client rejects a server certificate for another host, unless serverName matches", async () => {
     const { address } = await serve(ca.issue({ names: "DNS:weir.example" }));
     await expect(list(address, { ca: ca.path })).rejects.toThrow(
       'is not for "127.0.0.1" but for DNS:weir.example; connect by one of its names, or say which one to expect with --server-name',
@@ -83,13 +83,13 @@ describe("a server's certificate", () => {
     expect(await list(address, { ca: ca.path, serverName: "weir.example" })).toBe(0);
   });
 
-  test("that expired starts no server", async () => {
+  test("a server does not start with an expired certificate", async () => {
     await expect(serve(ca.issue({ days: -1 }))).rejects.toThrow(
       /\.crt: .* expired on .*; renew it/,
     );
   });
 
-  test("that expired while it was in use is not believed, and the message says since when", async () => {
+  test("a client rejects an expired server certificate, and reports the expiry date", async () => {
     const expired = ca.issue({ days: -1 });
     const server = createSecureServer({
       cert: readFileSync(expired.cert),
@@ -103,7 +103,7 @@ describe("a server's certificate", () => {
     );
   });
 
-  test("is asked for by no plaintext client, who is told so [full]", async () => {
+  test("a plaintext client of a TLS port gets an error that explains the mismatch [full]", async () => {
     const { address } = await serve(ca.issue());
     await expect(list(address, {})).rejects.toThrow(
       `${address} uses TLS, but this client uses plaintext; name the CA`,
@@ -113,14 +113,14 @@ describe("a server's certificate", () => {
     );
   });
 
-  test("is not there on a plaintext port, and the message says so", async () => {
+  test("a TLS client of a plaintext port gets an error that explains the mismatch", async () => {
     const { address } = await aSecureServer({});
     const message = `${address} uses plaintext, but this client uses TLS`;
     await expect(list(address, { ca: ca.path })).rejects.toThrow(message);
     expect((await watchEnd(address, { ca: ca.path })).message).toContain(message);
   });
 
-  test("is no matter where nobody listens", async () => {
+  test("a TLS client of a closed port reports a refused connection", async () => {
     const { address, stop } = await serve(ca.issue());
     await stop();
     await expect(list(address, { ca: ca.path })).rejects.toThrow("connection refused");
@@ -128,7 +128,7 @@ describe("a server's certificate", () => {
 });
 
 describe("client certificates", () => {
-  test("name who calls: by URI, else DNS name, else common name", async () => {
+  test("a client certificate names its caller by URI, else by DNS name, else by common name", async () => {
     const server = await serve(ca.issue(), ca.path);
     const names = ["DNS:x.example,URI:spiffe://weir/a", "DNS:b.example", "IP:127.0.0.1"];
     for (const [i, san] of names.entries()) {
@@ -142,7 +142,7 @@ describe("client certificates", () => {
     ]);
   });
 
-  test("are needed where the server asks for them", async () => {
+  test("a server with a client CA requires a client certificate", async () => {
     const { address, principals } = await serve(ca.issue(), ca.path);
     await expect(list(address, { ca: ca.path })).rejects.toThrow(
       `${address} asks for a client certificate; give one with --cert FILE and --key FILE`,
@@ -151,7 +151,7 @@ describe("client certificates", () => {
     expect(principals).toEqual([]);
   });
 
-  test("of another CA are refused, and the message says what to compare", async () => {
+  test("a server rejects a client certificate from another CA, with an explanatory error", async () => {
     const { address, principals } = await serve(ca.issue(), ca.path);
     const foreign = new TestCa(folder, "other").issue();
     await expect(list(address, { ca: ca.path, ...foreign })).rejects.toThrow(
@@ -160,18 +160,18 @@ describe("client certificates", () => {
     expect(principals).toEqual([]);
   });
 
-  test("are not needed where the server does not ask [full]", async () => {
+  test("a server without a client CA ignores client certificates [full]", async () => {
     const { address } = await serve(ca.issue());
     expect(await list(address, { ca: ca.path, ...ca.issue() })).toBe(0);
   });
 
-  test("need their key", () => {
+  test("a client certificate without its key is a configuration error", () => {
     const { cert } = ca.issue();
     expect(() => accessOf({ ca: ca.path, cert })).toThrow("give both --cert FILE and --key FILE");
   });
 });
 
-test("an attach session gets in by certificate, and a replaced one is used by the next session", async () => {
+test("an attach session authenticates with a client certificate", async () => {
   const server = await serve(ca.issue(), ca.path);
   const source = grpcAttachSource(accessOf({ ca: ca.path, ...ca.issue() }));
   const welcome = await new Promise((resolve, reject) => {

@@ -17,10 +17,10 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type PairFiles, TestCa } from "../../support/security/certificates.ts";
 import { aSecureServer, type SecureServer } from "../../support/security/secure-server.ts";
 
-/** Only ends a hang: a hundred handshakes take as long as the machine likes. */
+/** A generous timeout that only guards against hangs: a hundred handshakes can be slow on a busy machine. */
 const NOTICED_WITHIN_MS = 90_000;
 
-/** New connections at a time: enough that some are in every moment of a swap. */
+/** The number of concurrent connection loops: enough to have handshakes in progress throughout a certificate swap. */
 const PARALLEL = 4;
 
 let ca: TestCa;
@@ -38,7 +38,10 @@ function put({ cert, key }: PairFiles): void {
   copyFileSync(key, live.key);
 }
 
-/** A connection of its own. @returns the serial number that the server showed. */
+/**
+ * Opens a new TLS connection.
+ * @returns the serial number of the server's certificate
+ */
 function newConnection(address: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const [host = "", port = ""] = address.split(":");
@@ -52,7 +55,7 @@ function newConnection(address: string): Promise<string> {
   });
 }
 
-/** Connects without a pause until told to stop. */
+/** Opens connections continuously until `stop` is called. */
 function connecting(address: string) {
   let isStopped = false;
   const failures: unknown[] = [];
@@ -77,7 +80,7 @@ function connecting(address: string) {
   };
 }
 
-/** A Watch stream that stands. */
+/** Opens a Watch stream and keeps it open. `ends` records whether the stream has ended. */
 async function openStream({ address }: SecureServer) {
   const ends: StreamEnd[] = [];
   const access = controlPlaneAccess({ ca: ca.path }, systemClock, quietLog);
@@ -101,7 +104,7 @@ async function openStream({ address }: SecureServer) {
   return { ends };
 }
 
-test("a swap, half done for a while, refuses none of hundreds of connections and ends no stream [full]", async () => {
+test("a half-finished certificate swap rejects no connection and ends no stream [full]", async () => {
   const server = await aSecureServer({ tls: live });
   const stream = await openStream(server);
   const clients = connecting(server.address);
@@ -112,7 +115,7 @@ test("a swap, half done for a while, refuses none of hundreds of connections and
   const next = ca.issue();
   const before = await newConnection(server.address);
   copyFileSync(next.cert, live.cert);
-  // The certificate is there and its key is not: looks that see this keep the pair that was good.
+  // The new certificate is in place but its key is not, so a reload keeps the previous pair.
   expect(() => server.security.reload()).toThrow("does not belong to the certificate");
   expect(await newConnection(server.address)).toBe(before);
   rmSync(live.key);
@@ -142,7 +145,7 @@ test("a swap, half done for a while, refuses none of hundreds of connections and
   expect(after).toBe(await newConnection(server.address));
 });
 
-test("an HTTP port serves the new certificate too, and never a broken one", async () => {
+test("an HTTP port serves a reloaded certificate, and keeps the previous one if the new file is invalid", async () => {
   const server = await aSecureServer({ tls: live });
   const pages = { "/healthz": () => ({ status: 200, body: "ok\n" }) };
   const admin = await startAdmin("127.0.0.1:0", pages, { security: server.security });
@@ -159,7 +162,7 @@ test("an HTTP port serves the new certificate too, and never a broken one", asyn
   expect(clients.failures).toEqual([]);
 });
 
-test("a CA that is rolled over lets clients of both in while both are in the bundle", async () => {
+test("during a CA rollover, clients of both CAs are accepted while both CAs are in the bundle", async () => {
   const folder = scratchFolder();
   const bundle = join(folder, "clients.crt");
   const next = new TestCa(folder, "next");

@@ -62,7 +62,7 @@ async function list(address: string, settings: ControlPlaneAccessSettings): Prom
   }
 }
 
-/** What a call by hand ends with. */
+/** Makes a call with the given authorization headers, and resolves with its error. */
 function rawCall({ address }: SecureServer, ...headers: readonly string[]): Promise<ServiceError> {
   const metadata = new Metadata();
   for (const header of headers) metadata.add("authorization", header);
@@ -76,13 +76,13 @@ function rawCall({ address }: SecureServer, ...headers: readonly string[]): Prom
 }
 
 describe("the gRPC port", () => {
-  test("knows who calls by the token's name", async () => {
+  test("the gRPC port identifies a caller by its token's name", async () => {
     const server = await aSecureServer({ tokenFile });
     expect(await list(server.address, { token: OLD })).toBe(0);
     expect(server.principals[0]?.name).toBe("web");
   });
 
-  test("refuses who shows none, or a wrong one, with what to do and never the token", async () => {
+  test("the gRPC port rejects a missing or wrong token with instructions, without echoing the token", async () => {
     const server = await aSecureServer({ tokenFile });
     await expect(list(server.address, {})).rejects.toMatchObject({
       code: "UNAUTHENTICATED",
@@ -102,12 +102,12 @@ describe("the gRPC port", () => {
     ["another scheme", [`Basic ${OLD}`]],
     ["no scheme", [OLD]],
     ["an empty one", ["Bearer "]],
-  ])("refuses %s", async (_what, headers) => {
+  ])("the gRPC port rejects a malformed authorization header: %s", async (_what, headers) => {
     const server = await aSecureServer({ tokenFile });
     expect((await rawCall(server, ...headers)).code).toBe(status.UNAUTHENTICATED);
   });
 
-  test("answers health to everybody, and reflection only to who has a token", async () => {
+  test("gRPC health checks need no token, but reflection does", async () => {
     const { address } = await aSecureServer({ tokenFile });
     const health = connectForTest(HealthClient, address);
     const answer = await new Promise((resolve, reject) => {
@@ -125,7 +125,7 @@ describe("the gRPC port", () => {
     expect((await ended).code).toBe(status.UNAUTHENTICATED);
   });
 
-  test("follows a rotation: an overlap, then only the new token", async () => {
+  test("token rotation accepts both tokens during the overlap, and then only the new token", async () => {
     const server = await aSecureServer({ tokenFile });
     const accepted = async () => {
       const outcomes = [OLD, NEW].map((token) =>
@@ -165,7 +165,7 @@ describe("the gRPC port", () => {
       details: expect.stringContaining("was removed from the control plane's --token-file"),
     };
 
-    test.each(["attach", "watch"] as const)("ends its %s streams, and says why", async (method) => {
+    test.each(["attach", "watch"] as const)("removing a token ends its %s streams with an explanation", async (method) => {
       const stream = (
         method === "attach"
           ? connectForTest(RegistryServiceClient, server.address).attach(metadata)
@@ -180,7 +180,7 @@ describe("the gRPC port", () => {
       expect(await ended).toMatchObject(revoked);
     });
 
-    test("ends its calls that wait", async () => {
+    test("removing a token ends its pending calls", async () => {
       const client = connectForTest(RegistryServiceClient, server.address);
       const instance = anInstance({ id: "a" });
       const { address } = server;
@@ -203,12 +203,12 @@ describe("the gRPC port", () => {
       expect(await ended).toMatchObject(revoked);
     });
 
-    test("refuses its calls whose message is still on the way", async () => {
+    test("removing a token rejects its calls whose request is still being sent", async () => {
       const { path, requestSerialize, responseDeserialize } = RegistryServiceService.listServices;
       const client = connectForTest(RegistryServiceClient, server.address);
       let call: ClientWritableStream<ListServicesRequest> | undefined;
       const ended = new Promise((resolve) => {
-        // A call that may still send is like one with a slow body.
+        // An unfinished client stream simulates a slow request body.
         call = client.makeClientStreamRequest(
           path,
           requestSerialize,
@@ -227,7 +227,7 @@ describe("the gRPC port", () => {
     });
   });
 
-  test("asks for the token beside the client's own file, which is read for each call", async () => {
+  test("a client re-reads its token file for each call", async () => {
     const server = await aSecureServer({ tokenFile });
     const own = writeTokens(join(scratchFolder(), "token"), WRONG);
     const access = controlPlaneAccess({ tokenFile: own }, systemClock, quietLog);
@@ -241,7 +241,7 @@ describe("the gRPC port", () => {
   });
 });
 
-test("a token leaves this machine in plaintext only when that is said to be fine", async () => {
+test("a token is sent to a remote host in plaintext only with the insecure option", async () => {
   const far = "192.0.2.1:7400";
   await expect(list(far, { token: OLD })).rejects.toThrow(
     `the token was not sent: ${far} is beyond this machine and the connection is plaintext`,
@@ -262,11 +262,11 @@ describe("the admin port", () => {
     return await ask({ port }, { path, headers: { host: "localhost", ...headers } });
   }
 
-  test.each(["/healthz", "/readyz?verbose"])("%s is for everybody", async (path) => {
+  test.each(["/healthz", "/readyz?verbose"])("%s on the admin port needs no token", async (path) => {
     expect((await get(path)).status).toBe(200);
   });
 
-  test("everything else is for who has a token", async () => {
+  test("admin pages other than the probes require a token", async () => {
     const refused = await get("/metrics");
     expect(refused.status).toBe(401);
     expect(refused.headers["www-authenticate"]).toContain("Bearer");
@@ -275,7 +275,7 @@ describe("the admin port", () => {
     expect((await get("/metrics", { authorization: `Bearer ${OLD}` })).body).toBe("up 1\n");
   });
 
-  test("a page that waits ends when its caller's token is removed", async () => {
+  test("a long-polling admin request ends when its token is removed", async () => {
     let changed = (): void => undefined;
     let names: Record<string, string> = { [OLD]: "web" };
     const replaced = {
@@ -301,7 +301,7 @@ describe("the admin port", () => {
     expect(answer.body).toContain("was removed from this program's --token-file");
   });
 
-  test("a path that is no URL is answered like any other", async () => {
+  test("the admin port responds to the invalid URL path // with 404", async () => {
     expect((await get("//", { authorization: `Bearer ${OLD}` })).status).toBe(404);
   });
 });

@@ -42,7 +42,7 @@ test("each identity has a private folder whose files follow renewals and new roo
   expect(statSync(cart("api.sock")).mode & 0o777).toBe(0o660);
 });
 
-test("the Workload API gives the socket's identity only, and pushes renewals", async () => {
+test("the Workload API serves only the socket's own identity, and pushes renewals", async () => {
   const { identity, renew, cart } = await open();
   const client = connectForTest(SpiffeWorkloadAPIClient, `unix://${cart("api.sock")}`);
   const [refusal] = await once(client.fetchX509Svid({}), "error");
@@ -59,7 +59,7 @@ test("the Workload API gives the socket's identity only, and pushes renewals", a
   expect((await responses.next()).value?.[0].svids[0].x509Svid.indexOf(raw)).toBe(0);
 });
 
-test("SDS pushes renewals, and refuses the name of another identity", async () => {
+test("SDS pushes renewals, and rejects a request for another identity", async () => {
   const { identity, renew, cart } = await open();
   const client = connectForTest(SecretDiscoveryServiceClient, `unix://${cart("api.sock")}`);
   const stream = client.streamSecrets();
@@ -84,7 +84,7 @@ test("SDS pushes renewals, and refuses the name of another identity", async () =
   await expect(next()).rejects.toThrow(`this socket has default (${CART})`);
 });
 
-/** Tells each client its own name and the client's. */
+/** Starts a TLS server with the identity `id`, which sends each client both sides' identities. */
 async function aServer(id: string) {
   const { cert, key } = await authority.svid(id);
   const errors: string[] = [];
@@ -99,7 +99,7 @@ async function aServer(id: string) {
   return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, errors };
 }
 
-test("xDS is relayed as the socket's identity to a replica only, and a stop is no goodbye", async () => {
+test("the xDS socket relays under its own identity, only to replicas, and resets the connections on stop", async () => {
   const impostor = await aServer("spiffe://weir/ns/default/svc/web");
   const replica = await aServer("spiffe://weir/replica/a");
   const { cart, stop } = await open([impostor.address, replica.address]);
@@ -111,7 +111,7 @@ test("xDS is relayed as the socket's identity to a replica only, and a stop is n
   await waitUntil(() => expect(replica.errors).toEqual(["ECONNRESET", "ECONNRESET"]));
 });
 
-test("an agent takes the sockets over from one that is still stopping", async () => {
+test("an agent takes over the sockets from a previous agent that is still stopping", async () => {
   const former = await open();
   const { cart } = await open([(await aServer("spiffe://weir/replica/a")).address], former.root);
   former.stop();
@@ -119,6 +119,6 @@ test("an agent takes the sockets over from one that is still stopping", async ()
   expect(String(text)).toContain(CART);
 });
 
-test("a path that is too long for a socket is refused", async () => {
+test("a folder path that is too long for a unix socket is rejected", async () => {
   await expect(open([], join(scratchFolder(), "x".repeat(100)))).rejects.toThrow("shorter");
 });

@@ -21,7 +21,7 @@ afterAll(async () => {
   await server.stop();
 });
 
-/** A unary call whose request bytes are whatever a test wants. */
+/** Makes a unary call with arbitrary request bytes. */
 function send(method: string, bytes: Buffer): Promise<ServiceError | undefined> {
   return new Promise((resolve) => {
     raw.makeUnaryRequest(
@@ -35,7 +35,7 @@ function send(method: string, bytes: Buffer): Promise<ServiceError | undefined> 
   });
 }
 
-/** Whatever a test did, the next honest caller is served. */
+/** Returns whether the server still answers a valid request. */
 async function isWell(): Promise<boolean> {
   const client = new RegistryServiceClient(server.grpcAddress, credentials.createInsecure());
   const error = await new Promise<ServiceError | null>((resolve) => {
@@ -49,7 +49,7 @@ async function isWell(): Promise<boolean> {
   return error === null;
 }
 
-describe("bytes that are no gRPC", () => {
+describe("non-gRPC bytes", () => {
   test.each([
     { what: "HTTP/1.1", bytes: Buffer.from("GET / HTTP/1.1\r\nHost: a\r\n\r\n") },
     {
@@ -64,7 +64,7 @@ describe("bytes that are no gRPC", () => {
         "latin1",
       ),
     },
-  ])("$what ends that connection and nothing else", async ({ bytes }) => {
+  ])("sending $what to the gRPC port closes only that connection", async ({ bytes }) => {
     const [host, port] = server.grpcAddress.split(":");
     const socket = connect(Number(port), host);
     socket.on("error", () => undefined);
@@ -76,7 +76,7 @@ describe("bytes that are no gRPC", () => {
   });
 });
 
-describe("messages that are no registrations", () => {
+describe("invalid Register messages", () => {
   const nested = Buffer.alloc(20_000, 0x0b);
   test.each([
     { what: "a truncated message", bytes: Buffer.from("0aff", "hex"), code: status.INTERNAL },
@@ -87,13 +87,13 @@ describe("messages that are no registrations", () => {
       code: status.RESOURCE_EXHAUSTED,
     },
     { what: "nothing", bytes: Buffer.alloc(0), code: status.INVALID_ARGUMENT },
-  ])("$what is refused, and the server stays well", async ({ bytes, code }) => {
+  ])("a Register request that contains $what is rejected, and the server keeps working", async ({ bytes, code }) => {
     expect((await send("Register", bytes))?.code).toBe(code);
     expect(await isWell()).toBe(true);
   });
 });
 
-describe("values that nobody should register", () => {
+describe("invalid registration values", () => {
   const good = {
     namespace: "default",
     service: "orders",
@@ -129,7 +129,7 @@ describe("values that nobody should register", () => {
       with: { address: { target: { $case: "ip" as const, value: "169.254.0.300" } } },
       field: "instance.address.ip",
     },
-  ])("$field names itself", async ({ with: bad, field }) => {
+  ])("the error for an invalid $field names the field", async ({ with: bad, field }) => {
     const request = RegisterRequest.encode({
       instance: { ...good, ...bad },
       serviceDefaults: undefined,
@@ -147,7 +147,7 @@ describe("the admin port", () => {
   const get = async (path: string, init?: RequestInit): Promise<Response> =>
     fetch(`http://${server.adminAddress}${path}`, init);
 
-  test("answers what it has, and lists it otherwise", async () => {
+  test("the admin port serves known paths, and lists them in its 404 response", async () => {
     expect((await get("/readyz")).status).toBe(200);
     const lost = await get("/../../etc/passwd");
     expect(lost.status).toBe(404);
@@ -155,7 +155,7 @@ describe("the admin port", () => {
     expect((await get("/services", { method: "POST" })).status).toBe(405);
   });
 
-  test("refuses a Host that a web page rebound to this machine", async () => {
+  test("the admin port rejects a foreign Host header, to prevent DNS rebinding", async () => {
     const [host, port] = server.adminAddress.split(":");
     const socket = connect(Number(port), host);
     socket.write("GET /instances HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n");

@@ -13,10 +13,13 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import { aSecureServer } from "../../support/security/secure-server.ts";
 
-/** Most of them come in one turn of the event loop, and have spoken before they are let in. */
+/** The number of simultaneous connections. Most arrive in one event loop turn, and send data before being admitted. */
 const AT_ONCE = 2 * MAX_OPENED_A_TURN;
 
-/** Opens a stream on a connection of its own. @returns how it was answered */
+/**
+ * Opens a Watch stream on a new connection.
+ * @returns "welcome", or the message with which the stream ended
+ */
 function open(source: WatchSource, address: string, agentId: string): Promise<string> {
   const hello = { agentId, isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };
   return new Promise((resolve) => {
@@ -31,7 +34,7 @@ function open(source: WatchSource, address: string, agentId: string): Promise<st
   });
 }
 
-/** @returns the different answers */
+/** Opens `AT_ONCE` streams concurrently, and returns the set of their outcomes. */
 async function openAll(
   address: string,
   settings: ControlPlaneAccessSettings,
@@ -41,12 +44,13 @@ async function openAll(
   return new Set(await Promise.all(opened));
 }
 
-/** The first byte of a TLS connection. */
+/** The first byte of a TLS connection: the record type of a handshake. */
 const HANDSHAKE = 0x16;
 
 /**
- * Takes connections, and ends each as told. @returns how a stream to it ended, and how often its client came to find
- * out why, by a TLS handshake. Other connections do not count: grpc-js repeats its own on a slow machine.
+ * Opens a stream to a server that closes each connection with `end`.
+ * @returns the stream's error message, and the number of diagnostic TLS handshakes by the client. Other connections are
+ * not counted, because grpc-js retries on a slow machine.
  */
 async function tryOnce(
   end: (socket: Socket) => void,
@@ -66,18 +70,18 @@ async function tryOnce(
   return { message, diagnoses };
 }
 
-test("many connections at once are all answered", async () => {
+test("the server serves all connections of a burst", async () => {
   const { address } = await aSecureServer({});
   expect(await openAll(address, {})).toEqual(new Set(["welcome"]));
 });
 
-test("so are many with TLS", async () => {
+test("the server serves all connections of a burst over TLS", async () => {
   const ca = new TestCa(scratchFolder());
   const { address } = await aSecureServer({ tls: ca.issue() });
   expect(await openAll(address, { ca: ca.path })).toEqual(new Set(["welcome"]));
 });
 
-test("who breaks off while waiting hinders nobody", async () => {
+test("clients that reset while waiting for admission do not block other clients", async () => {
   const { address } = await aSecureServer({});
   const port = Number(address.slice(address.lastIndexOf(":") + 1));
   for (let i = 0; i < AT_ONCE; i++) {
@@ -86,13 +90,13 @@ test("who breaks off while waiting hinders nobody", async () => {
   expect(await openAll(address, {})).toEqual(new Set(["welcome"]));
 });
 
-test("who was cut off does not come a second time to find out why", async () => {
+test("a client whose connection is reset makes no diagnostic connection", async () => {
   const { message, diagnoses } = await tryOnce((socket) => socket.resetAndDestroy());
   expect(message).toContain("ECONNRESET");
   expect(diagnoses).toBe(0);
 });
 
-test("who was not understood does", async () => {
+test("a client whose connection is closed without a response makes one diagnostic connection", async () => {
   const { diagnoses } = await tryOnce((socket) => socket.end());
   expect(diagnoses).toBe(1);
 });

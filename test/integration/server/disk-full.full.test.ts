@@ -29,7 +29,7 @@ async function idsAt(at: readonly string[]): Promise<string[]> {
 }
 
 test.skipIf(!canMount())(
-  "a server whose disk is full serves on, says so, damages nothing, and goes on when there is room",
+  "a server with a full disk keeps serving, reports the problem, keeps its state intact, and recovers",
   async () => {
     const disk = join(scratchFolder(), "disk");
     const small = new SmallDisk(disk);
@@ -51,7 +51,7 @@ test.skipIf(!canMount())(
     await register("a", "8081");
     await register("b", "8082");
     expect((await weir("evict", "orders", "b", ...at)).code).toBe(0);
-    // The journal's last page has room for a few entries even on a full disk: the next one needs a page of its own.
+    // The journal's last page has room for a few entries even on a full disk, so wait until a new page is needed.
     await waitUntil("a snapshot has all of the journal", () =>
       readdirSync(stateDir).every((name) => !name.startsWith("journal-")),
     );
@@ -70,7 +70,7 @@ test.skipIf(!canMount())(
       const { code, said } = await weir("health", ...at);
       return code !== 0 && /disk is full/.test(said);
     });
-    // Done here, and not promised: a restart could have brought it back.
+    // The eviction took effect in memory, but was reported as failed because a restart could have undone it.
     expect(await idsAt(at)).toEqual(["c"]);
     expect(process.child.exitCode).toBeNull();
 

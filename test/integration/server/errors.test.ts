@@ -42,7 +42,6 @@ type Open = (
 
 const idle: Open = () => ({ message: () => undefined });
 
-/** A promise that somebody else resolves. */
 function deferred(): { promise: Promise<void>; resolve: () => void } {
   let resolve: () => void = () => undefined;
   const promise = new Promise<void>((done) => {
@@ -51,7 +50,7 @@ function deferred(): { promise: Promise<void>; resolve: () => void } {
   return { promise, resolve };
 }
 
-/** A server with these handlers, a client of it, and what the operator was told. */
+/** Starts a server with these handlers. Returns a client, and the unexpected errors that the server reported. */
 async function start(resolve: Resolve, open: Open = idle) {
   const unexpected: string[] = [];
   const tell = (error: unknown, path: string) => unexpected.push(`${path}: ${error}`);
@@ -100,7 +99,7 @@ test.each<{ what: string; resolve: Resolve }>([
       throw "password=hunter2 \ud800";
     },
   },
-])("$what ends the call only, tells the operator and nobody else", async ({ resolve }) => {
+])("$what in a handler fails only that call, and the error text is logged but not sent to the client", async ({ resolve }) => {
   const { client, unexpected } = await start(resolve);
   const failed = call(client);
   await expect(failed).rejects.toMatchObject({ code: "INTERNAL" });
@@ -111,12 +110,12 @@ test.each<{ what: string; resolve: Resolve }>([
   await expect(call(client)).rejects.toMatchObject({ code: "INTERNAL" });
 });
 
-test("half a character in a rejected error's text does not end the process", async () => {
+test("a lone surrogate in an error message does not crash the process", async () => {
   const { client } = await start(() => Promise.reject(new MeshError("SUPERSEDED", "by \ud83d")));
   await expect(call(client)).rejects.toMatchObject({ code: "SUPERSEDED", message: "by \ufffd" });
 });
 
-test("a caller is known by its address, and its cancellation is a signal", async () => {
+test("a handler receives the caller's address, and an abort signal on cancellation", async () => {
   let aborted: Promise<unknown> | undefined;
   let peer = "";
   const started = deferred();
@@ -133,14 +132,14 @@ test("a caller is known by its address, and its cancellation is a signal", async
   expect(peer).toMatch(/^anonymous 127\.0\.0\.1:\d+$/);
 });
 
-test("a plain answer arrives, from a value and from a promise", async () => {
+test("a unary handler may return a value or a promise", async () => {
   const plain = await start(() => RESPONSE);
   expect(await call(plain.client)).toMatchObject({ epoch: 1n, version: 2n });
   const promised = await start(() => Promise.resolve(RESPONSE));
   expect(await call(promised.client)).toMatchObject({ epoch: 1n, version: 2n });
 });
 
-/** Opens a stream, says something, and waits for how it ends. */
+/** Opens a Watch stream, sends a heartbeat, and resolves with the messages and any error when the stream ends. */
 async function watchUntilEnd(client: DiscoveryServiceClient) {
   const messages: WatchResponse[] = [];
   const stream = client.watch();
@@ -194,7 +193,7 @@ test.each<{ what: string; open: Open; code: string }>([
     }),
     code: "PROTOCOL_VIOLATION",
   },
-])("when $what, the stream ends with $code and the server goes on", async ({ open, code }) => {
+])("when $what, the stream ends with $code and the server keeps running", async ({ open, code }) => {
   const { client, unexpected } = await start(() => RESPONSE, open);
   const { error } = await watchUntilEnd(client);
   expect(error?.code).toBe(code);
@@ -203,7 +202,7 @@ test.each<{ what: string; open: Open; code: string }>([
   expect(await call(client)).toMatchObject({ epoch: 1n });
 });
 
-test("what was written before the failure arrives, and what is written after it does not", async () => {
+test("messages written before a stream fails are delivered, and later writes are dropped", async () => {
   const { client } = await start(
     () => RESPONSE,
     (stream) => ({
@@ -225,7 +224,7 @@ test.each<{ what: string; act: (stream: OutgoingStream<WatchResponse>) => void }
   { what: "the server ends it", act: (stream) => stream.end() },
   { what: "the server fails it", act: (stream) => stream.fail(new MeshError("DRAINING", "x")) },
   { what: "the client cancels it", act: () => undefined },
-])("a listener hears once that its stream closed when $what", async ({ what, act }) => {
+])("a stream listener's closed callback runs exactly once when $what", async ({ what, act }) => {
   const closed = deferred();
   let count = 0;
   const { client } = await start(
@@ -247,12 +246,12 @@ test.each<{ what: string; act: (stream: OutgoingStream<WatchResponse>) => void }
   await once(stream, "data");
   if (what.startsWith("the client")) stream.cancel();
   await closed.promise;
-  // One more round trip on the same connection: a second call would have come before it.
+  // A second `closed` callback would arrive before this extra round trip on the same connection completes.
   await call(client);
   expect(count).toBe(1);
 });
 
-test("a stream that the client half-closes ends in order, unless the listener wants it", async () => {
+test("a stream that the client half-closes ends normally, unless the listener handles halfClosed", async () => {
   const plain = await start(() => RESPONSE);
   const stream = plain.client.watch();
   stream.resume();

@@ -3,7 +3,7 @@ import type { RegistrationId, ServiceKey } from "../../../src/core/model/names.t
 import { aControlPlane, anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 
-/** Whole fleets that come, go, or cannot make up their minds, at one replica on a clock moved by hand. */
+/** Tests mass registration, deregistration and flapping on one replica with a fake clock. */
 
 function lease(id: string, service = "orders") {
   return {
@@ -13,7 +13,7 @@ function lease(id: string, service = "orders") {
   };
 }
 
-test("sixty of a hundred that say goodbye within a minute are believed at once", async () => {
+test("sixty of a hundred instances that deregister within a minute are all removed immediately", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   clock.advance(10);
@@ -35,7 +35,7 @@ test("sixty of a hundred that say goodbye within a minute are believed at once",
   expect(plane.admin.status()).toMatchObject({ instanceCount: 40, frozen: [] });
 });
 
-test("of an instance that comes and goes ten times a second each goodbye is told", async () => {
+test("watchers are notified of every deregistration of an instance that flaps ten times a second", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   const agent = new TestAgent(plane, "agent-1").watch();
@@ -54,7 +54,7 @@ test("of an instance that comes and goes ten times a second each goodbye is told
   expect(plane.admin.status().instanceCount).toBe(0);
 });
 
-test("an agent that subscribes and leaves ten thousand times leaves nothing behind", () => {
+test("an agent that subscribes and unsubscribes ten thousand times leaks no subscription", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   clock.advance(10);

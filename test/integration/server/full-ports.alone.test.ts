@@ -14,7 +14,10 @@ async function aMesh() {
   return mesh;
 }
 
-/** Opens connections that each send `bytes`. @returns what they have received so far */
+/**
+ * Opens `count` connections that each send `bytes`.
+ * @returns an array that collects the data they receive
+ */
 async function crowd(address: string, count: number, bytes: string): Promise<string[]> {
   const sockets: Socket[] = [];
   const received: string[] = [];
@@ -31,7 +34,7 @@ async function crowd(address: string, count: number, bytes: string): Promise<str
   return received;
 }
 
-test("followers beyond the admin port's limit are refused, and probes get through a full port", async () => {
+test("long polls above the admin port's limit are rejected, and health probes succeed on a full port", async () => {
   const mesh = await aMesh();
   const { admin } = mesh.at;
   const { version } = (await (await fetch(`http://${admin}/endpoints?service=a`)).json()) as {
@@ -46,7 +49,7 @@ test("followers beyond the admin port's limit are refused, and probes get throug
     expect(received.join("")).toMatch(/^HTTP\/1.1 503.*limit of 1024 waiting queries/s),
   );
   expect(await exchange(admin, get("/services"))).toContain("200 OK");
-  // Silent connections end after some seconds, so each attempt brings new ones.
+  // Idle connections are closed after a few seconds, so each attempt opens new connections.
   const whenFull = async () => {
     await crowd(admin, 1_024, "");
     return Promise.all(["/services", "/healthz"].map((path) => exchange(admin, get(path))));
@@ -59,7 +62,7 @@ test("followers beyond the admin port's limit are refused, and probes get throug
   );
 }, 180_000);
 
-test("blocking queries leave room for Consul's heartbeats, and a full port says so", async () => {
+test("blocking queries leave capacity for Consul heartbeats, and a full port reports its limit", async () => {
   const mesh = await aMesh();
   const { consul } = mesh.at;
   const index = (await fetch(`http://${consul}/v1/health/service/b`)).headers.get("x-consul-index");

@@ -33,7 +33,7 @@ function list(client: HealthClient): Promise<HealthListResponse> {
 }
 
 test.each(["", "weir.v1.RegistryService", "weir.v1.DiscoveryService", "weir.v1.AdminService"])(
-  "'%s' is serving until the server drains",
+  "the health status of '%s' is SERVING until the server drains",
   async (service) => {
     const { registry, client } = await start();
     expect(await check(client, service)).toEqual({ status: Status.SERVING });
@@ -42,14 +42,14 @@ test.each(["", "weir.v1.RegistryService", "weir.v1.DiscoveryService", "weir.v1.A
   },
 );
 
-test("an unknown name is refused, with the names there are", async () => {
+test("a health check of an unknown service fails with an error that lists the known services", async () => {
   const { client } = await start();
   const refused = check(client, "weir.v1.Nothing");
   await expect(refused).rejects.toMatchObject({ code: "SERVICE_NOT_FOUND" });
   await expect(refused).rejects.toThrow(/"weir.v1.Nothing" .*weir.v1.RegistryService/);
 });
 
-test("List tells all of them", async () => {
+test("the health List method returns all services", async () => {
   const { client } = await start();
   const { statuses } = await list(client);
   expect([...statuses.keys()].sort()).toEqual([
@@ -61,7 +61,7 @@ test("List tells all of them", async () => {
   ]);
 });
 
-test("Watch tells the status at once and each change of it, then ends", async () => {
+test("a health Watch sends the current status and each change, and ends at shutdown", async () => {
   const { registry, client } = await start();
   const watch = client.watch({ service: "" });
   const seen: number[] = [];
@@ -75,7 +75,7 @@ test("Watch tells the status at once and each change of it, then ends", async ()
   expect(seen).toEqual([Status.SERVING, Status.NOT_SERVING]);
 });
 
-test("Watch of an unknown name stays open and says so", async () => {
+test("a health Watch of an unknown service stays open and reports SERVICE_UNKNOWN", async () => {
   const { client } = await start();
   const watch = client.watch({ service: "weir.v1.Nothing" });
   watch.on("error", () => undefined);
@@ -87,7 +87,7 @@ test("Watch of an unknown name stays open and says so", async () => {
 test("a replica that has not caught up with its peers is not serving yet", async () => {
   const flags = {
     ...{ listen: "127.0.0.1:0", admin: "127.0.0.1:0", replicaId: "r1" },
-    // Nobody listens there: for ten seconds it waits for its peers.
+    // No NATS server listens on this port, so the replica waits ten seconds for its peers.
     nats: "nats://127.0.0.1:1",
   };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
@@ -96,13 +96,13 @@ test("a replica that has not caught up with its peers is not serving yet", async
   expect(await check(client, "")).toEqual({ status: Status.NOT_SERVING });
 });
 
-test("a watch that does not read the changes ends", async () => {
+test("a health Watch is ended when its client does not keep up with the changes", async () => {
   const { registry, client } = await start();
   const watch = client.watch({ service: "" });
   await once(watch, "data");
   const ended = once(watch, "end");
   watch.resume();
-  // No answer leaves the process in this turn.
+  // No message can be flushed during this synchronous loop.
   for (let i = 0; i < 100; i++) registry.set(i % 2 === 1);
   await ended;
 });

@@ -5,7 +5,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** The heap that docs/tasks/operating.md plans. */
+/** Limits a process to the heap size that docs/tasks/operating.md recommends. */
 export const SMALL_HEAP = { NODE_OPTIONS: "--max-old-space-size=256" };
 
 const PORTS = [
@@ -21,7 +21,7 @@ const PORTS = [
 
 export type LimitedMesh = Awaited<ReturnType<typeof limitedMesh>>;
 
-/** A server with all of its ports and an agent, each in a process with a small heap. */
+/** Starts a server with all ports enabled and an agent, each in a process with a small heap. */
 export async function limitedMesh(folder: string) {
   const at = {} as Record<(typeof PORTS)[number], string>;
   for (const name of PORTS) at[name] = `127.0.0.1:${await freePort()}`;
@@ -39,7 +39,7 @@ export async function limitedMesh(folder: string) {
   );
   return {
     at,
-    /** Whether both still answer, and neither has met an internal error. */
+    /** Returns whether the server and the agent both respond, and neither has logged an internal error. */
     async isWell(): Promise<boolean> {
       const pages = [at.admin, at.agentAdmin].map((admin) => exchange(admin, get("/healthz")));
       const isUp = (await Promise.all(pages)).every((text) => text.startsWith("HTTP/1.1 200"));
@@ -57,7 +57,7 @@ export function open(address: string): Socket {
   return connect(splitHostPort(address)).on("error", () => undefined);
 }
 
-/** Sends bytes, and returns all that comes back until the other side closes. */
+/** Sends `bytes`, and resolves with everything received until the server closes the connection. */
 export function exchange(address: string, bytes: string | Buffer): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
@@ -69,7 +69,10 @@ export function exchange(address: string, bytes: string | Buffer): Promise<strin
   });
 }
 
-/** Sends gRPC messages on one call. @returns the status and its text, or else the responses */
+/**
+ * Sends gRPC messages on one call.
+ * @returns the responses, or the status code and details if the call fails
+ */
 export function call(address: string, path: string, ...messages: Uint8Array[]): Promise<string> {
   const client = new Client(address, credentials.createInsecure());
   const stream = client.makeBidiStreamRequest(

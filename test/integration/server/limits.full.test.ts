@@ -49,7 +49,7 @@ const eureka = send("eureka", "POST", "/eureka/apps/A");
 const admin = send("admin", "POST", "/drain");
 const service = (more: object) => consul(JSON.stringify({ Name: "a", Port: 80, ...more }));
 
-/** A message with `count` times this field. */
+/** Encodes a protobuf message that contains the field `count` times. */
 function repeated(field: number, count: number, content: Uint8Array = new Uint8Array()): Buffer {
   const one = new BinaryWriter().tag(field, 2).bytes(content).finish();
   return Buffer.alloc(one.length * count, one);
@@ -107,13 +107,16 @@ function longHttp2Head(): Promise<string> {
     .finally(() => session.destroy());
 }
 
-/** The code of the response to a query by TCP that announces 5,000 bytes. */
+/** Sends a 5,000-byte DNS query over TCP, and returns the response code. */
 async function longQuery(): Promise<string> {
   const query = Buffer.concat([Buffer.from([0x13, 0x88]), Buffer.alloc(5_000)]);
   return `code ${(await exchange(mesh.at.dns, query)).charCodeAt(5) & 0xf}`;
 }
 
-/** Runs a command whose last argument is a file. @param content or the size of a file of zeros */
+/**
+ * Returns a function that runs `command` with a file as its last argument.
+ * @param content the file's text, or the size of a file of zeros
+ */
 const file = (command: string, content: string | number) => async () => {
   const path = join(folder, "file");
   writeFileSync(path, typeof content === "string" ? content : "");
@@ -124,7 +127,7 @@ const file = (command: string, content: string | number) => async () => {
 };
 const ANY_PORTS = "--listen 127.0.0.1:0 --admin 127.0.0.1:0";
 
-/** The row of the table in docs/reference/configuration.md, an input beyond it, and what its refusal says. */
+/** Each case is [row in docs/reference/configuration.md, variant, function that exceeds the limit, expected error text]. */
 const LIMITS: readonly (readonly [string, string, () => Promise<string>, string])[] = [
   [
     "names",
@@ -222,7 +225,7 @@ const LIMITS: readonly (readonly [string, string, () => Promise<string>, string]
 const manual = readFileSync("docs/reference/configuration.md", "utf8");
 
 test.each(LIMITS)(
-  "%s (%s): a short refusal names the limit, and the programs go on",
+  "exceeding the limit for %s (%s) yields a short error that names the limit, and the processes keep running",
   async (row, _what, exceed, says) => {
     expect(manual).toContain(`\n| ${row} | `);
     const refusal = await exceed();

@@ -21,9 +21,9 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-/** Long enough for a busy machine: a test that reaches it fails by its own assertion. */
+/** A probe timeout long enough for a busy machine. A test that reaches it fails on its own assertion. */
 const PATIENT_MS = 20_000;
-/** For targets that never answer. */
+/** The probe timeout for targets that never respond. */
 const BRIEF_MS = 50;
 
 const host = "127.0.0.1";
@@ -33,7 +33,7 @@ afterEach(async () => {
   for (const close of closers.splice(0)) await close();
 });
 
-/** Listens on a free port and remembers who is connected. */
+/** Listens on a free port and tracks the open sockets. */
 async function listen(server: Server): Promise<{ port: number; sockets: Set<Socket> }> {
   const sockets = new Set<Socket>();
   server.on("connection", (socket: Socket) => {
@@ -49,12 +49,12 @@ async function listen(server: Server): Promise<{ port: number; sockets: Set<Sock
   return { port: (server.address() as AddressInfo).port, sockets };
 }
 
-/** Accepts, reads and never answers; without reading it would not notice that a client hung up. */
+/** Creates a server that never responds. It reads, because otherwise it would not notice a client's disconnect. */
 function silentServer(): Server {
   return createTcpServer((socket) => socket.resume());
 }
 
-/** A port on which nothing listens: one that was ours a moment ago. */
+/** Returns a port that was just released, so nothing listens on it. */
 async function closedPort(): Promise<number> {
   const server = createTcpServer();
   await new Promise<void>((resolve) => server.listen(0, host, resolve));
@@ -69,7 +69,7 @@ function never(): AbortSignal {
 
 type AskPort = (port: number, timeoutMs: number, signal: AbortSignal) => Promise<ProbeResult>;
 
-/** The three probers, each asked about a port. */
+/** A function per prober kind that probes a local port. */
 const askPort: Readonly<Record<string, AskPort>> = {
   http: (port, timeoutMs, signal) =>
     httpProber.probe({ kind: "http", host, port, path: "/healthz" }, timeoutMs, signal),
@@ -79,36 +79,36 @@ const askPort: Readonly<Record<string, AskPort>> = {
 };
 
 describe.each(Object.entries(askPort))("%s prober", (_kind, ask) => {
-  test("reports a port on which nothing listens", async () => {
+  test("a probe of a closed port reports a refused connection", async () => {
     const result = await ask(await closedPort(), PATIENT_MS, never());
     expect(result.ok).toBe(false);
     expect(result.detail).toMatch(/refused/i);
     expect(result.isRefused).toBe(true);
   });
 
-  test("reports a port that cannot exist instead of throwing", async () => {
+  test("a probe of an invalid port number fails without throwing", async () => {
     const result = await ask(70_000, 1_000, never());
     expect(result.ok).toBe(false);
     expect(result.isRefused).toBeUndefined();
   });
 
-  test("ends at once when it was cancelled before it began", async () => {
+  test("a probe with an already aborted signal ends immediately", async () => {
     const result = await ask(await closedPort(), PATIENT_MS, AbortSignal.abort());
     expect(result).toEqual({ ok: false, detail: "the probe was cancelled" });
   });
 });
 
 describe.each(Object.entries(askPort).filter(([kind]) => kind !== "tcp"))(
-  "%s prober of a server that accepts and says nothing",
+  "%s prober against a server that never responds",
   (_kind, ask) => {
-    test("ends by the timeout and closes its connection", async () => {
+    test("an unanswered probe times out and closes its connection", async () => {
       const { port, sockets } = await listen(silentServer());
       const result = await ask(port, BRIEF_MS, never());
       expect(result).toEqual({ ok: false, detail: `no answer within ${BRIEF_MS} ms` });
       await waitUntil("the probe hung up", () => sockets.size === 0);
     });
 
-    test("ends when it is cancelled and closes its connection", async () => {
+    test("a cancelled probe ends and closes its connection", async () => {
       const { port, sockets } = await listen(silentServer());
       const abort = new AbortController();
       const pending = ask(port, PATIENT_MS, abort.signal);
@@ -135,12 +135,12 @@ describe("http prober", () => {
     { code: 404, ok: false },
     { code: 500, ok: false },
     { code: 503, ok: false },
-  ])("$code is healthy: $ok", async ({ code, ok }) => {
+  ])("an HTTP probe that gets status $code reports ok: $ok", async ({ code, ok }) => {
     const result = await answered((_request, response) => response.writeHead(code).end());
     expect(result).toEqual({ ok, detail: `GET /healthz answered ${code}`, status: code });
   });
 
-  test("asks for the path it was told, and does not wait for the body", async () => {
+  test("an HTTP probe requests the configured path, and does not wait for the body", async () => {
     const paths: unknown[] = [];
     const result = await answered((request, response) => {
       paths.push(request.url);
@@ -151,7 +151,7 @@ describe("http prober", () => {
     expect(paths).toEqual(["/ready?full=1"]);
   });
 
-  test("asks by TLS as it was told, and trusts only what it may", async () => {
+  test("an HTTPS probe uses the configured method and headers, and verifies the certificate as configured", async () => {
     const { cert, key } = new TestCa(scratchFolder()).issue();
     const asked: unknown[] = [];
     const server = createHttpsServer(
