@@ -171,7 +171,7 @@ export class SimClient {
     const view = plane.instances().find((one) => one.key === key);
     if (view !== undefined) this.#world.ledger.leaves(view.registrationId);
     this.#world.say(`${this.name} deregisters ${view?.registrationId}`);
-    // Whether a replica answered is seen at the replica: this promise also ends without an answer.
+    // The ledger records the confirmation at the replica, because this promise also resolves without a response.
     void plane.remove(key);
   }
 }

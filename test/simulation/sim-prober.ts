@@ -2,9 +2,9 @@ import type { ProbeResult, Prober, TcpProbeTarget } from "../../src/ports/prober
 import type { Links } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** Where instances are: a port with a listener answers even while its process is frozen. */
+/** Looks up simulated ports. A listening port accepts connections even while its process is frozen. */
 export interface Listeners {
-  /** @returns the name of the machine, and whether something listens there; `undefined` for no machine */
+  /** @returns the machine's name and whether the port is open; `undefined` if there is no such machine */
   find(host: string, port: number): { readonly name: string; readonly isOpen: boolean } | undefined;
 }
 
@@ -12,7 +12,7 @@ const TIMED_OUT: ProbeResult = { ok: false, detail: "no answer" };
 const REFUSED: ProbeResult = { ok: false, detail: "connection refused", isRefused: true };
 const ACCEPTED: ProbeResult = { ok: true, detail: "" };
 
-/** Asks instances from a replica, over the same links as their clients' connections. */
+/** Simulates a replica's TCP probes of instances, over the same links as the clients' connections. */
 export function simProber(
   links: Links,
   listeners: Listeners,

@@ -1,18 +1,17 @@
 import type { Clock } from "../../src/ports/clock.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** An arbitrary day, in milliseconds since 1970. */
+/** The arbitrary wall-clock time at which a simulation starts, in milliseconds since 1970. */
 export const WALL_START_MS = 1_700_000_000_000;
 
-/** Something that came due; cleared when it was cancelled or has run. */
+/** A pending timer or message. `task` is cleared once it has run or was cancelled. */
 interface Due {
   task: (() => void) | undefined;
 }
 
 /**
- * A process of the world: everything that it does begins with a timer or with a message, and
- * both come through here. Killed, nothing happens in it any more; paused, what comes due waits,
- * timers before messages as in Node's loop.
+ * A simulated process, through which all of its timers and messages pass. A killed process runs nothing. A paused
+ * process queues its tasks, and resumes with timers before messages, like Node's event loop.
  */
 export class SimProcess {
   readonly name: string;
@@ -23,7 +22,7 @@ export class SimProcess {
   #timers: Due[] = [];
   #messages: Due[] = [];
 
-  /** @param wallStepMs of the machine's wall clock, which may jump while the process runs. */
+  /** @param wallStepMs returns the offset of the machine's wall clock, which may jump while the process runs */
   constructor(name: string, timeline: Timeline, wallStepMs: () => number) {
     this.name = name;
     this.#timeline = timeline;
@@ -39,12 +38,12 @@ export class SimProcess {
     return this.#isAlive;
   }
 
-  /** False while it is paused or dead: it answers nothing. */
+  /** False while the process is paused or dead. */
   get isRunning(): boolean {
     return this.#isAlive && !this.#isPaused;
   }
 
-  /** Something arrives from outside. */
+  /** Runs a task for an incoming message. The task is queued if the process is paused, and dropped if it is dead. */
   run(task: () => void): void {
     if (!this.#isAlive) return;
     if (this.#isPaused) this.#messages.push({ task });

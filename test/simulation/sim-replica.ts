@@ -17,25 +17,25 @@ import { SimProcess } from "./sim-process.ts";
 import type { SimWorld } from "./sim-world.ts";
 import { WatchServerEnd } from "./watch-link.ts";
 
-/** Makes chunks of two endpoints, so that small services travel in several. */
+/** An inflated endpoint size that yields two endpoints per chunk, so that even small services need several chunks. */
 const ENDPOINT_BYTES = 100_000;
 
 const CLUSTER = "simulated";
 
-/** A replica of the control plane: what ships, with a disk that outlives its processes. */
+/** A simulated replica: the production control plane, with a disk that survives restarts. */
 export class SimReplica {
   readonly name: string;
   readonly disk = new ReplicaDisk();
-  /** Of its machine's wall clock. */
+  /** The offset of the machine's wall clock. */
   wallStepMs = 0;
-  /** Between a graceful stop and the next start. */
+  /** The delay between a graceful stop and the next start. */
   restartAfterMs = 0;
-  /** What its disk said of the other replicas when this process started. */
+  /** The ids of the peers that were recorded on the disk when this process started. */
   formerPeers: readonly string[] = [];
   process: SimProcess;
   plane: ControlPlane | undefined;
   readonly #world: SimWorld;
-  /** Open streams, and since when. */
+  /** The open Watch streams, with their opening times. */
   #watchers = new Map<WatchServerEnd, number>();
   /** Streams that ended without a goodbye, and when this replica noticed. */
   #lost: { readonly end: WatchServerEnd; readonly atMs: number }[] = [];
@@ -47,7 +47,6 @@ export class SimReplica {
     this.process = new SimProcess(name, world.timeline, () => this.wallStepMs);
   }
 
-  /** Where it is reached. */
   get address(): string {
     return `${this.name}:7400`;
   }
@@ -92,7 +91,7 @@ export class SimReplica {
     });
   }
 
-  /** From one moment to the next, as by a power cut. */
+  /** Kills the process instantly, like a power failure. */
   kill(): void {
     this.process.kill();
     this.plane = undefined;
@@ -102,9 +101,8 @@ export class SimReplica {
   }
 
   /**
-   * As it is told to when a new version comes, which starts `restartAfterMs` later.
-   *
-   * @returns false when it is not there to be told
+   * Stops gracefully, as for an upgrade, and restarts `restartAfterMs` later.
+   * @returns false if the replica is down or already stopping
    */
   stop(restartAfterMs: number): boolean {
     const { plane, process } = this;
@@ -121,7 +119,7 @@ export class SimReplica {
     return true;
   }
 
-  /** Unless it was started meanwhile. */
+  /** Starts the replica after a delay, unless it is already running by then. */
   startIn(afterMs: number): void {
     this.#world.timeline.after(afterMs, () => {
       if (this.plane === undefined) this.start();
@@ -141,17 +139,17 @@ export class SimReplica {
     });
   }
 
-  /** It has been told to stop, and has sent its clients away. */
+  /** Whether the replica is shutting down gracefully, and has told its clients to leave. */
   get isStopping(): boolean {
     return this.#isStopping;
   }
 
-  /** The open Watch streams, and since when. */
+  /** The open Watch streams, with their opening times. */
   get watchers(): ReadonlyMap<WatchServerEnd, number> {
     return this.#watchers;
   }
 
-  /** Agents that a drain of the service has to wait for, and since when at the latest: connected, or lost a moment ago. */
+  /** Returns the agents that a drain of the service must wait for (connected or recently lost), with connect times. */
   countedAgents(key: ServiceKey): ReadonlyMap<string, number> {
     const { nowMs } = this.#world.timeline;
     const counted = new Map<string, number>();
@@ -165,7 +163,7 @@ export class SimReplica {
     return counted;
   }
 
-  /** Alone, a replica has no bus. */
+  /** Returns the cluster options. A single replica has none, because it needs no bus. */
   #cluster(process: SimProcess) {
     const { bus, plan, random, timeline, network, listeners } = this.#world;
     if (plan.replicaCount === 1) return {};

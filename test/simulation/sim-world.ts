@@ -12,31 +12,31 @@ import type { Listeners } from "./sim-prober.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** How a feature takes part in each run of a replica. */
+/** A feature's hooks into each replica process. */
 export interface ReplicaHooks {
-  /** Changes what the replica starts with. */
+  /** Modifies the replica's startup options. */
   options?(options: ControlPlaneOptions, process: SimProcess): ControlPlaneOptions;
   started?(plane: ControlPlane, process: SimProcess, options: ControlPlaneOptions): void;
-  /** A replica tells a client that the callers at all replicas can learn of these instances. */
+  /** Called when a replica tells a client that these instances are discoverable at all replicas. */
   announced?(replica: string, records: readonly InstanceRecord[]): void;
 }
 
-/** What every part of a world knows of it. */
+/** The view of the simulated world that is shared by all its components. */
 export interface SimWorld {
   readonly plan: Plan;
   readonly planted: Break | undefined;
   readonly timeline: Timeline;
   readonly random: Random;
-  /** Between agents, clients and replicas. */
+  /** The network between agents, clients and replicas. */
   readonly network: Network;
-  /** Among replicas. */
+  /** The message bus between replicas. */
   readonly bus: FakeBusNetwork;
   readonly ledger: Ledger;
-  /** Outlives every process. */
+  /** The resource store, which survives all process restarts. */
   readonly resources: ResourceStore;
   readonly listeners: Listeners;
   readonly hooks: readonly ReplicaHooks[];
-  /** Of the replicas. */
+  /** The replicas' addresses. */
   readonly addresses: string[];
   newId(prefix: string): string;
   violate(what: string): void;

@@ -6,13 +6,13 @@ import { RequestCounter } from "../../src/core/telemetry/request-counter.ts";
 import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
 import { aReport } from "../support/telemetry/traffic-reports.ts";
 
-/** How one version serves, beyond the failures that every service has. */
+/** The faults of one version, on top of the service's baseline failures. */
 interface Behaviour {
-  /** This share of the requests, drawn from the range, ends so. */
+  /** A result, and the range from which the share of requests with that result is drawn. */
   readonly ends?: readonly [how: keyof ReturnType<typeof resultsOf>, least: number, most: number];
-  /** Times the latency, likewise. */
+  /** The range from which the latency multiplier is drawn. */
   readonly slowness?: readonly [least: number, most: number];
-  /** The fault is in one operation of ten. */
+  /** Whether the fault affects only one of ten operations. */
   readonly isOfOne?: boolean;
 }
 
@@ -22,13 +22,13 @@ interface Release {
   readonly fresh?: Behaviour;
   /** The new version's callers prefer other operations, as with `--sticky`. */
   readonly hasOtherMix?: boolean;
-  /** Requests a second; default: 1 to 1,000. */
+  /** Requests per second. Default: random, between 1 and 1,000. */
   readonly perSecond?: number;
   /** Early in the rollout, every request fails at one version, and its retry fails at the other. */
   readonly hasOutage?: boolean;
   /** The callers stop after this many seconds at 100 %. */
   readonly secondsAtFull?: number;
-  /** The connections that stay open at each instance. */
+  /** The number of connections that stay open at each instance. */
   readonly open?: number;
 }
 
@@ -76,7 +76,7 @@ function resultsOf(isGrpc: boolean) {
 /** Evenly spaced quantiles of the standard normal distribution, by a logistic approximation. */
 const NORMAL = Array.from({ length: 256 }, (_, i) => Math.log((i + 0.5) / (255.5 - i)) / 1.702);
 
-/** A service of HTTP or gRPC, with one or ten operations, and one to ten instances of each version. */
+/** A simulated HTTP or gRPC service, with one or ten operations, and one to ten instances of each version. */
 export class SimulatedService {
   readonly perSecond: number;
   readonly members: Endpoint[];
@@ -87,7 +87,7 @@ export class SimulatedService {
   readonly #versions;
   readonly #failedShare: number;
   readonly #release: Release;
-  /** The number of the first report of the outage, and of the first report after it. Fractions lie inside a report. */
+  /** The outage's start and end, as report numbers. A fraction is a point within a report. */
   readonly #outage: readonly [from: number, to: number];
   #reports = 0;
   #secondsAtFull = 0;
@@ -124,7 +124,7 @@ export class SimulatedService {
       });
   }
 
-  /** What all agents report in this time, while the new version has that share. */
+  /** Returns all agents' combined traffic report for `seconds`, with `percent` of requests at the new version. */
   report(seconds: number, percent: number): ServiceTraffic {
     const random = this.#random;
     const { hasOtherMix, open = 0, secondsAtFull = Number.POSITIVE_INFINITY } = this.#release;

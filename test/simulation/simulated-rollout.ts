@@ -9,20 +9,20 @@ import { FollowedRollout } from "../../src/apps/control-plane/rollouts/followed-
 import { newFastRandom } from "../../src/core/model/fast-random.ts";
 import { RELEASES, type ReleaseKind, SimulatedService } from "./simulated-release.ts";
 
-/** Rollouts of generated releases in virtual time: the leader's own decisions, on the agents' own counters. */
+/** Simulates rollouts in virtual time, using the production decision logic and request counters. */
 
-/** A step without a verdict is given up after this time. */
+/** A step without a verdict counts as stalled after this time. */
 const MAX_STEP_MS = 3_600_000;
 
-/** Reports are added up for longer than a second, and until they hold this many requests, which makes the run quick. */
+/** Each simulated report covers at least this many seconds and requests, to speed up the run. */
 const [MIN_TICK_S, MIN_TICK_REQUESTS] = [3, 100];
 
-/** As a team would choose them for its traffic. */
+/** Returns the default steps, minus those too small for the request rate, as a team would choose them. */
 function stepsFor(perSecond: number): number[] {
   return DEFAULT_PLAN.steps.filter((percent) => percent >= 50 || percent * perSecond >= 30);
 }
 
-/** @returns the last state, which is not over when a step has stalled */
+/** @returns the rollout's last state, which is unfinished if a step stalled */
 export function simulateRollout(seed: number, kind: ReleaseKind): RolloutSpec {
   const service = new SimulatedService(newFastRandom(seed), kind);
   const { members, perSecond } = service;
@@ -50,7 +50,7 @@ export interface Verdicts {
   stalled: number;
 }
 
-/** With the seeds from 1. */
+/** Simulates rollouts with the seeds 1 to `count`, and counts the verdicts. */
 export function simulateRollouts(count: number, kind: ReleaseKind): Verdicts {
   const verdicts = { right: 0, wrong: 0, stalled: 0 };
   for (let seed = 1; seed <= count; seed++) {

@@ -4,14 +4,14 @@ import { KEPT_SEEDS } from "./kept-seeds.ts";
 import { planOf } from "./plan.ts";
 import { run } from "./run.ts";
 
-/** A few seconds; `npm run simulate` runs as many as one has time for. */
+/** Few enough seeds to run in seconds. `npm run simulate` runs more. */
 const SEEDS = Array.from({ length: 10 }, (_, i) => 1_001 + i);
 
-/** A wrong clock once made these seeds forget a removal. No other seed here boots with a wrong clock. */
+/** Regression seeds in which a wrong clock made a replica forget a removal. No seed in `SEEDS` boots with one. */
 const WRONG_CLOCK_SEEDS = [183, 368];
 
-/** The second one has keys and signatures. */
-test.each([3, 19])("seed %d gives the same run each time", async (seed) => {
+/** Seed 19 includes the security feature, with its keys and signatures. */
+test.each([3, 19])("simulation seed %d produces the same run each time", async (seed) => {
   const [once, again] = [
     await run(wholePlanOf(seed), { isTracing: true }),
     await run(wholePlanOf(seed), { isTracing: true }),
@@ -19,7 +19,7 @@ test.each([3, 19])("seed %d gives the same run each time", async (seed) => {
   expect(again).toEqual(once);
 });
 
-test("no seed breaks an invariant, and every kind of fault happens", async () => {
+test("no simulation seed violates an invariant, and every kind of fault occurs", async () => {
   const fired = new Set<string>();
   for (const seed of [...SEEDS, ...WRONG_CLOCK_SEEDS]) {
     const result = await run(wholePlanOf(seed));
@@ -31,7 +31,7 @@ test("no seed breaks an invariant, and every kind of fault happens", async () =>
   expect([...fired].sort()).toEqual([...ALL_FAULTS].sort());
 });
 
-test.each(KEPT_SEEDS)("seed $seed, which found that $found, is well", async ({ seed }) => {
+test.each(KEPT_SEEDS)("regression seed $seed violates no invariant (original bug: $found)", async ({ seed }) => {
   const plan = planOf(seed, 0, false);
   expect((await run(plan)).violation).toBeUndefined();
 });

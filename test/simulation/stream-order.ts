@@ -2,7 +2,7 @@ import type { EndpointsUpdate } from "../../src/core/discovery/update.ts";
 import type { Endpoint, Removal } from "../../src/core/model/endpoint.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";
 
-/** A whole update, whatever chunks it came in. */
+/** An update reassembled from its chunks. */
 export interface WholeUpdate {
   readonly upserts: readonly Endpoint[];
   readonly removals: readonly Removal[];
@@ -15,7 +15,7 @@ interface Collected {
   readonly removals: Removal[];
 }
 
-/** The order of one Watch stream: versions grow, a delta fits what is held, chunks come in turn. */
+/** Checks a Watch stream's ordering: versions increase, deltas match the held version, chunks arrive in order. */
 export class StreamOrder {
   readonly #violate: (what: string) => void;
   readonly #versions = new Map<ServiceKey, number>();

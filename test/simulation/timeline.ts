@@ -3,20 +3,18 @@ import TinyQueue from "tinyqueue";
 
 interface Entry {
   readonly atMs: number;
-  /** Ties run in the order in which they were set. */
+  /** Breaks ties: events with the same time run in the order in which they were scheduled. */
   readonly order: number;
   task: (() => void) | undefined;
 }
 
-/**
- * Virtual time of a whole world: events in order of their time.
- */
+/** The simulation's virtual clock and event queue. */
 export class Timeline {
   #entries = new TinyQueue<Entry>([], inOrder);
   #cancelsSincePurge = 0;
   #nowMs = 0;
   #order = 0;
-  /** Events that ran. */
+  /** The number of events that have run. */
   eventCount = 0;
 
   get nowMs(): number {
@@ -36,7 +34,7 @@ export class Timeline {
     };
   }
 
-  /** Most timeouts are cancelled long before they are due, and would slow down the queue until then. */
+  /** Removes cancelled events. Most timeouts are cancelled long before they are due, and would slow the queue. */
   #purge(): void {
     this.#cancelsSincePurge = 0;
     const waiting = this.#entries.data.filter(({ task }) => task !== undefined);
@@ -49,8 +47,8 @@ export class Timeline {
   }
 
   /**
-   * Runs what is due up to that time. After each event every promise that can settle has settled, so that a run is the
-   * same each time. @param afterEach called after each event; true stops.
+   * Runs the events that are due by `untilMs`. Promises settle after each event, which keeps runs deterministic.
+   * @param afterEach called after each event; returns true to stop
    */
   async runUntil(untilMs: number, afterEach: () => boolean): Promise<void> {
     while (this.#runNext(untilMs)) {
@@ -60,13 +58,13 @@ export class Timeline {
     this.#nowMs = untilMs;
   }
 
-  /** The same for events that use no promises. */
+  /** A synchronous `runUntil`, for events that use no promises. */
   runAtOnce(untilMs: number): void {
     while (this.#runNext(untilMs));
     this.#nowMs = untilMs;
   }
 
-  /** @returns `false` when nothing is left */
+  /** @returns `false` if no event is due by `untilMs` */
   #runNext(untilMs: number): boolean {
     for (
       let next = this.#entries.peek();
@@ -85,7 +83,7 @@ export class Timeline {
   }
 }
 
-/** Comes after all microtasks, and without a turn of the event loop, which costs more than most events. */
+/** Resolves after all microtasks. Avoids a full event loop turn, which costs more than most events. */
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => nextTick(resolve));
 }

@@ -1,6 +1,6 @@
 /**
- * What kind of thing went wrong: the same text whichever process it happened to, and however often. A
- * shorter run that fails in another way explains nothing.
+ * Normalizes a violation message by masking names and numbers, so that violations of the same kind compare equal.
+ * Shrinking must keep the kind, because a different failure would not explain the original.
  */
 export function kindOf(violation: string): string {
   const [line = ""] = violation.split("\n");

@@ -17,9 +17,9 @@ import type { Connection, ServerEnd } from "./connection.ts";
 import type { Network } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** The server's end of one Watch stream: what the gRPC handler does, without gRPC. */
+/** The server side of a Watch stream. Mirrors the gRPC handler, without gRPC. */
 export class WatchServerEnd implements ServerEnd, WatchSink {
-  /** Of the agent; `""` before its first message. */
+  /** `""` until the agent's first message arrives. */
   agentId = "";
   readonly subscribed = new Set<ServiceKey>();
   readonly connection: Connection;
@@ -89,7 +89,7 @@ export class WatchServerEnd implements ServerEnd, WatchSink {
     this.#ended(this);
   }
 
-  /** What a handler throws ends its stream. */
+  /** Runs a step on the session. A `MeshError` from the step ends the stream. */
   guard(step: (session: WatchSession) => void): void {
     try {
       if (this.session !== undefined) step(this.session);
@@ -106,7 +106,7 @@ function decoded(frame: Uint8Array): Update {
   return updateFromWire(message.value);
 }
 
-/** Watch streams through the world's network. */
+/** Opens Watch streams over the simulated network. */
 export function simWatchSource(
   network: Network,
   process: SimProcess,

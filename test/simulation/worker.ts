@@ -1,20 +1,20 @@
-/** Runs the seeds that it is told, one message a seed. */
+/** A worker process that runs its share of the seeds, and sends one message per seed to its parent. */
 
 import { ALL_BREAKS, wholePlanOf } from "./features/all.ts";
 import { run } from "./run.ts";
 
-/** What a worker is asked: a range of seeds, the number of workers that share it, and its place among them. */
+/** A worker's task: a range of seeds, the number of workers (`every`), and this worker's index (`place`). */
 export interface Order {
   readonly first: number;
   readonly count: number;
   readonly every: number;
   readonly place: number;
   readonly planted: string;
-  /** 0: as each seed says. */
+  /** The replica count, or 0 to use each seed's own count. */
   readonly replicas: number;
 }
 
-/** How one seed went. */
+/** The result of running one seed. */
 export interface Outcome {
   readonly seed: number;
   readonly violation: string | undefined;
@@ -24,7 +24,7 @@ export interface Outcome {
   readonly convergedMs: number;
 }
 
-/** The parent is gone: the rest of the run is useless. */
+/** Exit when the parent does, because nothing would read the results. */
 process.once("disconnect", () => process.exit(1));
 
 process.once("message", (order: Order) => {
@@ -39,7 +39,7 @@ process.once("message", (order: Order) => {
 
 async function work({ first, count, every, place, planted, replicas }: Order): Promise<void> {
   for (let seed = first; seed < first + count; seed++) {
-    // In pairs, since every other seed takes twice as long.
+    // Seeds are assigned in pairs, because every other seed takes twice as long.
     if (Math.floor((seed - first) / 2) % every !== place) continue;
     const result = await run(wholePlanOf(seed, replicas), { planted: ALL_BREAKS[planted] });
     const { violation, stepCount, fired, convergedMs, wronglyAllowed } = result;

@@ -14,10 +14,10 @@ import { SimReplica } from "./sim-replica.ts";
 import type { ReplicaHooks, SimWorld } from "./sim-world.ts";
 import { Timeline } from "./timeline.ts";
 
-/** Lines of a trace that is printed. */
+/** The maximum number of trace lines. Older lines are dropped. */
 const MAX_TRACE = 2000;
 
-/** Replicas, agents and clients on one virtual time, with a network between them that can fail. */
+/** A simulated mesh: replicas, agents and clients that share a virtual clock and an unreliable network. */
 export class World implements SimWorld {
   readonly plan: Plan;
   readonly planted: Break | undefined;
@@ -28,15 +28,15 @@ export class World implements SimWorld {
   readonly ledger = new Ledger();
   readonly resources = memoryStore(clockOf(this.timeline));
   readonly hooks: ReplicaHooks[] = [];
-  /** The ports of the machines that features bring, by their addresses. */
+  /** Port lookups for the machines that features add, by host address. */
   readonly programs = new Map<string, (port: number) => ReturnType<Listeners["find"]>>();
   readonly replicas: SimReplica[];
   readonly agents: SimAgent[];
   readonly clients: SimClient[];
   readonly fired = new Map<string, number>();
-  /** The first thing that went wrong. */
+  /** The first invariant violation, if any. */
   violation: string | undefined;
-  /** Counts the callers that were accepted although they had to be refused. */
+  /** The number of times that a caller was accepted but should have been rejected. */
   wronglyAllowed = 0;
   readonly trace: string[] = [];
   readonly #isTracing: boolean;
@@ -49,7 +49,7 @@ export class World implements SimWorld {
     this.plan = plan;
     this.planted = options.planted;
     this.#isTracing = options.isTracing;
-    // Another sequence than the plan's: a shorter plan keeps its steps.
+    // Use a separate random sequence from the plan's, so that a shortened plan keeps its steps.
     this.random = seededRandom(plan.seed ^ 0x5eed);
     this.network = new Network(this.timeline, this.random);
     const { timeline, random } = this;
@@ -98,7 +98,6 @@ export class World implements SimWorld {
     this.violate(what);
   }
 
-  /** Calls `task` each second of the run. */
   eachSecond(task: () => void): void {
     this.timeline.after(1_000, () => {
       task();
@@ -117,7 +116,7 @@ export class World implements SimWorld {
   }
 }
 
-/** On no machine: the bus only measures and waits. */
+/** A clock that belongs to no machine. The bus uses it only for durations and timers. */
 function clockOf(timeline: Timeline): Clock {
   return {
     nowMs: () => timeline.nowMs,

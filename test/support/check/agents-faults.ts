@@ -7,7 +7,7 @@ import { WALL_MS } from "./facts.ts";
 
 const GRPC = { id: "py", softwareVersion: "gRPC Go 1" };
 
-/** A policy that every client follows. */
+/** A balancing policy that every xDS client supports. */
 const FOLLOWED = "weighted_round_robin";
 
 const port = (number: number, protocol: Protocol): Port => ({
@@ -16,7 +16,7 @@ const port = (number: number, protocol: Protocol): Port => ({
   protocol,
 });
 
-/** `orders` with one more instance, called by a gRPC client. */
+/** Gives `orders` this instance and a second one, and adds a gRPC client that calls `orders`. */
 const called =
   (instance: Parameters<typeof anInstance>[0]): Change =>
   (well) => {
@@ -27,7 +27,7 @@ const called =
 
 const ENVOY = { id: "edge", softwareVersion: "envoy 1.36.4", xdsClusters: [] };
 
-/** Every service has this policy of an operator, and this client. */
+/** Sets the operator's balancing policy on every service, and makes `client` the only agent. */
 const balanced =
   (operatorPolicy: string, client: Partial<AgentSummary>): Change =>
   (well) => ({
@@ -35,7 +35,6 @@ const balanced =
     services: well.services?.map((service) => ({ ...service, operatorPolicy })),
   });
 
-/** Faults of agents. */
 export const AGENTS_FAULTS: readonly Fault[] = [
   {
     id: "agent-rejects",

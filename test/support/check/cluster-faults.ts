@@ -14,7 +14,6 @@ const onLoopback: Change = (well) => ({
   }),
 });
 
-/** Faults of the replicas of a cluster. */
 export const CLUSTER_FAULTS: readonly Fault[] = [
   {
     id: "replica-id-twice",

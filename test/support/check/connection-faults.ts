@@ -3,7 +3,6 @@ import { WALL_MS } from "./facts.ts";
 
 const DAY_MS = 86_400_000;
 
-/** Faults of the connection and its certificate. */
 export const CONNECTION_FAULTS: readonly Fault[] = [
   {
     id: "control-plane-unreachable",

@@ -16,7 +16,7 @@ import { aCluster } from "./cluster.ts";
 export const WALL_MS = 1_700_000_000_000;
 const DAY_MS = 86_400_000;
 
-/** Complete facts about a healthy mesh. */
+/** Returns the `weir check` facts of a healthy mesh. */
 export function wellFacts(): CheckFacts {
   return {
     cliVersion: "1.0.0",

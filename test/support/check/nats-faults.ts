@@ -3,7 +3,7 @@ import { policiesInNats } from "./facts.ts";
 
 const lost = { isConnected: false, rttMs: undefined, lastProblem: "the server said no" };
 
-/** Faults of NATS, and of the policies in it. */
+/** Faults of NATS, and of the policy store in JetStream. */
 export const NATS_FAULTS: readonly Fault[] = [
   {
     id: "nats-unreachable",

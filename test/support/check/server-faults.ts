@@ -1,7 +1,6 @@
 import { directory, type Fault, orders, process, server } from "./changes.ts";
 import { aServerState } from "./facts.ts";
 
-/** Faults of the server. */
 export const SERVER_FAULTS: readonly Fault[] = [
   {
     id: "clock-offset",

@@ -1,7 +1,6 @@
 import { agents, type Fault, orders, services } from "./changes.ts";
 import { aListing, aService } from "./facts.ts";
 
-/** Faults of services. */
 export const SERVICES_FAULTS: readonly Fault[] = [
   {
     id: "loopback-address",

@@ -1,6 +1,6 @@
 import type { CertificateFacts, CheckProbe, PortAnswer } from "../../../src/ports/check-probe.ts";
 
-/** Ports, pages and certificates as a test sets them; all other ports are closed. */
+/** A fake probe that returns the ports, pages and certificates set by the test. Other ports are closed. */
 export class FakeCheckProbe implements CheckProbe {
   readonly ports = new Map<string, PortAnswer["kind"]>();
   /** By `ADDRESS/PATH`. */

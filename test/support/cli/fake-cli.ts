@@ -22,12 +22,12 @@ import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";
 // Loaded in advance, so that a command waits only for promises during a test.
 await Promise.all(VERBS.map(({ load }) => load()));
 
-/** A terminal, a control plane and a keyboard for tests of the command line. */
+/** A fake terminal, keyboard and control plane for CLI tests. */
 export class FakeCli {
   systemd: CliContext["systemd"] = { notify: undefined, unitSettings: async () => undefined };
   kubernetes: KubernetesApi | undefined;
   readonly api = new FakeControlPlaneApi();
-  /** Control planes at further addresses. */
+  /** Additional control planes, by address. */
   readonly others = new Map<string, FakeControlPlaneApi>();
   readonly watches = new FakeWatchSource();
   readonly attachments = new FakeAttachSource();
@@ -35,15 +35,15 @@ export class FakeCli {
   readonly clock = new FakeClock();
   /** Existing text files by path. */
   readonly files = new Map<string, string>();
-  /** Policies in a server's policy file. */
+  /** The contents of the server's policy file. */
   kept: ServicePolicy[] = [];
-  /** What becomes of test messages, by channel. */
+  /** The send results of test alarms, by channel. */
   alarmResults = new Map<string, SendResult>();
   readonly env: Record<string, string | undefined> = {};
-  /** Standard output, for programs, and standard error, for people. */
+  /** The captured standard output. `said` holds standard error. */
   out = "";
   said = "";
-  /** Addresses of all connections. */
+  /** The address of every connection opened. */
   readonly connected: string[] = [];
   /** Access settings of the last connection. */
   access: ControlPlaneAccessSettings = {};
@@ -53,35 +53,35 @@ export class FakeCli {
     readonly flags: Flags;
     readonly command: readonly string[];
   }[] = [];
-  /** What the last `weir mirror` was asked to do. */
+  /** The configuration of the last `weir mirror`. */
   mirrored: MirrorConfig | undefined;
-  /** What the last `weir migrate` was asked to do, and what it would do. */
+  /** The configuration of the last `weir migrate`. */
   migrated: MigrationConfig | undefined;
   migrationPlan: MigrationPlan = { services: [], left: new Map(), isWeirKnown: true };
-  /** The configuration of every program, or the error of reading it. */
+  /** The result of configuring any program, or the error to throw instead. */
   configured: Configured | Error = new Error("a test that starts a program must set `configured`");
   agentIsReady = true;
-  /** Of standard output; `undefined` for a file or a pipe. */
+  /** The size of standard output's terminal; `undefined` for a file or a pipe. */
   terminalSize: { rows: number; columns: number } | undefined;
-  /** What an agent answers on its other pages. */
+  /** The agent's response for any path except `/ready`. */
   agentAnswer: (path: string) => { status: number; body: string } = () => ({
     status: 404,
     body: "there is no such page\n",
   });
-  /** Calls of methods, each with its service. */
+  /** The recorded gRPC method calls, each with its service. */
   readonly calls: (MethodCall & { readonly service: string })[] = [];
-  /** The answers to every call, and its end. */
+  /** The responses that every method call receives before `callEnd`. */
   answers: readonly unknown[] = [];
   callEnd: CallEnd = { status: "OK", message: "" };
   press: (signal: StopSignal) => void = () => undefined;
   hangUp: () => void = () => undefined;
 
-  /** Runs one command line, written as in a shell without quotes. @returns its exit code. */
+  /** Runs a command line, split at spaces without quoting. @returns the exit code */
   run(line: string): Promise<number> {
     return runCli(line.split(" "), this.#context(), this.#programs());
   }
 
-  /** Runs a command while time passes second by second. @param each runs before every second. */
+  /** Runs a command, advancing the clock one second at a time until it exits. @param each called before each second */
   async runToEnd(line: string, each: () => void = () => undefined): Promise<number> {
     let exit: number | undefined;
     const ended = this.run(line).then((code) => {

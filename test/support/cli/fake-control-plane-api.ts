@@ -18,11 +18,11 @@ type Writable<T> = { -readonly [Name in keyof T]: T[Name] };
 
 const REMOVED = { registrationId: "r1" };
 
-/** Returns answers that a test sets, and records all calls. */
+/** A fake API that returns the responses set by the test, and records all calls. */
 export class FakeControlPlaneApi implements ControlPlaneApi {
   readonly calls: string[] = [];
   readonly policies = new FakePolicyApi();
-  /** Tested against real servers. */
+  /** A stub: the identity API is tested against real servers. */
   readonly identity = {} as ControlPlaneApi["identity"];
   readonly rights = {
     getCaller: async (_request) => this.#answer("probe", {}),
@@ -33,16 +33,16 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     explainRoute: ({ path }) => Promise.resolve({ steps: [], path, redirect: "" }),
     reviewRoute: () => Promise.resolve({ warnings: [], otherReplicas: [] }),
   } satisfies ControlPlaneApi["routes"];
-  /** As a server of an earlier release, unless a test replaces it. */
+  /** By default fails with UNIMPLEMENTED, like a server of an older release. */
   taps: ControlPlaneApi["taps"] = {
     tap: () => Promise.reject(new MeshError("UNIMPLEMENTED", "no such call")),
   };
   readonly backups = {} as ControlPlaneApi["backups"];
   readonly gateways = {} as ControlPlaneApi["gateways"];
   readonly registrations: Registration[] = [];
-  /** Of every registration. */
+  /** While set, every registration fails with this error. */
   refusal: MeshError | undefined;
-  /** While set, all calls fail with it. */
+  /** While set, all calls fail with this error. */
   failure: MeshError | undefined;
   services: ServiceSummary[] = [];
   instances: InstanceListing[] = [];

@@ -5,7 +5,7 @@ import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
 
 type Api = ControlPlaneApi["policies"];
 
-/** Records all calls. Policies in `present` exist already; one without an etag is a deletion. */
+/** A fake API that records calls. `present` holds the existing policies; an empty etag marks a deletion. */
 export class FakePolicyApi implements Api {
   readonly calls: string[] = [];
   present: Policy[] = [];

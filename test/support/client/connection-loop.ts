@@ -23,7 +23,7 @@ class Opened {
   }
 }
 
-/** A loop on a fake clock, with servers that the test plays. */
+/** Starts a connection loop on a fake clock. The test acts as the servers. */
 export function startedLoop(
   addresses: readonly string[] = ["one:1"],
   random: Random = longest,

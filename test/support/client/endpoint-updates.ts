@@ -96,7 +96,7 @@ export function delta(fromVersion: number, after: Endpoint[], more: Partial<Endp
   };
 }
 
-/** Endpoints that receive requests, with their state unless it is healthy. */
+/** Returns the sorted endpoint ids, with `:state` appended unless the endpoint is healthy. */
 export function ids(set: EndpointSet): string[] {
   return set
     .endpoints()

@@ -20,19 +20,19 @@ import type {
   WatchStream,
 } from "../../../src/ports/watch-source.ts";
 
-/** A failure with only a status. */
+/** Builds a `StreamEnd` with the given status code and empty details. */
 export function streamEnd(code: number, more: Partial<StreamEnd> = {}): StreamEnd {
   return { code, reason: "", message: "", retryAfterMs: undefined, ...more };
 }
 
-/** A Watch stream whose server the test plays. */
+/** A fake Watch stream. The test acts as the server. */
 export class FakeWatchStream implements WatchStream {
   readonly address: string;
   readonly listener: WatchListener;
   /** All messages written, in order. */
   readonly written: string[] = [];
   readonly subscribed: (ServiceSubscription | "all")[] = [];
-  /** Services by name. */
+  /** The names of the unsubscribed services. */
   readonly unsubscribed: string[] = [];
   readonly acks: ResourceAck[] = [];
   readonly reports: InFlightReport[] = [];
@@ -105,7 +105,7 @@ export class FakeWatchSource implements WatchSource {
   }
 }
 
-/** An Attach session whose server the test plays. */
+/** A fake Attach session. The test acts as the server. */
 export class FakeAttachSession implements AttachSession {
   readonly listener: AttachListener;
   readonly batches: { requestId: number; registrations: readonly Registration[] }[] = [];
@@ -209,7 +209,7 @@ export class FakeLog implements Log {
   }
 }
 
-/** A destination that is an address already. */
+/** Returns a destination that needs no name resolution. */
 export function at(address: string): Destination {
   return { name: address, address };
 }

@@ -5,7 +5,7 @@ import { FakeClock } from "../determinism/fake-clock.ts";
 import { anInstance } from "../registry/builders.ts";
 import { FakeAttachSource, FakeLog } from "./fake-streams.ts";
 
-/** An instance of `orders` of this machine. */
+/** Builds a local instance of the `orders` service. */
 export function local(id: string, isProbed = false): LocalInstance {
   return {
     key: `default/orders/${id}`,
@@ -22,7 +22,7 @@ export function local(id: string, isProbed = false): LocalInstance {
   };
 }
 
-/** A registration client of these instances, with a fake server to talk to. */
+/** Creates a registration client for the instances, connected to a fake server. */
 export function aRegistrationClient(instances: LocalInstance[] = [local("orders-1")]) {
   const clock = new FakeClock();
   const log = new FakeLog();
@@ -44,7 +44,7 @@ export function aRegistrationClient(instances: LocalInstance[] = [local("orders-
   return { clock, log, source, client, changes };
 }
 
-/** What the present session was told to register. */
+/** Returns the registrations sent on the latest session. */
 export function registered(source: FakeAttachSource) {
   return source.last.batches.flatMap(({ registrations }) =>
     registrations.map(({ instance, leaseToken }) => ({
@@ -57,7 +57,7 @@ export function registered(source: FakeAttachSource) {
   );
 }
 
-/** The same, with a session in which all instances are registered. */
+/** Like `aRegistrationClient`, but the server has already accepted all instances. */
 export function aRegisteredClient(instances?: LocalInstance[]) {
   const fixture = aRegistrationClient(instances);
   fixture.source.last.welcome();

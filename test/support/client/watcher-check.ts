@@ -1,9 +1,9 @@
 import { keyOf, type MeshTruth, type TrueRegistration } from "../registry/mesh-truth.ts";
 
-/** Enough to find the cause; further ones are only counted. */
+/** The maximum number of failures described per kind. Further failures are only counted. */
 const MAX_LINES = 10;
 
-/** Changes of one instance that a failure's report shows. */
+/** The number of recent changes per instance shown in a failure report. */
 const MAX_HISTORY = 8;
 
 /** One change in the list of endpoints that a watcher sends requests to. */
@@ -17,20 +17,20 @@ export interface SeenChange extends TrueRegistration {
 interface View {
   readonly services: readonly string[];
   readonly seen: Map<string, string>;
-  /** Registrations that left this watcher's lists for good, and those that were draining in them. */
+  /** Registrations that were removed from this watcher's lists, other than by expiry. */
   readonly removed: Set<string>;
   readonly draining: Set<string>;
   /** Latest changes by key, to explain a failure. */
   readonly history: Map<string, string[]>;
 }
 
-/** Compares each change of each watcher's list with the truth at that moment. */
+/** Checks each change in each watcher's endpoint list against the ground truth at that moment. */
 export class WatcherCheck {
-  /** Removals of registrations that were neither ended nor superseded. */
+  /** The number of wrong removals: of registrations that had neither ended nor been superseded. */
   shrinks = 0;
   /**
-   * Returns of leaving registrations that had been removed from a list, or were draining in it. An expired one
-   * may return, because a late report of its client can show that it was alive before it left.
+   * The number of leaving registrations that reappeared after removal, or stopped draining. Expired registrations may
+   * reappear, because a late report can show that the client was still alive.
    */
   resurrected = 0;
   readonly #shrinkLines: string[] = [];
@@ -42,7 +42,7 @@ export class WatcherCheck {
     this.#truth = truth;
   }
 
-  /** Descriptions of the first shrinks and resurrections. */
+  /** Descriptions of the first wrong removals and reappearances. */
   get lines(): readonly string[] {
     return [...this.#shrinkLines, ...this.#resurrectionLines];
   }
@@ -64,9 +64,8 @@ export class WatcherCheck {
   }
 
   /**
-   * Current differences between lists and the truth, one line each.
-   *
-   * @param graceMs instances that changed within this time may differ.
+   * Returns one line for each difference between a watcher's list and the ground truth.
+   * @param graceMs instances that changed within this time may differ
    */
   mismatches(graceMs: number): string[] {
     const lines: string[] = [];

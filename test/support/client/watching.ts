@@ -18,7 +18,7 @@ const SETTINGS: ServiceSettings = {
   maxConnectionsPerEndpoint: 10,
 };
 
-/** A watch of `orders`, with the table that it fills and a fake server. */
+/** Starts a watch of `orders` on a fake server, and returns it with the service table that it fills. */
 export function watching(options: { wantsAll?: boolean; services?: string[] } = {}) {
   const clock = new FakeClock();
   const log = new FakeLog();

@@ -13,7 +13,7 @@ import type { SavedBody } from "../../../src/ports/saved-body.ts";
 import type { FakeClock } from "../determinism/fake-clock.ts";
 import { quietLog } from "./control-plane.ts";
 
-/** What Consul's API answered, with its JSON read. */
+/** A response from the Consul API, with its JSON body parsed. */
 export interface ConsulAnswer {
   readonly status: number;
   // biome-ignore lint/suspicious/noExplicitAny: tests look into any answer.
@@ -22,11 +22,11 @@ export interface ConsulAnswer {
   readonly headers: HttpAnswer["headers"];
 }
 
-/** Consul's API on a clock that is moved by hand. */
+/** The Consul API on a fake clock. */
 export class TestConsul {
-  /** What every probe finds. */
+  /** The result of every probe. */
   result: ProbeResult = { ok: true, detail: "fine" };
-  /** In its place, what probes by TCP find. */
+  /** If set, overrides `result` for TCP probes. */
   tcpResult: ProbeResult | undefined;
   caller: Principal = { name: "test", peer: "127.0.0.1:40000" };
   readonly listener: ConsulListener;
@@ -53,7 +53,7 @@ export class TestConsul {
     });
   }
 
-  /** @param target `/v1/health/service/web?passing` */
+  /** @param target the path and query, such as `/v1/health/service/web?passing` */
   async ask(
     method: "GET" | "PUT" | "POST",
     target: string,

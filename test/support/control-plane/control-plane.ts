@@ -16,7 +16,7 @@ import { anInstance } from "../registry/builders.ts";
 
 export const quietLog: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** A machine of which nothing is known. */
+/** A `ServerHost` stub that returns only empty values. */
 export const quietHost: ServerHost = {
   listeners: () => [],
   finishedCalls: () => [],
@@ -33,7 +33,7 @@ export const quietHost: ServerHost = {
   }),
 };
 
-/** Every host name has the same address, but for `none.local`. */
+/** xDS dependencies for tests. Every host name resolves to one address, except `none.local`, which fails. */
 export const testResolver = {
   addresses: async (host: string) => {
     if (host === "none.local") throw new Error("no such host");
@@ -43,10 +43,10 @@ export const testResolver = {
 
 const encoded = new Map<Uint8Array, Update>();
 
-/** For pages that are not about alarms. */
+/** Empty alarm pages, for tests that do not involve alarms. */
 export const NO_ALARMS = alarmPages({ alarms: [], problems: [], channels: [], isSending: true });
 
-/** A whole replica on a clock that is moved by hand; updates stay readable. */
+/** Starts a complete replica on a fake clock. Its encoder lets `TestAgent` read the updates back. */
 export function aControlPlane(
   clock: FakeClock,
   more: Partial<ControlPlaneOptions> = {},
@@ -77,7 +77,7 @@ export function anInput(of: Parameters<typeof anInstance>[0] = {}): RegisterInpu
   return { instance: anInstance(of), defaults: undefined };
 }
 
-/** An agent that keeps what it is told, and says only what a test lets it say. */
+/** A fake agent that records the updates it receives, and sends only what the test tells it to. */
 export class TestAgent implements WatchSink {
   readonly frames: Uint8Array[] = [];
   readonly session: WatchSession;
@@ -117,7 +117,7 @@ export class TestAgent implements WatchSink {
     return this;
   }
 
-  /** What came, as one line each: kind, versions, `+id` and `-id`. */
+  /** The received updates, one line each: kind, versions, `+id` and `-id`. */
   get told(): string[] {
     return this.updates.map((update) => {
       const head = `${update.kind}${update.kind === "delta" ? ` ${update.fromVersion}` : ""}>${update.version}`;
@@ -133,14 +133,14 @@ export class TestAgent implements WatchSink {
       .filter((update): update is EndpointsUpdate => update?.type === "endpoints");
   }
 
-  /** What came of the service's own record, oldest first. */
+  /** The defaults from each received service update, oldest first. */
   get defaults(): (ServiceDefaults | undefined)[] {
     return this.frames
       .map((frame) => encoded.get(frame))
       .flatMap((update) => (update?.type === "service" ? [update.defaults] : []));
   }
 
-  /** Acknowledges everything so far. */
+  /** Acknowledges all updates received so far. */
   ack(more: { held?: boolean } = {}): void {
     const last = this.updates.at(-1);
     if (last === undefined) return;

@@ -13,7 +13,7 @@ interface Value {
   readonly theirs: unknown;
 }
 
-/** A double cannot represent it exactly. */
+/** An integer that a double cannot represent exactly. */
 const LARGE = 2n ** 53n + 1n;
 
 /**

@@ -8,7 +8,7 @@ import { onTestFinished } from "vitest";
 import { type GrpcService, startGrpcServer } from "../../../src/io/grpc/server/server.ts";
 import { Admission } from "../../../src/io/listener/admission.ts";
 
-/** Runs a real server on a free port until the test ends. @returns its address. */
+/** Runs a real gRPC server on a free port until the test ends. @returns the server's address */
 export async function serveForTest(services: readonly GrpcService[]): Promise<string> {
   const server = await startGrpcServer("127.0.0.1:0", services, { admission: new Admission() });
   onTestFinished(() => server.stop());

@@ -10,7 +10,7 @@ let changeCount = 0;
 
 export const policyOf = (service: ServiceKey) => resourceKey("Policy", service);
 
-/** Sets a service's balancing policy, or deletes it. */
+/** Builds a change that sets a service's balancing policy, or deletes the policy if `balancing` is omitted. */
 export function policyChange(
   service: ServiceKey,
   balancing?: string,
@@ -21,7 +21,7 @@ export function policyChange(
   return { key: policyOf(service), spec, expected: "", changedBy: "ann", changeId, ...more };
 }
 
-/** Newest first. */
+/** Returns a service's policy revisions, newest first. */
 export const policiesIn = (store: ResourceStore, service: ServiceKey) =>
   store.history.of(policyOf(service)).map(asPolicy);
 

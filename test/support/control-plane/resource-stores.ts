@@ -21,7 +21,7 @@ import { quietLog } from "./control-plane.ts";
 export interface PolicyStoreFixture {
   readonly name: string;
   readonly isHere: boolean;
-  /** An empty store. After it was closed, `again` reopens its content. */
+  /** Opens an empty store. `again` reopens the same content after the store is closed. */
   start(): Promise<{ store: ResourceStore; again: (() => Promise<ResourceStore>) | undefined }>;
 }
 
@@ -52,7 +52,7 @@ export const POLICY_STORE_FIXTURES: readonly PolicyStoreFixture[] = [
   },
 ];
 
-/** The policy store of one server of a cluster, perhaps not writable yet. */
+/** Creates one replica's JetStream policy store, which may not be writable yet. */
 export function policyKv(
   { server, path }: { readonly server: NatsServerProcess; readonly path: string },
   more: Partial<NatsStoreOptions> = {},
@@ -73,7 +73,7 @@ export function policyKv(
   return store;
 }
 
-/** The same store, once it is writable. */
+/** Creates a JetStream policy store, and waits until it is writable. */
 export async function writableKv(of: Parameters<typeof policyKv>[0]): Promise<NatsStore> {
   const store = policyKv(of);
   await waitUntil("policies can be written", () => store.state.isWritable);

@@ -11,7 +11,7 @@ import { aControlPlane, anInput } from "./control-plane.ts";
 const ORDERS = "default/orders" as ServiceKey;
 export const ANN = { name: "ann", peer: "" };
 
-/** Requests of a second, failed ones among them, their latency, open connections, and agents that eject the instance. */
+/** One second of an instance's traffic. `ms` is the latency, and `open` the number of open connections. */
 type Second = readonly [
   requests: number,
   failed?: number,
@@ -20,7 +20,7 @@ type Second = readonly [
   ejectedBy?: number,
 ];
 
-/** A service at a control plane in virtual time, with an instance of each version. */
+/** Starts a control plane on a fake clock, with one `orders` instance per version, for rollout tests. */
 export function aService(...versions: string[]) {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { settleAfterMs: 0 });
@@ -35,7 +35,7 @@ export function aService(...versions: string[]) {
   const service = {
     plane,
     versions,
-    /** Lets seconds pass with this traffic by version. */
+    /** Advances time by `seconds`, reporting the given traffic per version each second. */
     async run(seconds: number, traffic: Record<string, Second> = {}, isServed = false) {
       for (let i = 0; i < seconds; i++) {
         const endpoints = Object.entries(traffic).map(([id, second]) => {
@@ -78,7 +78,7 @@ export function aService(...versions: string[]) {
       };
       return plane.access.resources.apply(ANN, [wanted], { isValidateOnly: false, requestId: "" });
     },
-    /** From now on, these versions have an instance. */
+    /** Makes exactly these versions have an instance. */
     async runs(...ids: string[]) {
       for (const id of service.versions.filter((one) => !ids.includes(one))) {
         const registrationId = `${id}-${starts.get(id) ?? 0}`;

@@ -10,7 +10,7 @@ import {
 import { onTestFinished } from "vitest";
 import { ECHO_METHODS } from "../proxy/echo-server.ts";
 
-/** Handlers for each kind of gRPC call, with texts as messages. */
+/** Handlers for each kind of gRPC call, with strings as messages. */
 export interface TextHandlers {
   readonly unary: handleUnaryCall<string, string>;
   readonly clientStream: handleClientStreamingCall<string, string>;

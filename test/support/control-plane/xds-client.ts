@@ -44,7 +44,7 @@ interface XdsClientOptions {
 
 const NOTHING: ReadonlyMap<string, string> = new Map();
 
-/** A client of xDS that keeps what it is told, and says only what a test lets it say. */
+/** A fake xDS client that records the responses it receives, and sends only what the test tells it to. */
 export class XdsTestClient implements XdsSink {
   readonly answers: ReceivedAnswer[] = [];
   canTake = true;
@@ -97,12 +97,12 @@ export class XdsTestClient implements XdsSink {
     return this;
   }
 
-  /** Asks for these names and no others. */
+  /** Requests the named resources. */
   ask(type: XdsType, ...names: string[]): this {
     return this.request(type, this.#variant === "state" ? { names } : { subscribe: names });
   }
 
-  /** Answers the last answer of a type. @param rejection `""` accepts it */
+  /** Acknowledges the last response of a type. @param rejection the reason for a NACK, or `""` for an ACK */
   ack(type: XdsType, rejection = "", names: readonly string[] = ["default/orders"]): this {
     const nonce = this.answers.findLast((answer) => answer.type === type)?.nonce ?? "";
     return this.request(type, {
@@ -112,7 +112,7 @@ export class XdsTestClient implements XdsSink {
     });
   }
 
-  /** The last list of a service's endpoints: `0 10.0.0.1:80*100` for priority, address and weight. */
+  /** The last endpoint list received, each endpoint as `PRIORITY ADDRESS*WEIGHT`: `0 10.0.0.1:80*100`. */
   get endpoints(): string | undefined {
     const answer = this.answers.findLast(({ type }) => type === "endpoints");
     return answer?.resources
@@ -120,14 +120,14 @@ export class XdsTestClient implements XdsSink {
       .at(-1);
   }
 
-  /** The collections of the last list of a service's endpoints. */
+  /** The LEDS collection names in the last endpoint list received. */
   get collections(): string[] {
     const [bytes] = this.answers.findLast(({ type }) => type === "endpoints")?.resources ?? [];
     const groups = bytes === undefined ? [] : ClusterLoadAssignment.decode(bytes).endpoints;
     return groups.map(({ lbConfig }) => lbConfig?.value.ledsCollectionName ?? "");
   }
 
-  /** Of all answers of that type, the newest one last. */
+  /** Returns the resource names in each response of a type, oldest response first. */
   resourcesOf(type: XdsType): string[] {
     return this.answers
       .filter((answer) => answer.type === type)
@@ -190,12 +190,12 @@ export function registerOrders(
 ): void {
   const address = { kind: "ip" as const, value: `10.0.0.${id}` };
   const registrationId = `r-${id}` as RegistrationId;
-  // Longer than a test lasts: nothing renews it.
+  // The lease outlasts the test, because nothing renews it.
   const leaseMs = 300_000;
   plane.replica.register(anInput({ id: `i${id}`, registrationId, address, leaseMs, ...more }));
 }
 
-/** A proxy that takes changes of single endpoints of `orders`. */
+/** Creates an Envoy client that subscribes to individual endpoints of `orders` over delta xDS. */
 export function aProxy(plane: ControlPlane): XdsTestClient {
   const proxy = new XdsTestClient(plane, { userAgent: "envoy", variant: "delta" });
   proxy.request("cluster").ack("cluster").ask("endpoints", "default/orders").ack("endpoints");

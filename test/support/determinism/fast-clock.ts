@@ -8,7 +8,7 @@ import type { Clock } from "../../../src/ports/clock.ts";
 export function fastClock(factor: number, aheadMs = 0): Clock {
   return {
     nowMs: () => performance.now() * factor,
-    // As fast, because programs add the one to the other.
+    // The wall clock is sped up too, because programs add monotonic durations to wall times.
     wallMs: () => performance.timeOrigin + performance.now() * factor + aheadMs,
     after(delayMs, task) {
       const timer = setTimeout(task, delayMs / factor);

@@ -48,7 +48,7 @@ function exists(reference: string): boolean {
   return KINDS[kind]?.(what) ?? false;
 }
 
-test("every fault has a row of four columns with a guarantee", () => {
+test("every fault in guarantees.md has a four-column row that states a guarantee", () => {
   expect(rows.map(([id]) => id)).toEqual(WANTED);
   for (const cells of rows) {
     expect(cells, cells[0]).toHaveLength(4);
@@ -56,16 +56,16 @@ test("every fault has a row of four columns with a guarantee", () => {
   }
 });
 
-test("every fault has a test", () => {
+test("test/faults.md lists a test for every fault", () => {
   const tested = sections.filter(({ references }) => references.length > 0);
   expect(tested.map(({ id }) => id)).toEqual(WANTED);
 });
 
-test.each(sections)("what $id names exists", ({ references }) => {
+test.each(sections)("all tests listed for fault $id exist", ({ references }) => {
   expect(references.filter((reference) => !exists(reference))).toEqual([]);
 });
 
-test("a reference to a missing test is found", () => {
+test("the fault table check detects a reference to a missing test", () => {
   expect(exists("`src/core/registry/no-such.test.ts`")).toBe(false);
   expect(exists("simulation: meteorite")).toBe(false);
   expect(exists("e2e: nowhere")).toBe(false);

@@ -7,7 +7,7 @@ import { settingsOf } from "../../../src/config/setting.ts";
 import { declaredMetrics } from "../telemetry/declared-metrics.ts";
 import { repositoryFile } from "./text-fences.ts";
 
-/** Metrics, findings and flags in the pages on running a cluster, and metrics in the alerts, must exist under their names. */
+/** The operations docs and alert rules. Every metric, finding and flag that they mention must exist. */
 
 const text = [
   "docs/concepts/cluster.md",
@@ -30,7 +30,7 @@ function found(pattern: RegExp): string[] {
   return [...new Set([...text.matchAll(pattern)].map(([, name = ""]) => name))];
 }
 
-test("every metric is one that a replica serves", () => {
+test("every metric in the operations docs is served by a replica", () => {
   // Recording rules have names of their own, with colons.
   const names = found(/(?<!:)\b((?:weir|nodejs)_[a-z_]+?)(?:_bucket)?\b/g).filter(
     (name) => name !== "weir_",
@@ -41,7 +41,7 @@ test("every metric is one that a replica serves", () => {
   expect(names.filter((name) => !declared.has(name) && !sources.includes(`"${name}"`))).toEqual([]);
 });
 
-test("every finding of weir check is a rule", () => {
+test("every `weir check` finding in the operations docs has a rule", () => {
   const ids = new Set<string>(ALL_RULES.map(({ id }) => id));
   const prefixes = ["member", "nats", "policies", "policy", "expiry", "cluster", "jetstream"];
   const named = found(/`([a-z]+(?:-[a-z]+)+)`/g).filter((name) =>
@@ -52,7 +52,7 @@ test("every finding of weir check is a rule", () => {
   expect(named.filter((name) => !ids.has(name) && !others.has(name))).toEqual([]);
 });
 
-test("every flag of weir server exists", async () => {
+test("every `weir server` flag in the operations docs exists", async () => {
   const flags = found(/(--(?:nats|policy|cluster|advertise|replica|settle|state)[a-z-]*)/g);
   const others = new Set(["--nats-monitor"]);
   expect(flags.length).toBeGreaterThan(8);

@@ -4,7 +4,7 @@ import { aroundAll, aroundEach, vi } from "vitest";
 import { Fixture } from "./fixture.ts";
 import { LeakCheck } from "./leak-check.ts";
 
-// Compiling is a fifth of the start of `weir`, and most of the start of a program in TypeScript.
+// Compilation takes a fifth of the startup time of `weir`, and most of that of a TypeScript program.
 process.env["NODE_COMPILE_CACHE"] ??= join(
   import.meta.dirname,
   "../../../node_modules/.cache/compiled",

@@ -7,7 +7,7 @@ import { RunningProcess } from "./running-process.ts";
 import { scratchFolder } from "./scratch-folder.ts";
 import { waitUntil } from "./wait-until.ts";
 
-test("clean-ups run in reverse order while processes and folders still exist", async () => {
+test("a fixture runs its clean-ups in reverse order, while its processes and folders still exist", async () => {
   const fixture = new Fixture();
   const [folder, sleeping] = fixture.enter(
     () => [scratchFolder(), new RunningProcess("sleep", ["600"], {})] as const,
@@ -20,7 +20,7 @@ test("clean-ups run in reverse order while processes and folders still exist", a
   expect([existsSync(folder), sleeping.child.signalCode]).toEqual([false, "SIGKILL"]);
 });
 
-test("a failed clean-up is reported, and everything else still stops", async () => {
+test("a fixture reports a failed clean-up, and still stops its processes", async () => {
   const fixture = new Fixture();
   const child = fixture.spawn("sleep", ["600"], { graceMs: 60_000 });
   fixture.defer(() => Promise.reject(new Error("broken")));
@@ -28,7 +28,7 @@ test("a failed clean-up is reported, and everything else still stops", async () 
   expect(child.signalCode).toBe("SIGTERM");
 });
 
-test("a clean-up that hangs is reported, and the processes still end", async () => {
+test("a fixture reports a clean-up that hangs, and still stops its processes", async () => {
   const fixture = new Fixture();
   const child = fixture.spawn("sleep", ["600"], {});
   fixture.defer(() => new Promise(() => undefined));
@@ -37,7 +37,7 @@ test("a clean-up that hangs is reported, and the processes still end", async () 
 });
 
 test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)(
-  "%s ends a detached process of the fixture too",
+  "%s also stops a fixture's detached process",
   async (signal) => {
     const program = `
     import { Fixture } from "${new URL("fixture.ts", import.meta.url)}";
@@ -50,7 +50,7 @@ test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)(
   },
 );
 
-test.runIf(IS_LINUX)("a daemon whose parent has exited ends with the fixture", async () => {
+test.runIf(IS_LINUX)("closing a fixture kills a daemon whose parent has exited", async () => {
   const fixture = new Fixture();
   const parent = fixture.spawn("sh", ["-c", "sleep 600 >/dev/null 2>&1 & echo $!"], {});
   const [[output]] = await Promise.all([
@@ -65,7 +65,7 @@ test.runIf(IS_LINUX)("a daemon whose parent has exited ends with the fixture", a
   await waitUntil(() => expect(command()).toBe(""));
 });
 
-test("a test that has ended cannot start a process", async () => {
+test("a closed fixture cannot start a process", async () => {
   const fixture = new Fixture();
   await fixture.close();
   expect(() => fixture.spawn("sleep", ["600"], {})).toThrow("its test has ended");

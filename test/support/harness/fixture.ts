@@ -9,7 +9,7 @@ import { waitUntil } from "./wait-until.ts";
 /** All descendants of a fixture's processes inherit this variable, so the fixture finds them after their parent has ended. */
 const MARK = "TEST_FIXTURE_ID";
 
-/** Shorter than vitest's timeout, which would abandon the fixture with its processes running. */
+/** The clean-up timeout. Shorter than vitest's timeout, which would leave the fixture's processes running. */
 const CLEAN_UP_MS = 120_000;
 
 /** Node emits no `exit` event for these signals. Vitest ends a worker with SIGTERM. */
