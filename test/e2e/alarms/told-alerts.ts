@@ -60,7 +60,7 @@ export async function weirAlarms(stage: Stage): Promise<ToldAlerts & { readonly 
   return { path, ...tellerOf(() => new Set(present.values()), seen) };
 }
 
-/** The shipped alerts in a real Prometheus, which looks every second. @param scrapes the text of `scrape_configs` */
+/** Starts Prometheus with the shipped alerts, evaluated every second. @param scrapes the `scrape_configs` entries */
 export async function prometheusWithAlerts(
   stage: Stage,
   scrapes: readonly object[],

@@ -9,10 +9,10 @@ import { type Mesh, PATIENCE_MS, SERVICES, type Service, startMesh } from "./mes
 
 const SERVICE_NAMES = Object.keys(SERVICES) as Service[];
 
-/** Callers that start together, so that their starts do not starve the programs that run. */
+/** The number of callers started at a time, limited so that their startup does not starve running programs. */
 const GROUP = 3;
 
-/** The agent then sets no proxy, so every client needs the captured address. Nothing listens there. */
+/** Simulates a corporate proxy, at a closed port. The agent then sets no proxy, so clients depend on capture. */
 const COMPANY_PROXY = ["http_proxy=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9"];
 
 interface Instance {
@@ -22,8 +22,8 @@ interface Instance {
 }
 
 /**
- * An application whose programs keep their addresses, in a strict mesh on three hosts, through a rolling deploy:
- * without privileges, and then with `--capture`. Needs root, to make the hosts.
+ * Runs an application with unchanged addresses through a rolling deploy, in a strict mesh on three hosts: first without
+ * privileges, and then with `--capture`. Needs root to create the hosts.
  */
 export function application(say: (line: string) => void): Promise<Run> {
   const whyNot = Network.whyNot();
@@ -55,7 +55,7 @@ export function application(say: (line: string) => void): Promise<Run> {
   });
 }
 
-/** The application, from its start to its stop. */
+/** One full run of the application, with or without traffic capture. */
 class Round {
   readonly callers: Caller[] = [];
   readonly unbalanced: Client[] = [];
@@ -186,8 +186,8 @@ class Round {
   }
 
   /**
-   * Without an agent, from another host. Capture must refuse that. Without it, the run proves that
-   * there is a way around the mesh, and that `bypassed` would count it.
+   * Connects to each instance from another host, without an agent. In capture mode the connection must be refused. In
+   * plain mode it must succeed, which shows that `bypassed` would detect calls that avoid the mesh.
    */
   async #callDirectly(listening: readonly Caller[]): Promise<void> {
     const strangers = [
@@ -210,7 +210,7 @@ class Round {
 
   async #bypass(container: Container, service: Service): Promise<void> {
     const client = CLIENTS.findLast(({ calls }) => calls === service) as Client;
-    // `timeout` passes the signal on to the program's children.
+    // `timeout` forwards the stop signal to the program's children.
     const command = [...container.within(), "timeout", "1h", ...client.command];
     const program = this.#mesh.stage.foreign(`${client.name}-without-agent`, command);
     const caller = new Caller(client, container, program);

@@ -4,19 +4,19 @@ import type { Started } from "../harness/stage.ts";
 import { type Container, outputOf } from "./containers.ts";
 import { PATIENCE_MS, type Service } from "./mesh.ts";
 
-/** A client, in a program that knows nothing of Weir. */
+/** A client program that is unaware of Weir. */
 export interface Client {
   readonly name: string;
   readonly calls: Service;
   readonly command: readonly string[];
 }
 
-/** The serial collector and the first compiler alone save most of a start's CPU. */
+/** The serial collector and C1-only compilation save most of the JVM's startup CPU. */
 const JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "Caller"];
 
 /**
- * Each calls twice a second, and prints `call: METHOD STATUS INSTANCE PEER`, where PEER is the address that the instance saw.
- * Those of HTTP and gRPC keep one connection, and listen on 0.0.0.0:8080 themselves.
+ * Each client calls twice a second, and prints `call: METHOD STATUS INSTANCE PEER`. PEER is the address that the
+ * instance saw. HTTP and gRPC clients keep one connection, and also listen on 0.0.0.0:8080.
  */
 export const CLIENTS: readonly Client[] = [
   { name: "grpc-go", calls: "orders", command: ["caller"] },
@@ -30,31 +30,31 @@ export const CLIENTS: readonly Client[] = [
   { name: "redis-cli", calls: "redis", command: ["sh", "programs/caller.sh", "redis-cli"] },
 ];
 
-/** Whether it is a service on port 8080 that keeps its connection. */
+/** Whether the client uses HTTP or gRPC. Such clients keep one connection, and listen on port 8080. */
 export const speaksHttp = ({ calls }: Client): boolean => calls === "orders" || calls === "catalog";
 
-/** `Cancel` always fails. Its error is an answer if it comes from an instance. */
+/** Matches an instance's response. `Cancel` always fails, so its error counts as a valid response. */
 const ANSWER = /^(?:Get OK|Cancel INTERNAL|GET 200|query OK) (\S+) ([\d.]+)$/;
 
-/** `adaptive` may avoid an instance whose first responses were slow, for up to 150 of its turns (docs/reference/balancing.md). */
+/** Generous because `adaptive` may skip an initially slow instance for 150 turns (docs/reference/balancing.md). */
 const BALANCE_CALLS = 300;
 
-/** The agent's proxy port, and the addresses of upstreams. */
+/** An `ss` filter for connections to the agent's proxy port or to upstream addresses. */
 const TO_AGENT = "dst 127.0.0.1:15001 or dst 127.128.0.0/9";
 
-/** A running client, and what became of its calls. */
+/** A running client and the outcomes of its calls. */
 export class Caller {
   readonly client: Client;
   readonly container: Container;
   readonly program: Started;
-  /** The instance of each call that was answered. */
+  /** The name of the responding instance for each call that got a response. */
   readonly answers: string[] = [];
   readonly failures: string[] = [];
-  /** Answers of the method that always fails. */
+  /** The number of responses from the method that always fails. */
   failedByDesign = 0;
-  /** Calls that the instance got from another than its agent. */
+  /** The number of calls that reached an instance without passing through its agent. */
   bypassed = 0;
-  /** The signal also ends the client's call. */
+  /** Set during shutdown, to ignore the call that the stop signal interrupts. */
   #isStopping = false;
 
   constructor(client: Client, container: Container, program: Started) {
@@ -76,10 +76,10 @@ export class Caller {
     });
   }
 
-  /** @returns why its next calls do not count as balanced over these instances */
+  /** @returns why the next calls are not balanced over `instances`, or `undefined` if they are */
   async imbalance(instances: readonly string[]): Promise<string | undefined> {
     const before = await this.connections();
-    // A call that is under way may have gone by an earlier connection.
+    // Skip the call in flight, which may have used an earlier connection.
     await this.nextCall();
     const first = this.answers.length;
     const missed = () => instances.filter((name) => !this.answers.includes(name, first));
@@ -92,7 +92,7 @@ export class Caller {
     return isOne ? undefined : `not one connection, but [${before}] and then [${after}]`;
   }
 
-  /** To its agent, each as `FROM TO`. */
+  /** Returns the client's connections to its agent, each as `FROM TO`. */
   async connections(): Promise<string[]> {
     const table = await outputOf(this.container, ["ss", "-Htn", "state", "established", TO_AGENT]);
     return Array.from(

@@ -12,29 +12,29 @@ const NODE_MODULES = fileURLToPath(new URL("../../../node_modules", import.meta.
 
 const HOSTS = 3;
 
-/** After the addresses of the hosts. */
+/** The last octet of the first container's address. Lower values belong to the hosts. */
 const FIRST_ADDRESS = 20;
 
-/** `nobody` and its group. */
+/** The uid and gid of `nobody`. */
 export const USER_ID = 65_534;
 
-/** A network namespace on a host's bridge. Commands there have its name as their host name, and run as an ordinary user. */
+/** A network namespace on a host's bridge. Commands in it run unprivileged, with `name` as their host name. */
 export interface Container {
   readonly name: string;
   readonly ip: string;
   readonly host: number;
-  /** Put before a command, it runs there, without capabilities but those named. */
+  /** Returns a command prefix that runs a command in the container, with only the given capabilities. */
   within(capabilities?: readonly string[]): string[];
 }
 
-/** Three hosts, on which every program has an address of its own, and so can have port 8080. */
+/** Containers on three simulated hosts. Each container has its own address, so all can use port 8080. */
 export class Containers {
   readonly #network: Network;
   readonly #folder: string;
   readonly #variables: readonly string[];
   readonly #namespaces: string[] = [];
 
-  /** @param variables the whole environment of commands */
+  /** @param variables the complete environment of commands in the containers */
   constructor(stage: Stage, variables: readonly string[]) {
     this.#network = Network.create(stage, HOSTS);
     this.#folder = stage.directory;
@@ -47,7 +47,7 @@ export class Containers {
     this.publish([]);
   }
 
-  /** Of the run's own machine. */
+  /** The address of the machine that runs the test. */
   get ip(): string {
     return this.#network.ip;
   }
@@ -71,7 +71,7 @@ export class Containers {
     );
   }
 
-  /** @param place counts through the hosts */
+  /** @param place selects the host, modulo the number of hosts */
   async create(name: string, place: number): Promise<Container> {
     const host = place % HOSTS;
     const { name: machine } = this.#network.machines[host] as Machine;

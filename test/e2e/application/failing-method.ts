@@ -3,8 +3,8 @@ import { findChromium } from "../../support/third-party/chromium.ts";
 import { type Mesh, PATIENCE_MS } from "./mesh.ts";
 
 /**
- * Follows the dashboard from its first page to the first operation of the first service, with no knowledge
- * of the fault. @returns the text of that row, and the clicks that it took
+ * Clicks through the dashboard to the first service's first operation, without knowledge of the fault.
+ * @returns the text of that operation's row, and the number of clicks
  */
 export async function findFailingMethod(mesh: Mesh): Promise<{ row: string; clicks: number }> {
   const executablePath = findChromium();

@@ -16,18 +16,18 @@ const run = promisify(execFile);
 const SOURCES = fileURLToPath(new URL("programs", import.meta.url));
 const GO_MODULE = fileURLToPath(new URL("../grpc/programs", import.meta.url));
 
-/** Kept for the next run. */
+/** The build cache, reused between runs. */
 const BUILDS = join(tmpdir(), `weir-application-${userInfo().uid}`);
 
-/** Exact versions, so that a run tells of Weir and not of what was published today. */
+/** Pinned so that new releases cannot affect the results. */
 const PYTHON_PACKAGES = [
   ...["grpcio==1.86.1", "typing-extensions==4.16.0", "requests==2.34.2", "urllib3==2.8.1"],
   ...["idna==3.22", "certifi==2026.10.19.post1", "charset-normalizer==3.5.3"],
 ];
 
 /**
- * Copies Weir and the application's programs into a folder, since an ordinary user can read none of their builds.
- * @returns the variables that find them @throws Error that names a missing tool
+ * Copies Weir and the application's programs into `folder`, because an unprivileged user cannot read the builds.
+ * @returns the environment variables that locate them @throws Error that names a missing tool
  */
 export async function install(folder: string): Promise<string[]> {
   const postgres = findPostgres();

@@ -6,10 +6,10 @@ import type { Stage, Started } from "../harness/stage.ts";
 import { type Container, Containers, USER_ID } from "./containers.ts";
 import { install } from "./install.ts";
 
-/** Only ends a hang: many programs start side by side. */
+/** A generous timeout, because many programs start concurrently. */
 export const PATIENCE_MS = 180_000;
 
-/** Each instance has data of its own, and is told its name. */
+/** The command for a PostgreSQL instance, with its own data directory and its host name as the cluster name. */
 const POSTGRES = [
   'initdb -D "$0" -U shop --auth=trust --no-sync --locale=C >/dev/null',
   'echo "host all all all trust" >> "$0/pg_hba.conf"',
@@ -17,7 +17,7 @@ const POSTGRES = [
 ].join(" && ");
 const REDIS = 'exec redis-server --protected-mode no --save "" --dbfilename "$(hostname)"';
 
-/** What the callers call. All listen on every address of their container. */
+/** The application's services. Each listens on all addresses of its container. */
 export const SERVICES = {
   orders: { port: 8080, protocol: "grpc", command: "exec node programs/service.mjs orders" },
   catalog: { port: 8080, protocol: "http1", command: "exec node programs/service.mjs catalog" },
@@ -27,7 +27,7 @@ export const SERVICES = {
 
 export type Service = keyof typeof SERVICES;
 
-/** A strict mesh, and the hosts of its programs. */
+/** A strict mesh, and the containers in which its programs run. */
 export interface Mesh {
   readonly stage: Stage;
   readonly containers: Containers;
@@ -44,7 +44,7 @@ export interface Mesh {
   ): Promise<Started>;
 }
 
-/** Installs the programs, and starts the control plane on the run's own machine. */
+/** Installs the programs, and starts the control plane on the test machine. */
 export async function startMesh(stage: Stage): Promise<Mesh> {
   const found = await install(stage.directory);
   const state = join(stage.directory, "state");

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { sessionCookies } from "./session-cookies.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "clients with cookies stay at their instances while the service grows, and those of a drained one move without a failed request",
+  "cookie sessions stay at their instances during scale-up, and leave a drained instance without a failed request",
   async () => {
     const { result, shortfalls } = await sessionCookies(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

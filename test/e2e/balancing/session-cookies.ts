@@ -19,8 +19,8 @@ const POLICY = {
 };
 
 /**
- * Clients with cookies ask through two agents while their service grows to twice its size, and then one instance drains and is
- * killed when that is SAFE. No request may fail, and only the clients of the drained instance may move.
+ * Clients with cookies send requests through two agents while the service doubles in size. One instance then drains,
+ * and is killed once SAFE. No request may fail, and only the drained instance's clients may move.
  */
 export function sessionCookies(
   { sessions, settleAfter }: Scale,
@@ -53,7 +53,7 @@ export function sessionCookies(
       `${drained.name} with ${settled} clients: SAFE after ${commandMs.toFixed(0)} ms, killed`,
     );
     await finish();
-    // Everybody has asked again, and some are new: they go everywhere.
+    // Add new clients, which must spread over all instances, and let every client send another request.
     visitors.add(sessions);
     await visitors.round();
     return summarise(visitors, sessions, drained, olds.length + news.length - 1);

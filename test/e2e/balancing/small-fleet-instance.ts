@@ -1,21 +1,21 @@
 /**
- * Instances that do what each request's plan says for their name: `small-fleet-instance.ts NAME...`. They share one
- * process, since a busy machine would really slow down one of several, and the policy would rightly avoid it.
+ * `small-fleet-instance.ts NAME...`: instances that respond as each request's plan specifies. They share one process,
+ * because on a busy machine one of several processes would be slow, and the policy would avoid it.
  */
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** Default: 200 after 20 ms. */
+/** How an instance responds to a request. Default: 200 after 20 ms. */
 export interface Behaviour {
   readonly status?: number;
   readonly afterMs?: number;
-  /** The body ends so long after the head. */
+  /** The delay between the response headers and the end of the body. */
   readonly bodyMs?: number;
   readonly resets?: boolean;
 }
 
-/** By instance; `all` for the others. */
+/** The behaviour by instance name. The key `all` applies to instances that are not listed. */
 export type Plan = Readonly<Record<string, Behaviour>>;
 
 async function listen(name: string): Promise<number> {

@@ -1,11 +1,11 @@
-/** What happens to services of two or three instances, and what the default settings must make of it. */
+/** Scenarios for services of two or three instances, with the results expected from the default settings. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type { Plan } from "./small-fleet-instance.ts";
 
 export interface Reply {
   readonly status: number;
-  /** `""` when none responded. */
+  /** The responding instance; `""` if none responded. */
   readonly instance: string;
   /** For the `cookie` header of the same user's next request. */
   readonly cookies: string;
@@ -14,12 +14,12 @@ export interface Reply {
 export type Send = (plan: Plan, cookies?: string) => Promise<Reply>;
 
 export interface Situation {
-  /** Also of its service. */
+  /** Also the name of the situation's service. */
   readonly name: string;
-  /** Of the instances `a`, `b` and `c`. */
+  /** The weights of the instances `a`, `b` and `c`. */
   readonly weights: readonly number[];
   readonly hasSessions?: boolean;
-  /** What `run` measures, and its limits. */
+  /** Describes the percentage that `run` returns. `right` is its acceptable range. */
   readonly percentOf: string;
   readonly right: readonly [least: number, most: number];
   run(send: Send): Promise<number>;
@@ -27,7 +27,7 @@ export interface Situation {
 
 const EQUAL = [100, 100];
 
-/** Each client sends its next request when it has its response. */
+/** Runs closed-loop clients: each sends its next request after receiving the previous response. */
 async function inLoops(
   clients: number,
   each: number,
@@ -60,7 +60,7 @@ function quickRefusals(status: number, most: number): Situation {
   };
 }
 
-/** Something happens to one request at `b`. The 200 requests after it take four seconds. */
+/** A situation in which one request at `b` misbehaves. Measures the next 200 requests, which take four seconds. */
 function oneIncident(name: string, b: Plan[string]): Situation {
   return {
     name,
@@ -69,7 +69,7 @@ function oneIncident(name: string, b: Plan[string]): Situation {
     right: [40, 60],
     async run(send) {
       await inLoops(1, 40, () => send({}));
-      // A reset request is repeated at `a`, so two of them in turn meet `b` once.
+      // A reset request is retried at `a`, which hides `b`, so send two requests to reach `b` once.
       if (b.resets) await inLoops(1, 2, () => send({ b }));
       else while (!isOfB(await send({ b })));
       return percent(await inLoops(1, 200, () => send({})), isOfB);

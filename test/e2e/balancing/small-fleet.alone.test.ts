@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { throughAgentAndLibrary } from "./small-fleet.ts";
 import { SITUATIONS } from "./small-fleet-situations.ts";
 
-test("services of two or three instances are balanced as they should be", async () => {
+test("services of two or three instances get the expected traffic shares in every situation", async () => {
   const { result, shortfalls } = await throughAgentAndLibrary(() => undefined);
   expect(shortfalls).toEqual([]);
   expect(Object.keys(result.figures)).toHaveLength(2 * SITUATIONS.length);

@@ -30,7 +30,7 @@ export async function smallFleet(_scale: Scale, say: (line: string) => void): Pr
   return runOf("small-fleet", { ...counts, ...result.figures, envoy_failed: failed }, all);
 }
 
-/** Each situation both ways, with default settings and without load reports. */
+/** Runs each situation through an agent and through the library, with default settings and no load reports. */
 export function throughAgentAndLibrary(say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });

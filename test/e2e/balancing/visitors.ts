@@ -2,21 +2,21 @@ import { Pool } from "undici";
 import type { Agent } from "../harness/agents.ts";
 import { HOST } from "../harness/scale.ts";
 
-/** Requests at a time: each waits for its answer before the next one. */
+/** The number of concurrent requests. */
 const AT_A_TIME = 50;
 
-/** One browser: it keeps the cookie that it was given last. */
+/** A simulated browser, which keeps the last cookie that it received. */
 interface Visitor {
   cookie: string;
-  /** The instance that answered last; `""` before the first answer. */
+  /** The instance that responded last; `""` before the first response. */
   instance: string;
 }
 
-/** Clients with cookies that ask again and again, each time through any of the agents. */
+/** Clients with cookies that send repeated requests, each through a randomly chosen agent. */
 export class Visitors {
   requests = 0;
   readonly failures: string[] = [];
-  /** How many clients went from an instance to another one, by the former instance. */
+  /** The number of clients that changed instance, by their former instance. */
   readonly movedFrom = new Map<string, number>();
   readonly #visitors: Visitor[] = [];
   readonly #pools: readonly Pool[];
@@ -40,7 +40,7 @@ export class Visitors {
     for (let i = 0; i < count; i++) this.#visitors.push({ cookie: "", instance: "" });
   }
 
-  /** Each client asks once. */
+  /** Sends one request from each client. */
   async round(): Promise<void> {
     let next = 0;
     const ask = async (): Promise<void> => {
@@ -51,7 +51,7 @@ export class Visitors {
     await Promise.all(Array.from({ length: AT_A_TIME }, ask));
   }
 
-  /** Round after round, until the returned function is called; it resolves after the last one. */
+  /** Sends rounds of requests until the returned function is called, which resolves after the last round. */
   keepAsking(): () => Promise<void> {
     const rounds = (async () => {
       while (!this.#isStopping) await this.round();
@@ -67,7 +67,7 @@ export class Visitors {
     await Promise.all(this.#pools.map((pool) => pool.destroy()));
   }
 
-  /** A POST, which no agent may repeat once it was sent. */
+  /** Sends a POST, which an agent must not retry once it was sent. */
   async #ask(visitor: Visitor): Promise<void> {
     const pool = this.#pools[Math.floor(this.#random() * this.#pools.length)];
     if (pool === undefined) return;

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { clients } from "./clients.ts";
 import { registrationClients } from "./programs.ts";
 
-test("all registration clients and agents keep their contracts", async (context) => {
+test("all registration clients and agents pass the client contract suites", async (context) => {
   await needs(context, registrationClients);
   const { result, shortfalls } = await clients(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -59,7 +59,7 @@ function fullPlans(registering: readonly RegistrationClient[]): Plan[] {
   ];
 }
 
-/** A graceful restart is the only fault that drains need not wait 30 s for. */
+/** Uses a graceful restart, the only fault after which drains need not wait 30 s. */
 function smallPlan(registering: readonly RegistrationClient[]): Plan {
   return {
     name: "restart",

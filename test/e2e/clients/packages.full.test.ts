@@ -1,4 +1,4 @@
-/** docs/tasks/clients.md: the packages are installed and used as the page says, outside the repository. */
+/** Installs and uses the client packages outside the repository, as docs/tasks/clients.md describes. */
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -16,7 +16,7 @@ import { pythonPackage } from "./programs.ts";
 
 const PAGE = "docs/tasks/clients.md";
 
-/** The first build of a language fetches its packages. */
+/** Generous because the first build for a language downloads its packages. */
 const BUILD_TIMEOUT_MS = 600_000;
 
 const LINTERS = [
@@ -28,7 +28,7 @@ const LINTERS = [
 
 const fence = (kind: string, name: string) => fencesIn(PAGE, kind).get(name) ?? "false";
 
-/** Each prepares the example in an empty folder, and returns the command that starts it. */
+/** Each function builds an example in an empty folder, and returns the command that starts it. */
 const EXAMPLES = {
   async Python(cwd: string, sh: (script: string) => Promise<unknown>) {
     skipWithout("pip3");
@@ -122,7 +122,7 @@ test.each(Object.entries(EXAMPLES))(
 );
 
 test(
-  "the page's Python program has at most ten lines, registers, and leaves on SIGTERM",
+  "the documented Python program has at most ten lines, registers, and deregisters on SIGTERM",
   async () => {
     skipWithout("pip3");
     const [cwd, program] = [scratchFolder(), fence("program", "service.py")];
@@ -139,7 +139,7 @@ test(
 );
 
 test(
-  "the Java example builds as the page says, registers, and leaves on SIGTERM",
+  "the Java example builds as documented, registers, and deregisters on SIGTERM",
   async () => {
     skipWithout("mvn");
     const root = scratchFolder();
@@ -191,7 +191,7 @@ test.each(["clients/go", "examples/clients/go", "test/e2e/clients/drivers/go"])(
 test.each([
   { page: PAGE, count: 2 },
   { page: "docs/tasks/xds.md", count: 4 },
-])("what $page shows of a file is in that file", ({ page, count }) => {
+])("the code excerpts in $page match their source files", ({ page, count }) => {
   const shown = fencesIn(page, "file");
   expect([...shown.keys()]).toHaveLength(count);
   const withoutIndentation = (text: string) => text.replaceAll(/^\s+/gm, "");
@@ -202,7 +202,7 @@ test.each([
 });
 
 test(
-  "the Python package copes with forks, proxies, IPv6, wrong arguments and other generated modules",
+  "the Python package handles forks, proxies, IPv6, invalid arguments and other generated modules",
   async () => {
     skipWithout("pip3");
     const [cwd, { address }] = [scratchFolder(), await openServer()];

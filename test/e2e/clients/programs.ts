@@ -29,14 +29,17 @@ export interface Registrant {
 
 export interface RegistrationClient {
   readonly name: string;
-  /** `weir register` stands beside a server that it does not control. It neither drains nor reports health, and exits after a takeover. */
+  /**
+   * False for `weir register`, which runs beside its server: it does not drain or report health, and exits after a
+   * takeover.
+   */
   readonly isInApplication: boolean;
   command(registrant: Registrant, replicas: string): readonly string[];
 }
 
 export interface WatchClient {
   readonly name: string;
-  /** Starts an HTTP proxy for `service`, which is `NAMESPACE/NAME`. */
+  /** Returns the command that starts an HTTP proxy for `service`, given as `NAMESPACE/NAME`. */
   command(service: string, port: number, replicas: readonly string[]): readonly string[];
 }
 
@@ -143,7 +146,7 @@ function javaExample(): Promise<string> {
   });
 }
 
-/** Keeps a build until its sources change. It is made in a folder of its own, because two runs may build at the same time. */
+/** Caches a build until its sources change. Builds in a temporary folder, because two runs may build at once. */
 async function built(
   name: string,
   sources: readonly string[],

@@ -1,4 +1,4 @@
-/** What every registration client must do. An agent sends requests to the client's service throughout, and none may fail. */
+/** The contract for registration clients. An agent calls the client's service throughout, and no request may fail. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
@@ -13,14 +13,14 @@ import { Backend, Load } from "./traffic.ts";
 /** A client that had stopped renewing would lose its lease of 15 s within this time. */
 const BEYOND_LEASE_MS = 20_000;
 
-/** Longer than the 5 s after which a client renews, or asks for its id again. */
+/** Longer than the 5 s after which a client renews its lease, or tries to reclaim its id. */
 const BEYOND_RETRY_MS = 7_000;
 
 const POLL = { intervalMs: 250 };
 
 const callers = new WeakMap<Round, Promise<number>>();
 
-/** One client with a service of its own, in which a second instance can take all requests. */
+/** A client under test with its own service, in which a second instance can serve all requests. */
 class Subject {
   readonly round: Round;
   readonly client: RegistrationClient;
@@ -97,7 +97,10 @@ class Subject {
     await waitUntil("the client exits", () => this.hasExited);
   }
 
-  /** A deregistration that only the victim has received leaves the instance drained at the other replicas. */
+  /**
+   * Waits until the instance is removed or draining. It stays draining if only the faulty replica got the
+   * deregistration.
+   */
   async leavesDespiteFault(): Promise<void> {
     await this.exits();
     await this.becomes("out of service", undefined, EndpointState.ENDPOINT_STATE_DRAINING);
@@ -107,7 +110,7 @@ class Subject {
 
 type Step = (subject: Subject) => Promise<Prepared>;
 
-/** The steps of a client's life at which its replica fails. */
+/** The lifecycle steps at which a client's replica fails. */
 const STEPS: Record<string, Step> = {
   start: async (subject) => ({
     after: async () => {
@@ -178,7 +181,7 @@ const STEPS: Record<string, Step> = {
   },
 };
 
-/** Events that need no fault. */
+/** The scenarios that involve no replica fault. */
 const EVENTS: Record<string, (subject: Subject) => Promise<void>> = {
   async takeover(subject) {
     const { round, backend, load } = subject;
@@ -274,7 +277,7 @@ function scenariosOf(
   );
 }
 
-/** One agent calls all services of a round. @returns its port */
+/** Starts the round's shared calling agent, if it is not running yet. @returns its port */
 function callerOf(round: Round): Promise<number> {
   const start = async (): Promise<number> => {
     const { origin } = await startAgent(round.stage, {

@@ -1,4 +1,4 @@
-/** One cluster, in which many scenarios meet the same fault at the same moment. */
+/** One cluster in which many scenarios experience the same fault at the same time. */
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import type {
@@ -15,7 +15,7 @@ import type { Registrant } from "./programs.ts";
 
 /** A scenario that has reached the step at which the fault occurs. */
 export interface Prepared {
-  /** For a step that lasts only a moment. It runs when all scenarios are prepared. */
+  /** Runs just before the fault, after all scenarios are prepared. Use it for a short-lived step. */
   justBefore?(): Promise<unknown>;
   after(): Promise<unknown>;
 }

@@ -1,4 +1,4 @@
-/** The servers behind the registrations, and the requests that they get. */
+/** The HTTP servers behind the registrations, and the load that is sent to them. */
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import { freePort } from "../../support/harness/free-port.ts";
@@ -7,7 +7,7 @@ import { ask } from "../../support/proxy/http-client.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Registrant } from "./programs.ts";
 
-/** Requests overlap, so that a server that stops without a drain breaks one. */
+/** Longer than the request interval, so that stopping a server without a drain always breaks a request. */
 const RESPONSE_MS = 300;
 const REQUEST_INTERVAL_MS = 150;
 
@@ -61,13 +61,13 @@ export class Backend implements Registrant {
     this.#server.close();
   }
 
-  /** Breaks the open requests, as the end of its process would. */
+  /** Aborts the open requests, as a process exit would. */
   kill(): void {
     this.#server.close().closeAllConnections();
   }
 }
 
-/** Sends POST requests, which no proxy may repeat, to one service. */
+/** Sends POST requests, which proxies must not retry, to one service. */
 export class Load {
   sentCount = 0;
   readonly #failures: string[] = [];
@@ -87,7 +87,7 @@ export class Load {
     stage.onClose(() => void clearInterval(this.#timer));
   }
 
-  /** Waits until none of the next 20 requests has reached any of the backends. */
+  /** Waits until 20 consecutive requests reach none of the given backends. */
   async leaves(...backends: readonly Backend[]): Promise<void> {
     const ids = backends.map(({ id }) => id).join(", ");
     await waitUntil(
@@ -103,7 +103,7 @@ export class Load {
     return backends.filter((one, i) => one.requestCount !== before[i]).map(({ id }) => id);
   }
 
-  /** @throws Error if a request has failed */
+  /** Stops the load. @throws Error if a request has failed */
   async end(): Promise<void> {
     clearInterval(this.#timer);
     await waitUntil("the last requests end", () => this.#open.size === 0);

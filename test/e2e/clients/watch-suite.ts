@@ -1,4 +1,4 @@
-/** What every agent must do with a Watch stream. The agent under test carries requests throughout, and none may fail. */
+/** The Watch stream contract for agents. The agent under test proxies requests throughout, and none may fail. */
 import assert from "node:assert/strict";
 import { DrainOutcome } from "../../../src/gen/weir/v1/registry.ts";
 import { Health } from "../../../src/gen/weir/v1/types.ts";
@@ -10,7 +10,7 @@ import { WATCH_CLIENTS, type WatchClient } from "./programs.ts";
 import type { Prepared, Round, Scenario } from "./round.ts";
 import { Backend, Load } from "./traffic.ts";
 
-/** One agent with a service of its own. */
+/** An agent under test with its own service. */
 class Subject {
   readonly round: Round;
   readonly #client: WatchClient;
@@ -46,7 +46,7 @@ class Subject {
 
 type Step = (subject: Subject) => Promise<Prepared>;
 
-/** The steps of an agent's life at which its replica fails. */
+/** The lifecycle steps at which an agent's replica fails. */
 const STEPS: Record<string, Step> = {
   async start(subject) {
     const first = await subject.instance("first");
@@ -128,7 +128,7 @@ const CHANGES: Record<string, (round: Round, backend: Backend) => Promise<unknow
   },
 };
 
-/** For a round in which the victim misses all changes, and is then the only replica for a while. */
+/** Returns scenarios in which one replica misses all changes, and is then the only replica for a while. */
 export function laggingReplica(othersReturn: () => Promise<unknown>): Scenario[] {
   return WATCH_CLIENTS.map((client) => ({
     name: `${client.name}, lagging replica`,

@@ -4,13 +4,13 @@ import type { MeshTruth } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { differences, type ReplicaTable, tableOf } from "./replica-table.ts";
 
-/** How exactly a figure is known; reading three tables takes some of it. */
+/** The polling interval. Together with the time to read three tables, it limits the timings' precision. */
 const POLL_MS = 200;
 
-/** Half of what agreement may take. */
+/** Half of the allowed convergence time. Differences that last longer are reported as late. */
 const LATE_MS = 5_000;
 
-/** How many differences a failure quotes. */
+/** The maximum number of differences in a failure message. */
 const QUOTED_LINES = 15;
 
 export interface Agreement {
@@ -20,19 +20,19 @@ export interface Agreement {
 }
 
 export interface Agreed {
-  /** Until the tables of all replicas were the same, and what is true. */
+  /** The time until all replicas' tables were equal and matched the expected state. */
   readonly tablesMs: number;
-  /** Until every watcher's lists were, too. */
+  /** The time until every watcher's lists also matched the expected state. */
   readonly watchersMs: number;
-  /** What still differed in the end; empty when all is well. */
+  /** The differences that remained at the end; empty on success. */
   readonly problems: readonly string[];
-  /** What differed when it should not have any more: shown also when it was mended later. */
+  /** The differences that remained after `LATE_MS`, even if they were resolved later. */
   readonly late: readonly string[];
 }
 
 /**
- * Waits until all replicas hold the same, which is what is true, and every watcher sees it.
- * @param graceMs what changed within that time may still be on its way.
+ * Waits until all replicas and all watchers have the expected state.
+ * @param graceMs changes more recent than this may still be propagating, and are ignored
  */
 export async function waitUntilAgreed(
   agreement: Agreement,
@@ -65,7 +65,7 @@ async function whatDiffers({ replicas, truth }: Agreement, graceMs: number): Pro
   } catch (error) {
     return [`a replica does not answer: ${String(error)}`];
   }
-  // What changed while the tables were read is in some of them only.
+  // Also ignore changes made while the tables were being read, which only some tables include.
   const recentMs = graceMs + (performance.now() - startedAt);
   const isRecent = (key: string): boolean => truth.isRecent(key, recentMs);
   return [...differences(tables, isRecent), ...untruths(tables, truth, isRecent)];

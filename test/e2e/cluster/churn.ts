@@ -6,40 +6,40 @@ import type { Replica } from "../harness/cluster.ts";
 import { answer } from "../harness/control-plane.ts";
 import type { Fleet } from "./fleet.ts";
 
-/** Fine enough for an even rate. */
+/** Short enough for an even rate of changes. */
 const TICK_MS = 10;
 
-/** A drained instance waits this long for its end, so that everybody sees the drain first. */
+/** The time between an instance's drain and its restart, so that all watchers see the drain first. */
 const DRAIN_MS = 1_500;
 
-/** What could not be changed during a fault is not made up for in one burst after it. */
+/** Caps the backlog, so that changes skipped during a fault do not arrive in one burst afterwards. */
 const MAX_BACKLOG_S = 0.2;
 
-/** What changed this shortly before a split may not have been told in time. */
+/** A change made this shortly before a partition may not have replicated. */
 const NEWS_MS = 2_000;
 
-/** How much a service may grow or shrink beyond its size. */
+/** The number of instances by which a service may grow or shrink from its nominal size. */
 const MARGIN = 2;
 
 export interface ChurnOptions {
   readonly truth: MeshTruth;
   readonly fleet: Fleet;
   readonly replicas: readonly Replica[];
-  /** Those whose instances come and go. */
+  /** The services whose instances are changed. */
   readonly services: readonly string[];
   readonly instances: number;
   readonly perSecond: number;
-  /** Replicas that answer nobody just now: what needs them is left alone. */
+  /** Whether a replica is currently unresponsive. Changes that need such a replica are skipped. */
   readonly isSilent: (replicaId: string) => boolean;
 }
 
-/** A steady stream of every kind of change: restarts, successors, health, scaling, drains. */
+/** Generates a steady stream of changes: restarts, takeovers, health changes, scaling and drains. */
 export class Churn {
-  /** Changes begun. */
+  /** The number of changes started. */
   changes = 0;
-  /** Drains that were refused or not answered. */
+  /** The number of drains that were rejected or got no response. */
   failedDrains = 0;
-  /** Left alone for now: `SERVICE/ID`. */
+  /** The instances that are temporarily excluded from changes, as `SERVICE/ID`. */
   readonly spared = new Set<string>();
   #splitAtMs: number | undefined;
   readonly #options: ChurnOptions;
@@ -72,14 +72,14 @@ export class Churn {
   }
 
   /**
-   * Replicas do not hear each other from now on. A process that one of them has not heard of can be
-   * succeeded there by one that leaves before they meet: then nobody could tell who was the last.
+   * Marks the start of a partition. Until `healed`, a process is not taken over at a replica that may not know it: if
+   * the successor left before the replicas reconnect, the last holder of the id would be ambiguous.
    */
   split(): void {
     this.#splitAtMs = performance.now();
   }
 
-  /** All of them agree again. */
+  /** Marks the end of a partition, after the replicas have converged. */
   healed(): void {
     this.#splitAtMs = undefined;
     this.spared.clear();
@@ -97,7 +97,7 @@ export class Churn {
     else void this.#drain(found);
   }
 
-  /** Live, not about to end, and with a client that is attached to somebody who answers. */
+  /** Picks a random live instance that is not draining, and whose client is attached to a responsive replica. */
   #pick(): TrueRegistration | undefined {
     const { truth, fleet, services, isSilent } = this.#options;
     const service = services[Math.floor(this.#random() * services.length)] ?? "";
@@ -109,7 +109,7 @@ export class Churn {
     return live[Math.floor(this.#random() * live.length)];
   }
 
-  /** The process ends and another one takes its place: two changes. */
+  /** Replaces the process with a new process, which counts as two changes. */
   #restart(old: TrueRegistration): void {
     this.changes++;
     const { fleet } = this.#options;
@@ -117,7 +117,7 @@ export class Churn {
     fleet.register(fleet.clientOf(old), [this.#next(old)]);
   }
 
-  /** Another process, elsewhere, takes the id; the former one does not know yet. */
+  /** Lets a process at another client take over the id, without stopping the old process. */
   #succeed(old: TrueRegistration): void {
     const { fleet } = this.#options;
     const others = fleet.clientCount - 1;
@@ -131,7 +131,7 @@ export class Churn {
     }
   }
 
-  /** Whether it changed since replicas do not hear each other. */
+  /** Whether the instance changed during the current partition, or shortly before it. */
   #isNews(one: TrueRegistration): boolean {
     if (this.#splitAtMs === undefined) return false;
     return this.#options.truth.isRecent(keyOf(one), performance.now() - this.#splitAtMs + NEWS_MS);
@@ -156,7 +156,7 @@ export class Churn {
     fleet.register(fleet.clientOf(one), [this.#next({ service: one.service, id })]);
   }
 
-  /** Drained at any replica, then replaced. */
+  /** Drains the instance at a random replica, and then restarts it. */
   async #drain(one: TrueRegistration): Promise<void> {
     const { truth, replicas, isSilent } = this.#options;
     const { service, id, registrationId } = one;
@@ -170,7 +170,7 @@ export class Churn {
     await answer<DrainResponse>((callback) =>
       replica.registry.drain({ lease, deadline }, callback),
     ).catch((error: { code?: number }) => {
-      // Its successor was faster.
+      // ABORTED and NOT_FOUND are expected if a successor took over first.
       if (error.code !== Status.ABORTED && error.code !== Status.NOT_FOUND) this.failedDrains++;
     });
     truth.touched(one);

@@ -1,36 +1,35 @@
-/** What a crowd of watchers and its parent tell each other. */
+/** The messages between a watcher worker process and its parent. */
 
 export interface CrowdStart {
   readonly type: "start";
   readonly watchers: readonly {
-    /** Unique in the run. */
     readonly id: string;
-    /** The replicas that it is given. */
+    /** The replica addresses that the watcher is configured with. */
     readonly replicas: readonly string[];
     readonly services: readonly string[];
   }[];
 }
 
-/** What changed in the list that a watcher would send requests to. */
+/** A change in a watcher's endpoint list. */
 export interface ListChange {
   readonly kind: "added" | "removed" | "changed";
   readonly service: string;
   readonly id: string;
   readonly registrationId: string;
   readonly isDraining: boolean;
-  /** Of a removal: its lease ran out. */
+  /** Whether the endpoint was removed because its lease expired. */
   readonly isExpired: boolean;
 }
 
 export interface CrowdEvent {
   readonly watcher: string;
-  /** In the order in which they were seen; first what a new list lacks, then what it has. */
+  /** The changes in the order observed. Within one update, removals come before additions. */
   readonly changes: readonly ListChange[];
-  /** What told it, in words. */
+  /** A description of the update that caused the changes. */
   readonly by: string;
 }
 
-/** A watcher is connected to another replica; `""` for none. */
+/** A watcher connected to a different replica. `replicaId` is `""` if it disconnected. */
 export interface CrowdMove {
   readonly watcher: string;
   readonly replicaId: string;

@@ -1,4 +1,4 @@
-/** A process of watchers: each is a shipped watch client on connections of its own, without the request path. */
+/** A worker process that runs many watchers. Each is a real watch client with its own connection, but no proxy. */
 
 import { EndpointWatch } from "../../../src/client/endpoint-watch.ts";
 import { ReplicaList } from "../../../src/client/replica-list.ts";
@@ -22,10 +22,10 @@ import { LastUpdate } from "./observed-watch.ts";
 
 const REPORT_EVERY_MS = 20;
 
-/** Connections opened in one go; the run is not about how fast they come. */
+/** Staggers the watchers' connections, because the test does not measure connection bursts. */
 const OPENED_EVERY_MS = 5;
 
-/** No request is ever sent. */
+/** Placeholder settings, because the watchers never send a request. */
 const SETTINGS: ServiceSettings = {
   policy: "round_robin",
   connectTimeoutMs: 1_000,
@@ -137,5 +137,5 @@ process.on("message", (message) => {
     setTimeout(() => startWatcher(watcher, i + 1), i * OPENED_EVERY_MS);
   });
 });
-// The parent died: nobody will read what this process says.
+// Exit when the parent process dies.
 process.on("disconnect", () => process.exit(0));

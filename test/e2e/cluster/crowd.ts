@@ -5,10 +5,10 @@ import type { CrowdReport, CrowdStart } from "./crowd-protocol.ts";
 
 const WORKER = fileURLToPath(new URL("crowd-worker.ts", import.meta.url));
 
-/** One busy process of watchers would measure itself. */
+/** Limited so that an overloaded worker process does not distort the measurements. */
 const WATCHERS_A_PROCESS = 100;
 
-/** Many watchers in few processes; all that they see goes to a check. */
+/** Runs many watchers in a few worker processes, and passes the changes that they see to a `WatcherCheck`. */
 export class Crowd {
   readonly #replicaOf = new Map<string, string>();
   #moves = 0;
@@ -22,7 +22,7 @@ export class Crowd {
     this.#check = check;
   }
 
-  /** More of them. @param within see `Stage.script`. */
+  /** Starts more watchers. @param within a command prefix, as in `Stage.script` */
   add(watchers: CrowdStart["watchers"], within: readonly string[] = []): void {
     const check = this.#check;
     for (const { id, services } of watchers) check.watches(id, services);
@@ -42,12 +42,12 @@ export class Crowd {
     }
   }
 
-  /** How often a watcher was connected, also for the first time. */
+  /** The total number of watcher connections, including initial connections. */
   get moves(): number {
     return this.#moves;
   }
 
-  /** How many are connected to each replica; `""` for those without. */
+  /** Returns the number of watchers per replica id. The key `""` counts disconnected watchers. */
   spread(): Record<string, number> {
     const counts: Record<string, number> = {};
     for (const replicaId of this.#replicaOf.values()) {

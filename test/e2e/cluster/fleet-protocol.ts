@@ -1,4 +1,4 @@
-/** What the fleet's process and its parent tell each other. */
+/** The messages between the fleet's worker process and its parent. */
 
 /** One process of an instance. */
 export interface Registration {
@@ -10,14 +10,13 @@ export interface Registration {
 export type FleetCommand =
   | {
       readonly type: "start";
-      /** Where instances listen. */
+      /** The host on which instances listen. */
       readonly host: string;
-      /** Of each client: the replicas that it is given. */
+      /** The replica addresses of each client. */
       readonly clients: readonly (readonly string[])[];
-      /** Of every instance. */
       readonly leaseMs: number;
     }
-  /** Starts an instance's HTTP server and registers it with a client of that number. */
+  /** Starts the instances' HTTP servers, and registers them through the client with that index. */
   | {
       readonly type: "register";
       readonly client: number;
@@ -30,18 +29,17 @@ export type FleetCommand =
       readonly registration: Registration;
       readonly isHealthy: boolean;
     }
-  /** Its process ends: its port is closed and its client says no more of it. */
+  /** Simulates a process exit: closes the instance's port, and removes the instance from its client. */
   | { readonly type: "end"; readonly client: number; readonly registration: Registration };
 
 export type FleetEvent =
-  /** The client's status of it: see `RegistrationStatus`. */
+  /** A registration's status changed at its client. See `RegistrationStatus`. */
   | { readonly type: "status"; readonly registrationId: string; readonly status: string }
-  /** A server confirmed that it left. */
+  /** A replica confirmed the deregistration. */
   | { readonly type: "deregistered"; readonly registrationId: string }
-  /** A client is attached to another replica; `""` for none. */
+  /** A client attached to a different replica. `replicaId` is `""` if it disconnected. */
   | { readonly type: "attached"; readonly client: number; readonly replicaId: string };
 
-/** Many events in one message. */
 export interface FleetReport {
   readonly events: readonly FleetEvent[];
 }

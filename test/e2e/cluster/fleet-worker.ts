@@ -1,4 +1,4 @@
-/** The fleet's process: every instance is an HTTP server on a port of its own; few clients keep all of them registered. */
+/** The fleet's worker process. Each instance is an HTTP server on its own port, and a few clients register them all. */
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import type { LocalInstance } from "../../../src/client/local-instance.ts";
@@ -13,10 +13,10 @@ import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type { FleetCommand, FleetEvent, FleetReport, Registration } from "./fleet-protocol.ts";
 import { observedAttach } from "./observed-attach.ts";
 
-/** Events wait this long for others, so that a message costs little. */
+/** Events are batched for this long to reduce the messaging cost. */
 const REPORT_EVERY_MS = 20;
 
-/** As nginx.ts does, so that the same load fits both. */
+/** The response delay of `/slow`. It matches nginx.ts, so that the same load works for both. */
 const SLOW_MS = 2_000;
 
 /** An instance's HTTP server. */
@@ -31,12 +31,12 @@ class Fleet {
   readonly #clients: RegistrationClient[];
   readonly #compatListeners = new Map<string, Listener>();
   readonly #names = new Map<number, string>();
-  /** The process that this run knows, by client and instance. */
+  /** The registration id that the test assigned, by client and instance key. */
   readonly #processes = new Map<string, string>();
   #nextId = "";
   #events: FleetEvent[] = [];
 
-  /** One HTTP implementation behind all ports. */
+  /** One HTTP server handles the connections of all ports. */
   readonly #http = createHttpServer((request, response) => {
     const name = this.#names.get(request.socket.localPort ?? 0) ?? "";
     request.resume();
@@ -54,7 +54,7 @@ class Fleet {
     setInterval(() => this.#report(), REPORT_EVERY_MS);
   }
 
-  /** All of them listen before the first is registered. */
+  /** Opens the ports of all the instances, and then registers them. */
   async register(client: number, registrations: readonly Registration[]): Promise<void> {
     const ports = await Promise.all(registrations.map((one) => this.#open(one)));
     registrations.forEach((registration, i) => {
@@ -103,7 +103,7 @@ class Fleet {
     });
   }
 
-  /** It was superseded, and is back under a new id after its successor's end. For this run it is over: it leaves. */
+  /** Removes a superseded instance that registered again under a new id, because the test treats it as stopped. */
   #returned(client: number, key: string, process: string): void {
     void this.#clients[client]?.remove(key);
     this.#tell({ type: "status", registrationId: process, status: "superseded" });
@@ -168,5 +168,5 @@ process.on("message", (message) => {
   }
   if (command.type === "end") fleet?.end(command.client, command.registration);
 });
-// The parent died: nobody will read what this process says.
+// Exit when the parent process dies.
 process.on("disconnect", () => process.exit(0));

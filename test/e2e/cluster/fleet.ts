@@ -6,30 +6,30 @@ import type { FleetCommand, FleetEvent, FleetReport, Registration } from "./flee
 
 const WORKER = fileURLToPath(new URL("fleet-worker.ts", import.meta.url));
 
-/** A stopping client waits 2 s for an answer; then its process ends. */
+/** The time until a deregistering process exits. A stopping client waits 2 s for a response. */
 const GOODBYE_MS = 3_000;
 
 export interface FleetOptions {
-  /** Where instances listen. */
+  /** The host on which instances listen. */
   readonly host: string;
-  /** Of each client: the replicas that it is given. */
+  /** The replica addresses of each client. */
   readonly clients: readonly (readonly string[])[];
   readonly leaseMs: number;
 }
 
-/** All instances of a run, in a process of their own, and what is true of them. */
+/** Runs all instances of a test in a worker process, and records their expected state in `MeshTruth`. */
 export class Fleet {
   readonly clientCount: number;
-  /** Registrations that a server ended although nobody asked for it, in words. */
+  /** Descriptions of the registrations that a server ended unexpectedly. */
   readonly wronged: string[] = [];
   readonly #truth: MeshTruth;
   readonly #child: ChildProcess;
   readonly #clientOf = new Map<string, number>();
   readonly #registrations = new Map<string, Registration>();
-  /** By client and instance: a client keeps one process of each. */
+  /** The current registration id by client and instance. A client has one process per instance. */
   readonly #keptBy = new Map<string, string>();
   readonly #attachedTo = new Map<number, string>();
-  /** Superseded for certain, whose clients were not told yet. */
+  /** The superseded registrations whose clients have not been notified yet. */
   readonly #untold = new Set<string>();
   readonly #timers = new Set<NodeJS.Timeout>();
 
@@ -47,14 +47,14 @@ export class Fleet {
     this.#send({ type: "start", ...options });
   }
 
-  /** Starts the processes of these instances; whoever holds their ids is superseded. */
+  /** Starts and registers these instances, superseding any current holders of their ids. */
   register(client: number, registrations: readonly Registration[]): void {
     for (const registration of registrations) {
       const { registrationId } = registration;
       const slot = `${client} ${keyOf(registration)}`;
       const former = this.#keptBy.get(slot);
       this.#keptBy.set(slot, registrationId);
-      // The client itself replaced it: nobody is left to be told.
+      // The same client replaces the former process, so no notification is expected.
       if (former !== undefined) this.#end(former);
       this.#truth.starting(registration);
       this.#clientOf.set(registrationId, client);
@@ -63,7 +63,7 @@ export class Fleet {
     this.#send({ type: "register", client, registrations });
   }
 
-  /** Deregisters an instance; its process ends once that is confirmed, or was not in time. */
+  /** Deregisters an instance. Its process exits after the confirmation, or after a timeout. */
   deregister({ registrationId }: Pick<Registration, "registrationId">): void {
     const registration = this.#registrations.get(registrationId);
     const client = this.#clientOf.get(registrationId);
@@ -98,7 +98,7 @@ export class Fleet {
     return this.#clientOf.get(registrationId) ?? 0;
   }
 
-  /** Losers of an id whose clients go on as if nothing had happened. */
+  /** The number of superseded registrations whose clients have not been notified. */
   get untoldCount(): number {
     return this.#untold.size;
   }
@@ -122,7 +122,7 @@ export class Fleet {
 
   #registered(registrationId: string): void {
     for (const loser of this.#truth.live(registrationId)) {
-      // One that deregistered itself at the same time has nobody left to be told.
+      // A process that has already deregistered expects no notification.
       if (this.#registrations.has(loser.registrationId)) this.#untold.add(loser.registrationId);
     }
   }

@@ -3,7 +3,7 @@ import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { natsOutage } from "./nats-outage.ts";
 
-test("what is published while NATS is gone is everywhere soon after it is back", async (context) => {
+test("changes made while NATS is down reach all replicas soon after it is back", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   const { result, shortfalls } = await natsOutage(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -5,7 +5,7 @@ import { Stage } from "../harness/stage.ts";
 import { populate, type Side } from "./populate.ts";
 import { Trial } from "./trial.ts";
 
-/** NATS is gone for a moment, first killed and then out of reach, while every replica takes changes. */
+/** Tests two short NATS outages (killed, then unreachable) while every replica accepts changes. */
 export function natsOutage(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const sizes = scale.natsOutage;

@@ -2,35 +2,35 @@ import { spawnSync } from "node:child_process";
 import { networkInterfaces } from "node:os";
 import type { Stage } from "../harness/stage.ts";
 
-/** Of the bridge, and of the namespaces behind it. */
+/** The last octet of the first namespace's address on the bridge. */
 const FIRST_HOST = 10;
 
-/** A host's part of a network that no machine's own network is likely to be. */
+/** The address prefix of test networks, chosen to be unlikely to clash with the machine's own networks. */
 const NETWORK = "10.231";
 
-/** Networks of one machine: two runs at once must not take the same one. */
+/** The number of subnets to choose from, so that concurrent runs on one machine do not collide. */
 const NETWORKS = 250;
 
 /**
- * As docs/tasks/nats.md has it: a connection that gets no answer ends after some 13 s. NATS servers otherwise
- * hold a dead route for a live one, and refuse the new one, until TCP tries again, which takes up to two minutes.
+ * The `tcp_retries2` value from docs/tasks/nats.md, which closes a dead connection after about 13 s. Otherwise NATS
+ * servers keep a dead route and reject its replacement for up to two minutes.
  */
 const TCP_RETRIES = 5;
 
-/** A network namespace, as a machine of its own. */
+/** A network namespace that simulates a machine. */
 export interface Machine {
   readonly name: string;
   readonly ip: string;
-  /** Put before a command, it runs there. */
+  /** A command prefix that runs a command in this namespace. */
   readonly within: readonly string[];
 }
 
 /**
- * Machines of a run: network namespaces behind one bridge, between which connections can be cut,
- * in one direction or both. The machine of the run itself reaches all of them, always.
+ * Simulated machines: network namespaces on one bridge. Traffic between them can be dropped in one or both directions.
+ * The test machine can always reach all of them.
  */
 export class Network {
-  /** Of the run's own machine. */
+  /** The address of the machine that runs the test. */
   readonly ip: string;
   readonly machines: readonly Machine[];
   readonly #bridge: string;
@@ -46,7 +46,7 @@ export class Network {
     });
   }
 
-  /** @returns why this machine cannot do it, in words; `undefined` when it can. */
+  /** @returns why this machine cannot create a test network, or `undefined` if it can */
   static whyNot(): string | undefined {
     const name = prefixOf(process.pid, "t");
     try {
@@ -77,7 +77,7 @@ export class Network {
     for (let attempt = 0; ; attempt++) {
       const network = new Network(prefix, 1 + ((process.pid + attempt * 37) % NETWORKS), count);
       stage.onClose(() => network.#remove() as undefined);
-      // Also of a run that is interrupted: nobody else would know of it.
+      // Also clean up after an interrupted run, which would otherwise leak the namespaces.
       process.once("exit", () => network.#remove());
       try {
         network.#build();
@@ -89,12 +89,12 @@ export class Network {
     }
   }
 
-  /** What `from` sends does not reach `to` any more; nobody is told. */
+  /** Silently drops all packets from `from` to `to`. */
   cut(from: Machine, to: Machine): void {
     run([...to.within, "iptables", "-A", "INPUT", "-s", from.ip, "-j", "DROP"]);
   }
 
-  /** As `cut`, for several senders, even if they change their addresses. @returns what ends this cut, and no other */
+  /** Like `cut`, for several senders, even if they change addresses. @returns a function that undoes only this block */
   block(from: readonly Pick<Machine, "ip">[], to: Machine): () => void {
     const rule = [
       "INPUT",
@@ -115,7 +115,7 @@ export class Network {
     Object.assign(machine, { ip });
   }
 
-  /** Everything passes again. */
+  /** Removes all cuts and blocks. */
   heal(): void {
     for (const { within } of this.machines) run([...within, "iptables", "-F", "INPUT"]);
   }
@@ -150,7 +150,7 @@ function alternativeIp({ ip }: Pick<Machine, "ip">): string {
   return ip.replace(/\d+$/, (host) => String(Number(host) ^ 128));
 }
 
-/** Interfaces have at most 15 characters. */
+/** The prefix is short because interface names are limited to 15 characters. */
 function prefixOf(pid: number, more: string): string {
   return `we${pid.toString(36)}${more}`;
 }

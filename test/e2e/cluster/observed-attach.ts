@@ -5,7 +5,7 @@ import type {
   LeaseName,
 } from "../../../src/ports/attach-source.ts";
 
-/** Sees what a client's sessions confirm, which the client itself does not tell. */
+/** Wraps `source` to report attachments and confirmed deregistrations, which the client does not expose. */
 export function observedAttach(
   source: AttachSource,
   told: { attached(replicaId: string): void; deregistered(lease: LeaseName): void },

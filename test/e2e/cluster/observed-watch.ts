@@ -1,18 +1,18 @@
 import type { EndpointsUpdate } from "../../../src/core/discovery/update.ts";
 import type { WatchListener, WatchSource } from "../../../src/ports/watch-source.ts";
 
-/** The update that a stream is being told just now, in a few words; a list that changes changed by it. */
+/** Records the latest update on a watch stream, to explain changes in the watcher's lists. */
 export class LastUpdate {
   #replica = "";
   #update: EndpointsUpdate | undefined;
 
-  /** Whether it says that the lease of that process ran out. */
+  /** Whether the latest update removes this registration because its lease expired. */
   expires(registrationId: string): boolean {
     const removal = this.#update?.removals.find((one) => one.registrationId === registrationId);
     return removal?.reason === "expired";
   }
 
-  /** @param id of an instance that it is about. */
+  /** Describes the latest update. @param id the instance whose removal reason to include */
   about(id: string | undefined): string {
     if (this.#update === undefined) return "nobody";
     const { kind, version, settled, removals } = this.#update;
@@ -21,7 +21,7 @@ export class LastUpdate {
     return `${kind} ${version} of ${this.#replica}${settled ? "" : ", unsettled"}${cause}`;
   }
 
-  /** A source whose streams note what they hear. */
+  /** Wraps `source` so that its streams record each update here. */
   of(source: WatchSource): WatchSource {
     return {
       open: (destination, hello, listener) => source.open(destination, hello, this.#hear(listener)),

@@ -12,13 +12,13 @@ import { Trial } from "./trial.ts";
 
 const MACHINES = 3;
 
-/** Between two claims on one id: the later one wins, by clocks that are less apart than this. */
+/** The gap between two claims on one id. The later claim wins if the clocks differ by less than this. */
 const BETWEEN_CLAIMS_MS = 100;
 
-/** NATS finds an idle dead route by its own pings; its default takes minutes. */
+/** NATS detects an idle dead route through pings, which takes minutes with the default settings. */
 const NATS_PINGS = 'ping_interval: "2s"\nping_max: 2';
 
-/** What sends nothing to whom, by number of the machine. */
+/** A partition, as `[from, to]` pairs of machine indexes whose packets are dropped. */
 interface Cut {
   readonly name: string;
   readonly pairs: readonly (readonly [number, number])[];
@@ -62,9 +62,8 @@ const CUTS: readonly Cut[] = [
 ];
 
 /**
- * Three machines, each with a replica, a NATS server of one cluster, an agent and watchers, between
- * which the network is cut. Both sides go on changing, also the same instances. Instances are
- * reached from everywhere: it is the control plane that is split.
+ * Partitions three machines, each with a replica, a clustered NATS server, an agent and watchers. All sides keep making
+ * changes, also to the same instances. Only the control plane is split: instances stay reachable.
  */
 export function partition(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -129,13 +128,13 @@ async function startOn(
     address: `${ip}:${await freePort()}`,
     adminAddress: `${ip}:${await freePort()}`,
     args: ["--insecure"],
-    // Its machine is cut off, not the program.
+    // No-ops, because the test cuts off the whole machine instead of the replica.
     cut: () => undefined,
     heal: () => undefined,
   });
 }
 
-/** The same ids are registered anew on one side after another: each side has a holder of its own. */
+/** Registers the same ids on each side in turn, so that each side has a different holder. */
 async function claimOnAllSides(
   { truth, fleet, churned }: MeshUnderTest,
   sides: readonly Side[],
@@ -143,7 +142,7 @@ async function claimOnAllSides(
   spared: Set<string>,
 ): Promise<number> {
   const contested = churned.slice(0, count).flatMap((service) => truth.liveOf(service).slice(0, 1));
-  // The winner has to be there when they meet.
+  // Exclude these instances from churn, so that the winner still exists when the partition heals.
   for (const one of contested) spared.add(keyOf(one));
   for (let side = 0; side < sides.length; side++) {
     const claims = contested.map(({ service, id, registrationId }) => ({

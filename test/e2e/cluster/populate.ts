@@ -9,13 +9,13 @@ import { Crowd } from "./crowd.ts";
 import { Fleet } from "./fleet.ts";
 import type { Machine } from "./network.ts";
 
-/** How many watchers see every service; the others see a part. */
+/** The number of watchers that watch every service. The others watch a subset. */
 const WIDE_WATCHERS = 4;
 
-/** Who belongs together: clients, watchers and agents of a side are given its replicas. */
+/** One side of a partition. Its clients, watchers and agents connect only to its replicas. */
 export interface Side {
   readonly replicas: readonly Replica[];
-  /** Where its watchers and agents run; on the run's own machine when left out. */
+  /** The machine that runs the side's watchers and agents. Default: the test machine. */
   readonly machine?: Machine;
 }
 
@@ -24,13 +24,13 @@ export interface MeshUnderTest {
   readonly check: WatcherCheck;
   readonly fleet: Fleet;
   readonly crowd: Crowd;
-  /** All but the one that gets requests. */
+  /** The services subject to churn: all except the service that receives requests. */
   readonly churned: readonly string[];
 }
 
 /**
- * Registers all instances and lets all watchers watch; resolves when everybody sees everything.
- * @param host where instances listen.
+ * Registers all instances and starts all watchers. Resolves when every watcher is up to date.
+ * @param host the host on which instances listen
  */
 export async function populate(
   stage: Stage,
@@ -77,7 +77,7 @@ export async function populate(
   return { truth, check, fleet, crowd, churned: services.slice(1) };
 }
 
-/** Every service is watched by about equally many. */
+/** Assigns services to watchers so that every service has about the same number of watchers. */
 function watchersOf(
   { watchers, servicesAWatcher }: Population,
   services: readonly string[],

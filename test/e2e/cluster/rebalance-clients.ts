@@ -6,7 +6,7 @@ import { AggregatedDiscoveryServiceClient } from "../../../src/gen/envoy/service
 import type { Log } from "../../../src/ports/log.ts";
 import type { Stage } from "../harness/stage.ts";
 
-/** Where the clients of one kind are connected, and how often they connected again. */
+/** Tracks the replica of each client of one kind, and counts reconnections. */
 export class Whereabouts {
   moves = 0;
   readonly #replicaOf = new Map<string, string>();
@@ -25,13 +25,13 @@ export class Whereabouts {
     return replicas.map((replica) => all.filter((one) => one === replica).length);
   }
 
-  /** Of the replica with the fewest clients; 1 is an even spread. */
+  /** Returns the smallest client count of any replica, relative to an even spread (1). */
   shareMin(replicas: readonly string[]): number {
     return (Math.min(...this.counts(replicas)) * replicas.length) / this.size;
   }
 }
 
-/** A library client, which has the agent's Watch stream and Attach session, and logs each of their connects. */
+/** Starts a library client, and records the replicas to which its Watch stream and Attach session connect. */
 export async function startMember(
   stage: Stage,
   id: string,
@@ -47,7 +47,7 @@ export async function startMember(
   return mesh;
 }
 
-/** A client of xDS that connects to the replicas in turn, as Envoy does, and like all of them keeps a connection while it may. */
+/** Starts an xDS client that, like Envoy, tries the replicas in turn and keeps a connection as long as it can. */
 export async function startXdsClient(
   stage: Stage,
   index: number,

@@ -3,7 +3,7 @@ import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { rebalance } from "./rebalance.ts";
 
-test("after a rolling restart each replica has its share of the agents, and nothing was lost", async (context) => {
+test("after a rolling restart, agents are spread evenly over replicas and no registration is lost", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   const { result, shortfalls } = await rebalance(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -12,16 +12,16 @@ import { startMember, startXdsClient, Whereabouts } from "./rebalance-clients.ts
 const WITHIN_MS = 30_000;
 const MIN_SHARE = 0.8;
 
-/** At full scale only: among a few agents, the count depends on the moments at which replicas stop. */
+/** Checked only at full scale, because with few agents the move count depends on when replicas stop. */
 const MAX_MOVED_RATIO = 1.5;
 
 /**
- * The fewest moves that end even, per client: each leaves its replica when that stops; the clients of the first one must leave
- * again, because their new replica stops later; and a third must move to the last one.
+ * The minimum moves per client for an even spread. Every client leaves its replica when it stops, the first replica's
+ * clients move again when their new replica stops, and a third must move to the last replica.
  */
 const FEWEST_MOVES = 5 / 3;
 
-/** Three replicas are restarted in turn, each when the one before has settled, under agents that watch, register and send requests. */
+/** Tests a rolling restart of three replicas while agents watch, register and send requests. */
 export function rebalance(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const { replicas, addresses } = await startCluster(stage, { settleAfter: scale.settleAfter });
@@ -82,7 +82,7 @@ export function rebalance(scale: Scale, say: (line: string) => void): Promise<Ru
   });
 }
 
-/** Each member registers an instance: three of `app`, and the others of `fleet`. */
+/** Starts library clients that each register one instance: three of `app`, and the rest of `fleet`. */
 async function startFleet(
   stage: Stage,
   count: number,
@@ -104,7 +104,7 @@ async function startFleet(
   return meshes;
 }
 
-/** Members send POSTs in turn, and a watcher at each replica counts the instances that leave their lists. @returns counts that keep rising */
+/** Sends POSTs from the clients in turn, and counts removed instances at each replica. @returns live counters */
 function startTraffic(stage: Stage, meshes: readonly Mesh[], addresses: readonly string[]) {
   const counts = { requests: 0, failed: 0, lost: 0 };
   const crowd = new Crowd(stage, {

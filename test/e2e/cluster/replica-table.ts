@@ -8,15 +8,15 @@ import { endpointStateFromWire } from "../../../src/io/wire/endpoint.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { answer } from "../harness/control-plane.ts";
 
-/** The server's largest page. */
+/** The server's maximum page size. */
 const PAGE_SIZE = 1_000;
 
-/** Calls in flight at one replica: it is under test, not under load. */
+/** The number of concurrent calls to one replica, kept low so that reading does not add load. */
 const AT_ONCE = 32;
 
 const CALL_TIMEOUT_MS = 5_000;
 
-/** What one replica says of one instance: everything that its peers have to agree on. */
+/** One replica's view of one instance, with the fields on which all replicas must agree. */
 export interface Row {
   readonly registrationId: string;
   readonly state: string;
@@ -61,7 +61,7 @@ async function readService(
     const page = await answer<ListInstancesResponse>((callback) =>
       registry.listInstances({ ...request, pageToken }, new Metadata(), patience(), callback),
     ).catch((error: { code?: number }) => {
-      // Its last instance left between the two calls.
+      // The service's last instance was removed after the services were listed.
       if (error.code === Status.NOT_FOUND) return { instances: [], nextPageToken: "" };
       throw error;
     });
@@ -86,8 +86,8 @@ function rowOf(view: InstanceView): Row {
 }
 
 /**
- * Where tables differ, in words, one line per instance; empty when they agree.
- * @param isIgnored for instances that are about to change.
+ * Describes the differences between the tables, one line per instance. Empty if the tables agree.
+ * @param isIgnored selects instances to skip because they are changing
  */
 export function differences(
   tables: ReadonlyMap<string, ReplicaTable>,

@@ -3,7 +3,7 @@ import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { replicas } from "./replicas.ts";
 
-test("replicas that are killed, frozen and cut off, and a NATS that is restarted, lose nobody, resurrect nobody and fail no request", async (context) => {
+test("replica and NATS faults lose no instance, resurrect no instance and fail no request", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   const { result, shortfalls } = await replicas(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -5,7 +5,7 @@ import { Stage } from "../harness/stage.ts";
 import { populate, type Side } from "./populate.ts";
 import { Trial } from "./trial.ts";
 
-/** Each replica is killed in turn, NATS restarted, one replica frozen and one cut off. */
+/** Kills each replica in turn, restarts NATS, freezes one replica, and cuts off another. */
 export function replicas(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const sizes = scale.replicas;

@@ -6,30 +6,30 @@ import { answer } from "../harness/control-plane.ts";
 import { SERVICE } from "../harness/scale.ts";
 import type { Fleet } from "./fleet.ts";
 
-/** Between two replacements. */
+/** The pause between two instance replacements. */
 const PAUSE_MS = 1_000;
 
-/** A drain call waits this long; the next one waits on. */
+/** The deadline of one drain call. The call is repeated until the drain is safe. */
 const DRAIN_SECONDS = 5n;
 
-/** How often is looked whether a new process is registered. */
+/** The polling interval while waiting for a new process to register. */
 const POLL_MS = 50;
 
 export interface RollingDeployOptions {
   readonly truth: MeshTruth;
   readonly fleet: Fleet;
   readonly replicas: readonly Replica[];
-  /** Replicas that answer nobody just now. */
+  /** Whether a replica is currently unresponsive. */
   readonly isSilent: (replicaId: string) => boolean;
 }
 
 /**
- * Replaces the instances that get requests, one after another and for as long as the run goes on:
- * each ends only after a drain was answered SAFE, whatever breaks meanwhile.
+ * Continuously replaces the instances that receive requests, one at a time. An instance stops only after its drain
+ * returns SAFE, regardless of faults.
  */
 export class RollingDeploy {
   replaced = 0;
-  /** Drains that were not SAFE in time, and calls that failed. */
+  /** The number of drain calls that failed or did not return SAFE in time. */
   waits = 0;
   readonly #options: RollingDeployOptions;
   #isStopping = false;
@@ -44,7 +44,7 @@ export class RollingDeploy {
     this.#running = this.#run();
   }
 
-  /** The replacement under way is finished first, or given up with its drain. */
+  /** Resolves after the current replacement finishes, or is abandoned along with its drain. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#running;

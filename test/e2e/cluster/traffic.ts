@@ -11,7 +11,7 @@ export interface Traffic {
   finish(): Promise<LoadReport>;
 }
 
-/** @param sides one agent on each. */
+/** @param sides the sides, each of which gets one agent */
 export async function startTraffic(
   stage: Stage,
   sides: readonly Side[],

@@ -10,13 +10,16 @@ import type { MeshUnderTest, Side } from "./populate.ts";
 import { RollingDeploy } from "./rolling-deploy.ts";
 import { startTraffic, type Traffic } from "./traffic.ts";
 
-/** What changed this recently may still be on its way: a hundred times what it takes. */
+/** Changes more recent than this may still be propagating. It is 100 times the usual propagation time. */
 const GRACE_MS = 1_000;
 
-/** Who left without a word goes with its lease, or when its replica is known to be dead and it does not answer. */
+/**
+ * An instance with an unconfirmed deregistration stays until its lease expires, or its replica is declared dead and the
+ * instance does not respond.
+ */
 const UNCONFIRMED_TIMEOUT_MS = 120_000;
 
-/** The load generator may be late on a busy machine; one that sends less proves less than it says. */
+/** The minimum share of the target request rate. The load generator may lag, but too few requests prove little. */
 const MIN_RATE_SHARE = 0.8;
 
 interface Healed extends Agreed {
@@ -28,20 +31,20 @@ export interface TrialOptions {
   readonly scale: TrialScale;
   readonly replicas: readonly Replica[];
   readonly mesh: MeshUnderTest;
-  /** One agent with requests on each. */
+  /** Each side gets one agent that sends requests. */
   readonly sides: readonly Side[];
 }
 
 /**
- * A mesh under churn, deployments and requests that is broken in one way after another. Nobody may
- * lose what is live, see again what left, or answer a request badly; after each heal all agree.
+ * Injects faults one at a time into a mesh under churn, deployments and load. No live instance may be lost, no removed
+ * instance may reappear, no request may fail, and the mesh must converge after each fault.
  */
 export class Trial {
   readonly churn: Churn;
   readonly #options: TrialOptions;
   readonly #traffic: Traffic;
   readonly #deploy: RollingDeploy;
-  /** Replicas that answer nobody just now. */
+  /** The ids of the replicas that are currently unresponsive. */
   readonly #silent = new Set<string>();
   readonly #healed: Healed[] = [];
 
@@ -69,7 +72,7 @@ export class Trial {
     return trial;
   }
 
-  /** One fault, from calm to calm. @param silent those that answer nobody meanwhile. */
+  /** Runs one fault and waits for convergence. @param silent the replicas that are unresponsive during the fault */
   async during(
     fault: string,
     silent: readonly Replica[],
@@ -96,7 +99,7 @@ export class Trial {
     await waitUntilAllSettled(replicas);
   }
 
-  /** Ends the changes, then the requests, and judges. @param figures more than every trial has. */
+  /** Stops the changes and the requests, and evaluates the trial. @param figures extra figures for the result */
   async finish(name: string, figures: Record<string, number> = {}): Promise<Run> {
     this.churn.stop();
     await this.#deploy.stop();
@@ -106,7 +109,7 @@ export class Trial {
     return runOf(name, all, this.#shortfalls(report, end));
   }
 
-  /** Without changes everything has to be exact; who left without a word has until its lease runs out. */
+  /** Waits for exact convergence, allowing time for the leases of unconfirmed deregistrations to expire. */
   async #waitForTheEnd(): Promise<Agreed & { readonly unconfirmed: number }> {
     const { stage, scale, mesh, replicas } = this.#options;
     const unconfirmed = mesh.truth.unconfirmed();

@@ -1,4 +1,4 @@
-// `orders` (gRPC) or `catalog` (HTTP). Each answer names the instance, and the address that the request came from.
+// `orders` (gRPC) or `catalog` (HTTP). Each response names the instance and the request's source address.
 import { createServer } from "node:http";
 import { hostname } from "node:os";
 

@@ -1,4 +1,4 @@
-/** A driver registers `NAMESPACE SERVICE ID PORT`, reads health changes from standard input, and leaves on SIGTERM. */
+/** A test driver: registers `NAMESPACE SERVICE ID PORT`, reads health changes from stdin, and exits on SIGTERM. */
 import { createInterface } from "node:readline";
 import { Mesh } from "../../../../src/apps/library/main.ts";
 
