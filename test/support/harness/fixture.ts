@@ -54,7 +54,6 @@ export class Fixture {
     this.#cleanUps.push(cleanUp);
   }
 
-  /** Creates an empty folder. */
   newFolder(): string {
     const folder = mkdtempSync(join(tmpdir(), "weir-test-"));
     this.#folders.push(folder);
@@ -99,7 +98,7 @@ export class Fixture {
       try {
         process.kill(pid, "SIGKILL");
       } catch {
-        // The process has just ended.
+        // The process has already exited.
       }
     }
   };

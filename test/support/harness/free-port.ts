@@ -5,18 +5,18 @@ import { Fixture } from "./fixture.ts";
 const LOWEST = 18_000;
 const COUNT = 7_000;
 
-/** More taken ports in a row mean that something else is wrong. */
+/** The maximum number of random ports to try. More failures indicate another problem. */
 const MAX_GUESSES = 200;
 
 /**
- * A free loopback port, for programs that do not accept port 0. No other caller gets it until the fixture closes,
- * also not before it is bound or during a restart: the fixture listens on its twin, `COUNT` above it, as a lock.
+ * Reserves a free loopback port, for programs that do not accept port 0. The port stays reserved until the fixture
+ * closes, even while it is unbound: the fixture listens on `port + COUNT` as a lock.
  */
 export function freePort(): Promise<number> {
   return freePorts(1);
 }
 
-/** The first of `count` such ports in a row. */
+/** Reserves `count` consecutive free ports, like `freePort`, and returns the first. */
 export async function freePorts(count: number): Promise<number> {
   for (let guess = 0; guess < MAX_GUESSES; guess++) {
     const port = LOWEST + Math.floor(Math.random() * (COUNT - count + 1));

@@ -1,6 +1,6 @@
 /**
- * Replaces src/io/release-memory.ts for agents that run inside a test's process. Their collection would go through
- * the heap of all tests, which takes up to a second for each agent.
+ * A no-op replacement for src/io/release-memory.ts, for agents that run inside a test process. A forced garbage
+ * collection would scan the heap of all tests, and take up to a second per agent.
  */
 export function releaseStartMemory(): void {}
 

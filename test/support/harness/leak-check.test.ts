@@ -7,7 +7,7 @@ import { expect, test, vi } from "vitest";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { LeakCheck } from "./leak-check.ts";
 
-test("a server that still listens is reported with its origin, and closed", async () => {
+test("the leak check reports a listening server with its origin, and closes it", async () => {
   const check = new LeakCheck();
   const server = check.enter(() => createServer().listen(0, "127.0.0.1"));
   await once(server, "listening");
@@ -17,14 +17,14 @@ test("a server that still listens is reported with its origin, and closed", asyn
   expect(server.listening).toBe(false);
 });
 
-test("a server that has not begun to listen yet is reported too", async () => {
+test("the leak check reports a server that is still starting to listen", async () => {
   const check = new LeakCheck();
   const server = check.enter(() => createServer().listen(0, "127.0.0.1"));
   await expect(check.finish(0)).rejects.toThrow("the server at");
   expect(server.listening).toBe(false);
 });
 
-test("a process that no fixture owns is reported and killed", async () => {
+test("the leak check reports and kills a process that no fixture owns", async () => {
   const check = new LeakCheck();
   const child = check.enter(() => spawn("sleep", ["600"]));
   const exited = once(child, "exit");
@@ -32,7 +32,7 @@ test("a process that no fixture owns is reported and killed", async () => {
   expect(await exited).toEqual([null, "SIGKILL"]);
 });
 
-test("an open UDP socket is reported and closed", async () => {
+test("the leak check reports and closes an open UDP socket", async () => {
   const check = new LeakCheck();
   const closed = once(
     check.enter(() => createSocket("udp4")),
@@ -42,13 +42,13 @@ test("an open UDP socket is reported and closed", async () => {
   await closed;
 });
 
-test("a pending timer of the product is reported", async () => {
+test("the leak check reports a pending timer started by production code", async () => {
   const check = new LeakCheck();
   check.enter(() => systemClock.after(600_000, () => undefined));
   await expect(check.finish(0)).rejects.toThrow(/a timer of 600000 ms.*\n.*system-clock.ts/);
 });
 
-test("a test's own timers and delays are stopped without a failure", async () => {
+test("the leak check stops a test's own timers and delays without failing", async () => {
   const [check, task] = [new LeakCheck(), vi.fn()];
   check.enter(() => {
     setInterval(task, 1);
@@ -59,7 +59,7 @@ test("a test's own timers and delays are stopped without a failure", async () =>
   expect(task).not.toHaveBeenCalled();
 });
 
-test("a server that closes shortly after its test is no leak", async () => {
+test("the leak check ignores a server that closes shortly after its test", async () => {
   const check = new LeakCheck();
   const server = check.enter(() => createServer().listen(0, "127.0.0.1"));
   await once(server, "listening");

@@ -11,7 +11,7 @@ import timers from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { waitUntil } from "./wait-until.ts";
 
-/** Clean-ups may return before their server or process has ended. */
+/** The grace period for leaks, because clean-ups may return before their server or process has stopped. */
 const SETTLE_MS = 10_000;
 
 const ROOT = join(import.meta.dirname, "../../../");
@@ -20,14 +20,14 @@ interface Resource {
   describe(): string;
   isRunning(): boolean;
   stop(): void;
-  /** Whether a test's own code may leave it running, in which case the check stops it without a failure. */
+  /** Timers started by test code may be left running. The check stops them without failing. */
   readonly isTimer?: true;
   readonly origin: { readonly stack?: string };
 }
 
 const CURRENT = new AsyncLocalStorage<LeakCheck>();
 
-/** The resources of one test. */
+/** Tracks the resources that one test starts, and reports those left running. */
 export class LeakCheck {
   readonly #resources = new Set<Resource>();
 
@@ -36,7 +36,7 @@ export class LeakCheck {
     return CURRENT.run(this, body);
   }
 
-  /** @returns a function that forgets the resource */
+  /** @returns a function that stops tracking the resource */
   add(resource: Resource): () => void {
     this.#resources.add(resource);
     return () => this.#resources.delete(resource);
@@ -66,7 +66,7 @@ export class LeakCheck {
   }
 }
 
-/** The clone itself may be below a folder named `test`. */
+/** Matches the frame's path relative to the repository, which may itself be inside a folder named `test`. */
 function isTestCode(frame: string): boolean {
   const [, path = ""] = frame.replace(pathToFileURL(ROOT).href, ROOT).split(ROOT);
   return /^(test\/|src\/.*\.test\.ts:)/.test(path);
@@ -77,7 +77,7 @@ function callers({ origin }: Resource): string[] {
   return frames.filter((frame) => !/[( ]node:|node_modules\/vitest\//.test(frame));
 }
 
-/** V8 formats the stack only when it is read. */
+/** Captures the stack above `callee`. This is cheap, because V8 formats the stack only when it is read. */
 function originAbove(callee: (...args: never[]) => unknown): Resource["origin"] {
   const origin = {};
   Error.captureStackTrace(origin, callee);
@@ -122,7 +122,7 @@ function observeUdpSocket(message: unknown): void {
   if (forget) socket.once("close", forget);
 }
 
-/** A timer that would not keep a program alive is no leak. Libraries share such timers between their connections. */
+/** Wraps a timer function to track its timers. Unref'd timers are not leaks: libraries share them between connections. */
 function observing<Start extends typeof setTimeout | typeof setInterval>(start: Start): Start {
   const observed = (...args: Parameters<typeof setTimeout>): NodeJS.Timeout => {
     const timer = start(...args);
@@ -138,7 +138,7 @@ function observing<Start extends typeof setTimeout | typeof setInterval>(start: 
   return Object.defineProperties(observed, Object.getOwnPropertyDescriptors(start)) as Start;
 }
 
-/** A stopped delay never resolves, which ends the loop that awaits it. */
+/** Wraps the promise-based `setTimeout`. A stopped delay never resolves, which halts the loop that awaits it. */
 function observingDelays(start: typeof timers.setTimeout): typeof timers.setTimeout {
   const observed = <T>(...args: Parameters<typeof start<T>>): Promise<T> => {
     let isStopped = false;

@@ -1,6 +1,6 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** Each takes many times as long as the average file of its suite. */
+/** Test files that take many times longer than the average file of their suite. */
 const LONGEST = [
   "package-from-checkout.full",
   "upgrade.full",

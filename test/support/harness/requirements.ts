@@ -1,4 +1,4 @@
-/** What a test needs of the machine. A test that cannot run is skipped, and the run lists it. */
+/** Checks for platform features and tools. Tests that cannot run are skipped, and listed in the summary. */
 import { spawnSync } from "node:child_process";
 import { networkInterfaces } from "node:os";
 import { TestRunner } from "vitest";

@@ -42,7 +42,7 @@ test("the summary of a passing run stays short however many tests are skipped", 
   expect(summaryOf([PASSED, ...skips]).text.split("\n").length).toBeLessThan(25);
 });
 
-test("a failure is shown with its cause, and a run without any test fails too", () => {
+test("the summary shows a failure with its cause, and a run without tests fails", () => {
   const failure: TestEvent = {
     type: "failed",
     file: "a.test.ts",

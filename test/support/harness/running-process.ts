@@ -5,7 +5,7 @@ import { type WaitOptions, waitUntil } from "./wait-until.ts";
 /** A process with its output so far. The current fixture ends it, unless the test does so earlier. */
 export class RunningProcess {
   readonly child: ChildProcess;
-  /** Exit code, or the signal that ended it. */
+  /** Resolves with the exit code, or with the signal that ended the process. */
   readonly exited: Promise<number | string>;
   stdout = "";
   stderr = "";
@@ -47,7 +47,7 @@ export class RunningProcess {
     throw new Error(`${pattern} was not printed: ${why}\n${this.stdout}${this.stderr}`);
   }
 
-  /** Sends a signal and waits for the end. */
+  /** Sends a signal and waits for the process to exit. */
   async end(
     signal: "SIGTERM" | "SIGINT" | "SIGHUP" | "SIGKILL" = "SIGTERM",
   ): Promise<number | string> {

@@ -3,7 +3,7 @@ import { relative } from "node:path";
 import type { Reporter, SerializedError, TestModule, TestSpecification, Vitest } from "vitest/node";
 import type { TestEvent } from "../../../scripts/test/results.ts";
 
-/** Enough to find the line of a test through its helpers. */
+/** The number of stack frames shown: enough to reach the test's line through its helpers. */
 const SHOWN_FRAMES = 4;
 
 /**

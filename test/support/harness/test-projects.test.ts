@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { repositoryFile } from "../docs/text-fences.ts";
 import { PROJECTS } from "./test-projects.ts";
 
-test("every test file belongs to exactly one project", () => {
+test("every test file belongs to exactly one vitest project", () => {
   const files = globSync("{src,test,bench,scripts}/**/*.test.ts", { cwd: repositoryFile(".") });
   expect(files).toContain("test/support/harness/test-projects.test.ts");
   const strays = files.filter((file) => {

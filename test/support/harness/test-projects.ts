@@ -1,17 +1,17 @@
-/** Which test file belongs to which project of vitest. */
+/** Assigns test files to vitest projects. */
 
 /** `npm run test:full` runs these files, and in other files the tests whose titles end in `[full]`. */
 const SLOW = ["{src,test}/**/*.full.test.ts"];
 
-/** It also runs these files, one at a time. They generate load, or fail if a program reports a busy machine. */
+/** `npm run test:full` runs these files one at a time, because they generate load or fail on a busy machine. */
 const ALONE = ["{src,test}/**/*.alone.test.ts"];
 
-/** These files only compute, so they would starve the servers of the other slow tests. */
+/** These files are CPU-bound, so they would starve the servers of the other slow tests. */
 const LONG_SIMULATIONS = ["test/simulation/**/*.full.test.ts"];
 
 const FULL = [...SLOW, ...ALONE];
 
-/** A simulation beside its source. Under the coverage of unit tests it takes many times as long. */
+/** A simulation in `src` that runs without coverage, because coverage makes it many times slower. */
 const UNCOVERED = ["src/data-plane/upstream/explained-picks.test.ts"];
 
 /** Integration tests that need a process in which the library has never been loaded. */

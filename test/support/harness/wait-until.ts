@@ -1,15 +1,15 @@
 import { setTimeout as delay } from "node:timers/promises";
 
-/** Ends a wait that would never succeed. It says nothing about speed, because a busy machine can be ten times slower. */
+/** The default timeout. It only catches hangs, and is generous because a busy machine can be ten times slower. */
 const DEADLINE_MS = 60_000;
 
 /** Short enough not to distort measurements, long enough not to load the machine. */
 const POLL_MS = 20;
 
 export interface WaitOptions {
-  /** Only for a timer of the product or of other software that exceeds the default, or for a limit that a run reports on. */
+  /** Set this only to wait for a real timer that exceeds the default, or to enforce a limit that a run reports. */
   readonly timeoutMs?: number;
-  /** For a check that is expensive. */
+  /** The polling interval. Increase it for an expensive check. */
   readonly intervalMs?: number;
 }
 

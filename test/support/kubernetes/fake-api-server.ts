@@ -40,10 +40,13 @@ interface Change {
 
 const PATH = /^\/(?:api|apis\/[^/]+)\/[^/]+(?:\/namespaces\/([^/]+)(?=\/))?\/([^/]+)(?:\/([^/]+))?/;
 
-/** A Kubernetes API server in memory: any kind, pages, watches, label selectors of `a=b`, `a!=b`, `a` and `!a`, and compare-and-set. */
+/**
+ * An in-memory Kubernetes API server. Supports any kind, pagination, watches, compare-and-set, and the label selectors
+ * `a=b`, `a!=b`, `a` and `!a`.
+ */
 export class FakeApiServer {
   readonly requests: FakeRequest[] = [];
-  /** Responds in the server's place, or returns nothing. `"hang"` sends nothing at all. */
+  /** Overrides the response to a request. Return `undefined` for the default, or `"hang"` to send no response. */
   intercept: (request: FakeRequest) => Reply | "hang" | undefined = () => undefined;
   url = "";
   readonly kubeconfig = join(scratchFolder(), "kubeconfig");
@@ -55,7 +58,7 @@ export class FakeApiServer {
   #oldest = 0;
   readonly #server = createServer((request, response) => void this.#serve(request, response));
 
-  /** Starts it, or brings it back at the same address. */
+  /** Starts the server, or restarts it at the same address. */
   async start(): Promise<this> {
     this.#server.listen(this.url === "" ? 0 : Number(new URL(this.url).port), "127.0.0.1");
     await once(this.#server, "listening");
@@ -74,7 +77,7 @@ export class FakeApiServer {
     this.#server.closeAllConnections();
   }
 
-  /** The real client, closed with the test. */
+  /** Opens a real client for this server, which is closed when the test ends. */
   client(clock: Clock = systemClock, log: Log = quietLog) {
     const api = openKubernetes(
       { kubeconfig: this.kubeconfig, env: {} },
@@ -84,14 +87,14 @@ export class FakeApiServer {
     return api;
   }
 
-  /** Earlier versions and unfinished lists get 410 from now on. */
+  /** Simulates etcd compaction: watches from earlier versions and unfinished lists then fail with 410. */
   compact(): void {
     this.#oldest = this.#version;
     this.#changes = [];
     this.#pages.clear();
   }
 
-  /** As a restore of etcd to an empty cluster: versions go back, and watches end without an error. */
+  /** Simulates restoring etcd to an empty cluster: versions go back, and watches end without an error. */
   restoreEmpty(): void {
     this.#kinds.clear();
     this.#changes = [];
@@ -99,13 +102,13 @@ export class FakeApiServer {
     this.endWatches();
   }
 
-  /** As their timeout does. */
+  /** Ends all open watches, as their timeout would. */
   endWatches(): void {
     for (const response of this.#watches.keys()) response.end();
     this.#watches.clear();
   }
 
-  /** Open watches stay connected, and get nothing more. */
+  /** Stops sending events to the open watches, but keeps them connected. */
   silenceWatches(): void {
     this.#watches.clear();
   }
@@ -216,14 +219,14 @@ export class FakeApiServer {
   }
 }
 
-/** A running one, stopped with the test. */
+/** Starts a fake API server that stops when the test ends. */
 export async function aFakeApiServer(): Promise<FakeApiServer> {
   const server = await new FakeApiServer().start();
   onTestFinished(() => server.stop());
   return server;
 }
 
-/** A response of the API that reports a failure. */
+/** Builds a Kubernetes `Status` error response. */
 export function failure(code: number, message: string): Reply {
   return [code, { kind: "Status", code, message }];
 }

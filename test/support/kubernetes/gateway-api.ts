@@ -1,4 +1,4 @@
-/** Objects of the Gateway API for tests, in the namespace `shop` unless a name has another. */
+/** Builders of Gateway API objects for tests. The default namespace is `shop`. */
 import type {
   Cluster,
   Gateway,
@@ -48,7 +48,7 @@ export function to(...services: string[]): RouteRule {
   return { backendRefs: services.map((key) => ({ ...named(key), port: 80 })) };
 }
 
-/** Of the Gateway `shop/edge`, unless `more` has other parents. */
+/** Builds an HTTPRoute whose parent is the Gateway `shop/edge`, unless `more` overrides that. */
 export function aRoute(
   key: string,
   rules: readonly RouteRule[],
@@ -69,7 +69,7 @@ export function aSecret(key: string, cert = "cert", privateKey = "key"): Secret 
   return { metadata: named(key), data: { "tls.crt": btoa(cert), "tls.key": btoa(privateKey) } };
 }
 
-/** In the namespace `other`, for objects of `shop`. */
+/** Builds a ReferenceGrant in the namespace `other`, for references from `shop`. */
 export function aGrant(from: string, kind: string, name?: string): ReferenceGrant {
   const spec = {
     from: [{ group: GROUP, kind: from, namespace: "shop" }],
@@ -84,7 +84,10 @@ export interface Objects
   readonly foreign?: readonly string[];
 }
 
-/** With a class, a Gateway, the Services `a`, `b` and `other/a`, and the Secrets `good`, `bad` and `other/good`. */
+/**
+ * Translates a cluster that by default has a class, a Gateway, the Services `a`, `b` and `other/a`, and the Secrets
+ * `good`, `bad` and `other/good`.
+ */
 export function translated({ services = [], foreign = [], ...objects }: Objects) {
   const byKey = <T extends Secret | Service>(all: T[]) =>
     new Map(all.map((one) => [keyOf(one), one]));

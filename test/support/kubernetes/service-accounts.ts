@@ -29,7 +29,7 @@ export async function aClusterWithAccounts() {
       },
     };
     let token = "";
-    /** As the kubelet does; the former token ends. */
+    /** Rotates the token as the kubelet does. The old token becomes invalid. */
     const replaceToken = (): void => {
       users.delete(token);
       token = `head.${randomUUID()}.signature`;
@@ -38,7 +38,7 @@ export async function aClusterWithAccounts() {
     };
     replaceToken();
     const [namespace, serviceAccountName] = account.split("/");
-    /** Makes it known to the API server, with an agent and one program. */
+    /** Stores the pod in the API server, with an agent sidecar and one application container. */
     const put = (service: string, ready = false): void => {
       const marks = {
         labels: { "weir.mesh/agent": "true" },

@@ -10,7 +10,7 @@ import type { KubernetesObject } from "../../../src/core/kubernetes/object.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
-/** In the namespace `default`, as all objects here. */
+/** Builds a Service in the namespace `default`, like all builders in this file. */
 export function aService(
   name: string,
   labels: Texts = { [IMPORT_LABEL]: "true" },

@@ -9,7 +9,7 @@ export interface LoadTarget {
 
 export interface LoadOptions {
   readonly targets: readonly LoadTarget[];
-  /** Total rate. Each request is sent on time, whether or not earlier ones were answered. */
+  /** The total rate. Each request is sent on schedule, even if earlier requests are still in flight. */
   readonly requestsPerSecond: number;
   /** Share of POSTs with a body, 0..1. */
   readonly postShare: number;
@@ -22,8 +22,8 @@ export interface LoadOptions {
 }
 
 /**
- * - `on`: every answer counts.
- * - `restarting`: refused connections are counted separately, because nothing was sent; all else counts.
+ * - `on`: every result counts.
+ * - `restarting`: refused connections are counted separately, because nothing was sent. Other results count.
  * - `off`: the target receives no requests.
  */
 export type TargetMode = "on" | "restarting" | "off";
@@ -34,7 +34,7 @@ export type LoadCommand =
   | { readonly type: "report"; readonly id: number }
   | { readonly type: "finish"; readonly id: number };
 
-/** A request without a complete 2xx answer with an `x-instance` header in time. */
+/** A request that did not get a complete 2xx response with an `x-instance` header in time. */
 export interface LoadFailure {
   readonly startMs: number;
   readonly endMs: number;
@@ -45,7 +45,7 @@ export interface LoadFailure {
   readonly instance: string;
 }
 
-/** Answers of one instance through one target. Wall times in ms. */
+/** The responses from one instance through one target. Times are wall-clock milliseconds. */
 export interface Served {
   readonly target: string;
   readonly instance: string;
@@ -63,7 +63,7 @@ export interface LoadReport {
   readonly inFlight: number;
   /** Duration of the load. */
   readonly seconds: number;
-  /** Without the requests for `/slow`. */
+  /** Excludes the requests for `/slow`. */
   readonly latencyMs: { readonly p50: number; readonly p99: number; readonly max: number };
   /** The first failures only. */
   readonly failures: readonly LoadFailure[];

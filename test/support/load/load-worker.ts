@@ -11,19 +11,19 @@ import type {
   TargetMode,
 } from "./load-protocol.ts";
 
-/** Short enough for an even rate, long enough to leave time for the answers. */
+/** The send interval: short enough for an even rate, long enough to leave time for handling responses. */
 const TICK_MS = 4;
 
-/** Per target. Further requests wait in the pool, and their wait counts as latency. */
+/** The pool size per target. Further requests are queued, and their wait counts as latency. */
 const CONNECTIONS = 64;
 
-/** A later answer is a failure, even if the agent would have waited longer. */
+/** A slower response counts as a failure, even if the agent would have waited longer. */
 const ANSWER_TIMEOUT_MS = 20_000;
 
-/** Enough to find the cause; further failures are only counted. */
+/** The number of failures recorded in detail. Further failures are only counted. */
 const MAX_FAILURES_KEPT = 200;
 
-/** Paths that nginx.ts answers at once, and after two seconds. */
+/** nginx.ts responds to `FAST_PATH` immediately, and to `SLOW_PATH` after two seconds. */
 const FAST_PATH = "/";
 const SLOW_PATH = "/slow";
 
@@ -124,7 +124,7 @@ class Generator {
     this.#inFlight++;
     const outcome = await this.#exchange(target, method, path);
     this.#inFlight--;
-    // The mode at the time of the answer decides, because a restart may refuse a request that was sent before it.
+    // Use the mode at response time, because a restart may refuse a request that was sent before the restart.
     if (outcome.error === "ECONNREFUSED" && target.mode !== "on") {
       this.#refused++;
       return;

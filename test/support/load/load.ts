@@ -36,7 +36,7 @@ export class Load {
     this.#send({ type: "mode", target, mode });
   }
 
-  /** Results so far. */
+  /** Returns the results so far. */
   report(): Promise<LoadReport> {
     return this.#ask("report");
   }

@@ -5,9 +5,8 @@ import { scratchFolder } from "../harness/scratch-folder.ts";
 
 /**
  * Runs an agent in this process until the test ends.
- *
- * @param fileText its settings file
- * @param more flags, in place of free ports and an empty state directory
+ * @param fileText the content of the agent's settings file
+ * @param more flags that override the defaults: free ports and an empty state directory
  */
 export async function anAgent(
   controlPlane: string,

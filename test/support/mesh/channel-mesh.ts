@@ -22,7 +22,7 @@ import { FakeLog } from "../client/fake-streams.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
 import type { EchoServer } from "../proxy/echo-server.ts";
 
-/** The endpoint for a server, with its real address. */
+/** Builds the endpoint for a test server, with its real address. */
 export function endpointOf(
   server: Pick<EchoServer, "name" | "port">,
   overrides: EndpointOverrides = {},
@@ -31,11 +31,11 @@ export function endpointOf(
   return { ...endpoint(server.name, { port: server.port, ...overrides }), address };
 }
 
-/** A mesh in which the test plays the control plane. */
+/** A gRPC channel balancer whose endpoints are set by the test instead of a control plane. */
 export class ChannelMesh {
   readonly table: ServiceTable;
   readonly services: ChannelBalancer;
-  /** Endpoints that drain or left, and have no request in flight. */
+  /** The ids of draining or removed endpoints that have no request in flight. */
   readonly idle: string[] = [];
   /** Services that clients requested. */
   readonly asked: string[] = [];
@@ -64,7 +64,7 @@ export class ChannelMesh {
     this.services = new ChannelBalancer({ table: this.table, clock, random, namespace: "default" });
   }
 
-  /** Opens the mesh to clients until the test ends. @returns a function that closes it earlier. */
+  /** Registers the mesh with gRPC until the test ends. @returns a function that unregisters it earlier */
   open(name = "default", options: GrpcMeshOptions = {}): () => void {
     const close = registerGrpcMesh(name, this.services, options);
     onTestFinished(close);

@@ -12,7 +12,7 @@ const mesh = await Mesh.connect({ controlPlane: [process.argv[2] ?? ""], subscri
 await mesh.register({ service: "mine", port });
 (await mesh.pick("mine")).end("success");
 process.stdout.write(`${await (await mesh.fetch("http://mine.weir/")).text()}\n`);
-// No control plane answers there, and the signal aborts the attempt long before its own timeout.
+// No control plane listens on this port. The signal aborts the attempt long before its own timeout.
 const nowhere = Mesh.connect({ controlPlane: ["127.0.0.1:1"], signal: AbortSignal.timeout(50) });
 await nowhere.catch(() => undefined);
 const aborted = new AbortController();

@@ -1,7 +1,6 @@
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
 import type { DataPlaneConfig } from "../../../src/data-plane/settings.ts";
 
-/** The settings of a member of the mesh. */
 export function dataPlaneConfig(
   controlPlane: string[],
   services: readonly string[],

@@ -5,7 +5,7 @@ import { type Decision, decide } from "../../../src/core/routing/decide.ts";
 import type { LocationSpec, MatchSpec, RouteSpec } from "../../../src/core/routing/route-spec.ts";
 import type { ServiceRules } from "../../../src/core/routing/service-rules.ts";
 
-/** Generates the parts of Routes from so few hosts and paths that they often overlap, and that tests can try every request. */
+/** Generators of Route parts. They use few hosts and paths, so that rules often overlap and tests can try every request. */
 
 const location = {
   host: fc.constantFrom("a.test", "b.a.test", "*.a.test", "*.test"),
@@ -25,7 +25,7 @@ const value = fc.constantFrom(
   { present: false },
 );
 
-/** The hosts and paths of a guard. */
+/** Generates the hosts and paths of a route guard. */
 export const someLocations: fc.Arbitrary<LocationSpec[]> = fc.array(
   fc.record(location, { requiredKeys: [] }).filter((one) => Object.keys(one).length > 0),
   { minLength: 1, maxLength: 2 },
@@ -38,7 +38,7 @@ const condition = fc.oneof(
   fc.record({ query: fc.record({ v: value }) }),
 );
 
-/** The matches of a rule. */
+/** Generates the matches of a route rule. */
 export const someMatches: fc.Arbitrary<MatchSpec[]> = fc.array(
   fc
     .tuple(fc.subarray(["host", "path"] as const), fc.record(location), condition)
@@ -59,7 +59,7 @@ export interface SampleRequest {
 
 const PATHS = "/ /a /a/ /A /A/b /a;x /ab /a/b /a/b/c /a/7 /b /b/7 /a/x.js /x.js".split(" ");
 
-/** Requests on both sides of every generated condition. */
+/** Requests that include a match and a mismatch for every generated condition. */
 export const SAMPLE_REQUESTS: readonly SampleRequest[] = [
   "a.test",
   "b.a.test",
@@ -80,7 +80,7 @@ export function compiled(route: RouteSpec): ServiceRules {
   return rules;
 }
 
-/** The decision of a gateway, or of a client that applies no filters. */
+/** Returns a gateway's routing decision, or a plain client's if `appliesFilters` is false. */
 export function decisionFor(
   rules: ServiceRules,
   { host, path, method = "GET", v = "" }: SampleRequest,

@@ -33,7 +33,7 @@ function once(stop: () => Promise<void>) {
   return call;
 }
 
-/** A control plane in plaintext, for agents whose identities a test makes and changes by hand. */
+/** Starts a plaintext control plane, for agents whose identities the test creates and changes directly. */
 export async function aJoinedMesh() {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
   const plane = aControlPlane(new FakeClock(), { clock: systemClock, encoder: updateEncoder });
@@ -48,7 +48,7 @@ export async function aJoinedMesh() {
   const pageOf = async (admin: string, path: string) =>
     (await fetch(`http://${admin}${path}`)).text();
 
-  /** @param fileText its settings; it subscribes to `orders` */
+  /** Starts an agent that subscribes to `orders`. @param fileText the content of its settings file */
   async function agent(
     identity: MeshIdentity | undefined,
     fileText = "",
@@ -69,12 +69,12 @@ export async function aJoinedMesh() {
       stateDir,
       stop: once(() => running.stop()),
       ask: (asked?: Asked) => ask({ port }, asked),
-      /** Waits for that many endpoints of `orders`. @returns the first port of each */
+      /** Waits until the agent has `count` endpoints of `orders`. @returns the first port of each */
       async sees(count = 1) {
         await waitUntil("the endpoints", async () => (await endpoints()).length === count);
         return (await endpoints()).map(({ ports }) => ports[0]?.port ?? 0);
       },
-      /** To its first TCP entrance. */
+      /** Connects to the agent's first TCP listener. */
       connect(): Socket {
         const { host, port } = splitHostPort(running.tcpAddresses[0] ?? "");
         return clientSocket(connect({ host, port, allowHalfOpen: true }));
@@ -87,14 +87,14 @@ export async function aJoinedMesh() {
     address: server.address,
     stop,
     agent,
-    /** An agent beside a program of `orders`. @param more fields of its entry */
+    /** Starts a sidecar agent for an `orders` instance. @param more extra YAML fields of the instance */
     beside: (identity: MeshIdentity | undefined, port: number, more = "", stateDir?: string) =>
       agent(
         identity,
         `instances: [{ service: orders, id: o-${port}, port: ${port}, probe: { none: true }, ${more} }]`,
         stateDir,
       ),
-    /** Stores a resource of `orders`, and waits until the agents so far have it. */
+    /** Stores a resource of `orders`, and waits until all started agents have received it. */
     async apply(kind: string, spec: object, { name = "orders" } = {}) {
       const key = resourceKey(kind, `default/${name}` as ServiceKey);
       const change = { key, changedBy: "test", changeId: crypto.randomUUID(), expected: "" };

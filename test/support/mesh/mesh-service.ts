@@ -10,7 +10,7 @@ export interface SeenRequest {
   readonly body: string;
 }
 
-/** A mesh with one real HTTP server as each of its services. */
+/** Starts a mesh with one real HTTP server for each service. */
 export async function aMeshOf(
   services: Readonly<Record<string, RequestListener>>,
   options: ConnectOptions = {},
@@ -23,7 +23,7 @@ export async function aMeshOf(
   return await aMesh(address, options);
 }
 
-/** A server that answers with the request, as JSON. */
+/** A request listener that responds with the request, as JSON. */
 export const echo: RequestListener = async (request, response) => {
   const { method, url, headers } = request;
   const body = Buffer.concat(await request.toArray()).toString();

@@ -12,7 +12,7 @@ import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { anInstance } from "../registry/builders.ts";
 
-/** Runs a control plane in this process. @param more settings. @returns its gRPC address. */
+/** Runs a control plane in this process. @param more additional settings. @returns its addresses */
 export async function aControlPlaneServer(more: Readonly<Record<string, string>> = {}): Promise<{
   address: string;
   adminAddress: string;
@@ -42,7 +42,7 @@ export async function aMesh(controlPlane: string, more: ConnectOptions = {}): Pr
   return mesh;
 }
 
-/** A real HTTP server. */
+/** Starts a real HTTP server that closes when the test ends. */
 export async function aServer(
   listener: RequestListener,
 ): Promise<{ server: Server; port: number }> {

@@ -29,7 +29,7 @@ export interface Answer {
   readonly body: string;
 }
 
-/** A control plane in this process, with instances that answer with their id and remember what they were asked. */
+/** Starts an in-process control plane. Its instances respond with their id and record their requests. */
 export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
   const server = await aControlPlaneServer();
   const api = connectApi(server.address);
@@ -60,7 +60,7 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
       });
       await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
     },
-    /** @param id its part before a hyphen is its version */
+    /** Starts and registers an instance. @param id the part before the first hyphen is used as the version */
     async instance(id: string, service = "orders") {
       const listener = protocol === "http1" ? createServer() : createHttp2Server();
       const sockets = new Set<{ destroy(): void }>();
@@ -85,7 +85,7 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
       await mesh.register(id, port, { version: id.split("-")[0] }, service);
       return { kill };
     },
-    /** Returns when every agent has it. */
+    /** Applies a resource, and waits until every agent has received it. */
     async route(spec: object, name = "orders", kind = "Route") {
       const key = { kind, namespace: "default", name };
       const unstored = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
@@ -142,7 +142,7 @@ export async function askHttp2(address: string, path: string, asked: Asked = {})
   }
 }
 
-/** How often each result comes in so many turns. */
+/** Calls `turn` the given number of times, and counts how often each result occurs. */
 export async function tally(turns: number, turn: (i: number) => Promise<string>) {
   const counts: Record<string, number> = {};
   for (let i = 0; i < turns; i++) {

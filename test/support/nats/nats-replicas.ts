@@ -13,24 +13,24 @@ import type { Clock } from "../../../src/ports/clock.ts";
 import { anInput, quietHost, quietLog, testResolver } from "../control-plane/control-plane.ts";
 import { waitUntil } from "../harness/wait-until.ts";
 
-/** Only ends a wait that would never succeed. */
+/** The timeout for replicas to agree. It only catches hangs. */
 const LIMIT_MS = 20_000;
 
-/** The subjects of the replicas below. */
+/** The bus subjects that `natsReplica` uses. */
 export const SUBJECTS = new ClusterSubjects("test");
 
 /** A control plane that reaches its peers over a real NATS server. It has no listeners. */
 export interface NatsReplica {
   readonly plane: ControlPlane;
   readonly bus: NatsBus;
-  /** Kinds of the refused bus messages. */
+  /** The kinds of the bus messages that this replica rejected. */
   readonly refused: string[];
-  /** Registers an instance of `orders` over a session that beats until the test ends. */
+  /** Registers an instance of `orders` over a session that sends heartbeats until the test ends. */
   register(id: string, registrationId?: string, generation?: number): void;
   deregister(id: string, registrationId?: string): Promise<void>;
-  /** The instances of `orders` that it serves, one a line, in order. */
+  /** Returns the replica's instances of `orders`, as sorted lines. */
   view(): string[];
-  /** Ends as a killed program does, without notice to its peers. */
+  /** Stops the replica as if it were killed, without notifying its peers. */
   crash(): Promise<void>;
 }
 
@@ -99,7 +99,7 @@ export function natsReplica(
   };
 }
 
-/** Waits until all replicas serve the same instances, and those are `wanted` when given. */
+/** Waits until all replicas serve the same instances, which must equal `wanted` if it is given. */
 export async function agreed(replicas: readonly NatsReplica[], wanted?: readonly string[]) {
   const views = () => replicas.map((replica) => `${replica.view()}`);
   const isAgreed = () => {

@@ -13,10 +13,10 @@ import { RunningProcess } from "../harness/running-process.ts";
 
 const LOOPBACK = "127.0.0.1";
 
-/** Two tests on one machine may pick the same port; the next attempt picks another one. */
+/** A start is retried on another port, because two tests on one machine may pick the same port. */
 const START_ATTEMPTS = 3;
 
-/** Ends the wait for a frozen or deadlocked server. */
+/** The timeout of monitoring requests, in case the server is frozen or deadlocked. */
 const MONITOR_TIMEOUT_MS = 10_000;
 
 export interface NatsServerOptions {
@@ -26,19 +26,19 @@ export interface NatsServerOptions {
   readonly port?: number;
   /** The address to listen on; loopback by default. */
   readonly host?: string;
-  /** A command to run it with, for example in a network namespace. */
+  /** A command prefix for the server, for example to run it in a network namespace. */
   readonly within?: readonly string[];
-  /** More lines of its configuration: authorization, tls, max_payload, cluster. */
+  /** Extra lines for the server's configuration: authorization, tls, max_payload, cluster. */
   readonly config?: string;
   /** Enables streams and key-value buckets, stored in a folder that survives restarts. */
   readonly hasJetStream?: boolean;
   /** Opens the monitoring port, which `monitor` reads. */
   readonly hasMonitor?: boolean;
-  /** A file that also gets its log. */
+  /** A file that receives a copy of the server's log. */
   readonly logPath?: string;
 }
 
-/** The program's path, or `undefined` when the set-up could not install it. */
+/** Returns the path of nats-server, or `undefined` if the set-up could not install it. */
 export function findNatsServer(): string | undefined {
   return findProgram(NATS_SERVER);
 }
@@ -57,7 +57,7 @@ export class NatsServerProcess {
     this.#folder = folder;
   }
 
-  /** Starts one and resolves once it accepts connections. */
+  /** Starts a server, and resolves once it accepts connections. */
   static async start(options: NatsServerOptions = {}): Promise<NatsServerProcess> {
     for (let attempt = 1; ; attempt++) {
       const folder = await mkdtemp(join(tmpdir(), "weir-nats-"));
@@ -74,7 +74,7 @@ export class NatsServerProcess {
     }
   }
 
-  /** Without secrets. */
+  /** The server's URL, without credentials. */
   get url(): string {
     return `nats://${this.#options.host ?? LOOPBACK}:${this.port}`;
   }
@@ -87,7 +87,7 @@ export class NatsServerProcess {
     return (await response.json()) as Page;
   }
 
-  /** Starts it again, on the same port and with the same streams. */
+  /** Starts or restarts the server, on the same port and with the same streams. */
   async start(program = this.#options.program ?? NATS_SERVER): Promise<void> {
     const binary = await installProgram(program);
     await this.configure(this.#options.config ?? "");
@@ -120,22 +120,22 @@ export class NatsServerProcess {
     this.#process?.child.kill(signal);
   }
 
-  /** SIGKILL, and waits for the end; `start` brings it back. */
+  /** Sends SIGKILL and waits for the exit. `start` restarts the server. */
   async kill(): Promise<void> {
     await this.#process?.end("SIGKILL");
   }
 
-  /** SIGTERM, as an operator stops it, and waits for the end; `start` brings it back. */
+  /** Sends SIGTERM and waits for the exit. `start` restarts the server. */
   async shutDown(): Promise<void> {
     await this.#process?.end("SIGTERM");
   }
 
-  /** Removes its streams while it does not run, as the loss of its disk does. */
+  /** Deletes the stopped server's streams, to simulate disk loss. */
   wipe(): Promise<void> {
     return rm(join(this.#folder, "streams"), { recursive: true, force: true });
   }
 
-  /** Ends it for good, and removes its files. */
+  /** Kills the server permanently, and removes its files. */
   async stop(): Promise<void> {
     await this.kill();
     await rm(this.#folder, { recursive: true, force: true });

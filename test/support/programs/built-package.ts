@@ -19,7 +19,7 @@ export async function buildPackageInto(folder: string): Promise<string> {
   }
   const installed = repositoryFile("node_modules");
   symlinkSync(installed, join(home, "node_modules"));
-  // A package manager would also install a single copy beside it.
+  // Share a single copy of @grpc with the package, as a package manager would.
   symlinkSync(join(installed, "@grpc"), join(modules, "@grpc"));
   const commands = join(modules, ".bin");
   mkdirSync(commands);

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { builtProgram } from "./built-program.ts";
 
-/** A build that joins the sources, and fails on a bad one. */
+/** A fake build script that concatenates the sources, and fails if one contains "bad". */
 const BUILD = `
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 const src = new URL("../src/", import.meta.url);
@@ -19,7 +19,7 @@ function checkout() {
   const write = (path: string, text: string) => {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text);
-    // Files with the same time, as some tools restore them.
+    // Give all files the same modification time, as some tools do when they restore files.
     utimesSync(join(root, path), 1, 1);
   };
   for (const path of ["package.json", "package-lock.json"]) write(path, "{}");
@@ -29,14 +29,14 @@ function checkout() {
   return { root, write, built: () => readFileSync(builtProgram(root), "utf8") };
 }
 
-test("the program is built once, also when a test changes", () => {
+test("builtProgram does not rebuild when only a test file changes", () => {
   const { root, write } = checkout();
   const { ino } = statSync(builtProgram(root));
   write("src/a.test.ts", "test");
   expect(statSync(builtProgram(root)).ino).toBe(ino);
 });
 
-test("a changed, added or removed source is in the next program, and the former one stays for its run", () => {
+test("builtProgram rebuilds after a source is changed, added or removed, and keeps the previous build", () => {
   const { root, write, built } = checkout();
   const first = builtProgram(root);
   write("src/a.ts", "two");
@@ -48,7 +48,7 @@ test("a changed, added or removed source is in the next program, and the former 
   expect(readFileSync(first, "utf8")).toBe("one");
 });
 
-test("sources that cannot be built are an error, never the former program", () => {
+test("builtProgram throws if the build fails, instead of returning the previous build", () => {
   const { write, built } = checkout();
   built();
   write("src/a.ts", "bad");

@@ -1,4 +1,4 @@
-/** The command `weir` as it ships, bundled once for each state of the sources. It starts in a quarter of their time. */
+/** Bundles `weir` as it ships, once per state of the sources. The bundle starts four times faster than the sources. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
@@ -18,7 +18,7 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
-/** What decides the bundle's content, beside `src`. */
+/** The files outside `src` that affect the bundle. */
 const INPUTS = [
   "package.json",
   "package-lock.json",
@@ -26,7 +26,7 @@ const INPUTS = [
   "scripts/program.mjs",
 ];
 
-/** Longer than any run, so that no build is removed while a run still starts it. */
+/** How long unused builds are kept. Longer than any test run, so that no build is removed while in use. */
 const KEEP_UNUSED_MS = 6 * 3_600_000;
 
 /**
@@ -48,7 +48,7 @@ export function builtProgram(root = ROOT): string {
     cpSync(join(root, "package.json"), join(fresh, "package.json"));
     const script = join(root, "scripts", "build-program.mjs");
     execFileSync(process.execPath, [script, join(fresh, "dist")], { stdio: "pipe" });
-    // A source that was saved during the build makes it the build of no known state.
+    // Discard the build if a source changed while it ran, because it would match neither hash.
     if (home === join(builds, hashOfInputs(root))) publish(fresh, home);
   } finally {
     rmSync(fresh, { recursive: true, force: true });
@@ -72,7 +72,7 @@ function publish(fresh: string, home: string): void {
   try {
     renameSync(fresh, home);
   } catch (error) {
-    // Another process has built the same.
+    // Another process has already published the same build.
     if (!existsSync(home)) throw error;
   }
 }

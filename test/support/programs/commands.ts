@@ -10,7 +10,7 @@ export function aTerminal() {
   const folder = scratchFolder();
   const terminal = {
     folder,
-    /** What commands use; the server that was started last, unless a test sets it. */
+    /** The server address that commands use. Set by `server`, or by the test. */
     address: "",
     start(...args: string[]) {
       return new WeirProcess(args, { cwd: folder, env: { WEIR_SERVER: terminal.address } });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { repositoryFile } from "../docs/text-fences.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 
-/** @returns a folder with what a clone of the working tree would have. Nothing is installed or built in it. */
+/** Copies the working tree's files, as a clone would, without dependencies or builds. @returns the folder */
 export function freshClone(): string {
   const clone = join(scratchFolder(), "weir");
   const root = repositoryFile(".");

@@ -20,7 +20,7 @@ export function terminalEnvironment(more: Record<string, string> = {}): Record<s
   return { ...kept, PATH, ...more };
 }
 
-/** Runs a program to its end. @returns standard output. @throws Error with both streams. */
+/** Runs a program to completion. @returns standard output. @throws Error with standard output and error */
 export async function runIn(
   cwd: string,
   command: string,

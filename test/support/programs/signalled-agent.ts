@@ -11,13 +11,13 @@ import { MAIN } from "./weir-process.ts";
 
 export const PORTS = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
 
-/** The interpreter itself: `python3` may be a version manager's script, which starts slowly. */
+/** Finds the real interpreter, because `python3` may be a version manager's slow wrapper script. */
 const python = spawnSync("python3", ["-c", "import sys; print(sys.executable)"], {
   encoding: "utf8",
 });
 export const hasPython = python.status === 0;
 
-/** Reacts to one signal as it is told, and ends with 9 at SIGVTALRM. */
+/** A Python program that reacts to one signal as its arguments specify, and exits with 9 on SIGVTALRM. */
 const PROGRAM = `
 import os, resource, signal, sys, time
 name, reaction, ends = sys.argv[1:]
@@ -30,7 +30,7 @@ signal.signal(signal.Signals[name], {"handles": handle, "ignores": signal.SIG_IG
 os.write(1, b"up\\n")
 while True: time.sleep(0.05)`;
 
-/** The agent of a program, with a request of another client in flight. The test itself serves the instance's port. */
+/** Starts an agent that runs a program, with another client's request in flight. The test serves the instance's port. */
 export async function underLoad(flags: readonly string[], program: readonly string[]) {
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer(() => undefined);
@@ -58,7 +58,7 @@ export async function underLoad(flags: readonly string[], program: readonly stri
     .then(({ status }) => status, String);
   const lost = answered.then((end) => Promise.reject(new Error(`${end}\n${agent.stderr}`)));
   const [, response] = await Promise.race([once(server, "request"), lost]);
-  // The drain of a service's last instance waits for nothing.
+  // Register a second instance, because draining a service's last instance does not wait.
   await registered(address, "other", port);
   const answer = () => {
     response.end();

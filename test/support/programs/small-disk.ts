@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 const SIZE = "256k";
 
-/** Root of a machine may, and of most containers may not. */
+/** Whether this process can mount a tmpfs. Root can on a real machine, but not in most containers. */
 export function canMount(): boolean {
   const folder = mkdtempSync(join(tmpdir(), "weir-mount-"));
   const isMounted = mount(folder);
@@ -14,11 +14,11 @@ export function canMount(): boolean {
   return isMounted;
 }
 
-/** A disk of its own, in memory, that can be full. */
+/** A small tmpfs mount that a test can fill up. */
 export class SmallDisk {
   readonly #folder: string;
 
-  /** @param folder is made */
+  /** @param folder the mount point, which is created */
   constructor(folder: string) {
     this.#folder = folder;
     mkdirSync(folder);
@@ -29,7 +29,7 @@ export class SmallDisk {
     return join(this.#folder, "filler");
   }
 
-  /** Takes all that is left. */
+  /** Uses up all free space. */
   fill(): void {
     for (let size = 4_096; size > 0; size = Math.floor(size / 2)) {
       for (let isRoom = true; isRoom; ) {
@@ -42,7 +42,7 @@ export class SmallDisk {
     }
   }
 
-  /** Gives it back. */
+  /** Frees the space that `fill` used. */
   free(): void {
     rmSync(this.#filler);
   }

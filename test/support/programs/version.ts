@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-/** The version that the command reports, for servers and agents in a test's process that it must not take for older. */
+/** The CLI's version. In-process servers and agents use it, so that the CLI does not report them as outdated. */
 export const VERSION: string = JSON.parse(
   readFileSync(new URL("../../../package.json", import.meta.url), "utf8"),
 ).version;

@@ -9,7 +9,7 @@ export interface CheckFinding {
   readonly fix: string;
 }
 
-/** The result of one run. */
+/** The result of one `weir check` run. */
 export class CheckRun {
   readonly exit: number | string;
   readonly findings: readonly CheckFinding[];
@@ -23,7 +23,7 @@ export class CheckRun {
     return this.findings.map(({ id }) => id);
   }
 
-  /** Findings of one kind, one a line, with subject, description and fix. */
+  /** Returns the findings with this id, one per line, with subject, description and fix. */
   of(id: string): string {
     return this.findings
       .filter((finding) => finding.id === id)

@@ -2,10 +2,10 @@ import { join } from "node:path";
 import { RunningProcess } from "../harness/running-process.ts";
 import { builtProgram } from "./built-program.ts";
 
-/** The command, bundled from the current sources. */
+/** The path of the `weir` command, bundled from the current sources. */
 export const MAIN = builtProgram();
 
-/** Saves a fifth of each start. It is removed with its build. */
+/** Node's compile cache, which cuts startup time by a fifth. It is removed along with its build. */
 export const COMPILE_CACHE = join(MAIN, "../../../../compile-cache");
 
 /** A `weir` process of a test. */

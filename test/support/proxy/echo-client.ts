@@ -11,7 +11,7 @@ import { ECHO_METHODS } from "./echo-server.ts";
 
 const { unary, clientStream, serverStream, bidi } = ECHO_METHODS;
 
-/** Long enough for a busy machine; a test that reaches it fails. */
+/** The default call deadline, long enough for a busy machine. A test that exceeds it fails. */
 const DEADLINE_MS = 10_000;
 
 export interface CallOptions {
@@ -36,7 +36,7 @@ export class EchoClient {
     onTestFinished(() => this.client.close());
   }
 
-  /** @returns the answer, or `CODE: details` of the failure. */
+  /** Makes a unary call. @returns the response, or `CODE: details` on failure */
   say(request = "hello", options: CallOptions = {}): Promise<string> {
     return new Promise((resolve) => {
       this.start(request, resolve, options);
@@ -60,7 +60,7 @@ export class EchoClient {
     );
   }
 
-  /** How often each server answered `count` calls, one after the other. */
+  /** Makes `count` sequential calls, and counts the responses by server. */
   async tally(count: number): Promise<Record<string, number>> {
     const answers: Record<string, number> = {};
     for (let i = 0; i < count; i++) {

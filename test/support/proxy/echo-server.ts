@@ -38,8 +38,8 @@ function method(
 }
 
 /**
- * A real gRPC server that answers with its name. Requests can ask for more: `fail N` is answered with
- * status N, and `hold` waits for `release`. Streams send two messages.
+ * A real gRPC server that responds with its name. The request `fail N` gets status N, and the request `hold` waits for
+ * `release`. Server streams send two messages.
  */
 export class EchoServer {
   readonly name: string;
@@ -48,7 +48,7 @@ export class EchoServer {
   readonly #injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
   readonly #sockets = new Set<net.Socket>();
   readonly #held: (() => void)[] = [];
-  /** Connections since the start. */
+  /** The total number of accepted connections. */
   connectionCount = 0;
   /** Calls that reached a handler. */
   callCount = 0;
@@ -91,7 +91,7 @@ export class EchoServer {
     return typeof address === "object" && address !== null ? address.port : 0;
   }
 
-  /** Open connections. */
+  /** The number of open connections. */
   get openCount(): number {
     return this.#sockets.size;
   }
@@ -104,7 +104,7 @@ export class EchoServer {
     return new Promise((resolve) => this.#listener.listen(port, host, resolve));
   }
 
-  /** Answers all held calls. */
+  /** Responds to all held calls. */
   release(): void {
     for (const answer of this.#held.splice(0)) answer();
   }
@@ -134,7 +134,7 @@ export class EchoServer {
   }
 }
 
-/** Servers `a`, `b`, ... that stop when the test ends. */
+/** Starts one echo server per name. The servers stop when the test ends. */
 export async function echoServers<T extends readonly string[]>(
   ...names: T
 ): Promise<{ [index in keyof T]: EchoServer }> {

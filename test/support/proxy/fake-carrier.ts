@@ -40,7 +40,7 @@ class WrittenOutput extends FrameOutput {
   }
 }
 
-/** A stream's connection without a peer. */
+/** A fake HTTP/2 connection for one stream, which records frames instead of sending them. */
 export class FakeCarrier implements StreamCarrier {
   readonly output = new WrittenOutput(new Socket());
   readonly link = new Link();
@@ -55,7 +55,7 @@ export class FakeCarrier implements StreamCarrier {
     this.answers = answers;
   }
 
-  /** The sent frames, a word or two for each. */
+  /** A short description of each sent frame. */
   get said(): readonly string[] {
     return this.output.said;
   }
@@ -78,7 +78,7 @@ export class FakeCarrier implements StreamCarrier {
   }
 }
 
-/** Counts the events of a stream. */
+/** A `StreamUser` that only counts the bytes sent. */
 export class FakeUser implements StreamUser {
   sentBytes = 0;
 

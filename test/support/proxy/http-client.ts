@@ -42,7 +42,7 @@ export function ask(
   });
 }
 
-/** Answers with the request as the endpoint received it. */
+/** Responds with the received request, as JSON. */
 export function echo(request: IncomingMessage, response: ServerResponse): void {
   const chunks: Buffer[] = [];
   request.on("data", (chunk: Buffer) => chunks.push(chunk));

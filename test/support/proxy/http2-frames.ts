@@ -23,7 +23,7 @@ export function frameBytes({ type, flags, id, payload }: Frame): Buffer {
   return Buffer.concat([head, payload]);
 }
 
-/** All complete frames in bytes without a preface. */
+/** Parses all complete frames in a buffer that has no connection preface. */
 export function framesOf(bytes: Buffer): Frame[] {
   const frames: Frame[] = [];
   for (let at = 0; at + FRAME_HEAD_BYTES <= bytes.length; ) {
@@ -37,7 +37,7 @@ export function framesOf(bytes: Buffer): Frame[] {
   return frames;
 }
 
-/** A request for Node's own client. */
+/** A request for `recordRequests` to send with Node's HTTP/2 client. */
 export interface RecordedRequest {
   readonly headers: OutgoingHttpHeaders;
   readonly body?: string;

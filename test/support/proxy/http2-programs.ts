@@ -15,10 +15,10 @@ import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
 import type { Answer, Asked } from "./http-client.ts";
 
-/** High, because Node refuses streams on a connection that buffers long answers. */
+/** The session memory limit. High, because Node refuses streams on a connection that buffers long responses. */
 const SESSION_MEGABYTES = 1_000;
 
-/** Above the agent's limit. */
+/** Above the agent's header size limit. */
 const maxSendHeaderBlockLength = 200_000;
 
 /** Runs a real HTTP/2 server without TLS until the test ends. @returns its port. */
@@ -80,7 +80,7 @@ export class Http2Client {
     return this.session.request(head, { endStream: false });
   }
 
-  /** Rejects when the answer is incomplete. */
+  /** Sends a request. Rejects if the response is incomplete. */
   async ask(asked: Asked = {}): Promise<Http2Answer> {
     const stream = this.start(asked);
     let trailers: IncomingHttpHeaders = {};

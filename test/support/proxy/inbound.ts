@@ -11,7 +11,7 @@ import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { anInstance } from "../registry/builders.ts";
 
-/** The port of an agent that hands its requests to the program at `port`. */
+/** Starts an agent's inbound listener that forwards to the program at `port`. @returns the listener's port */
 export async function inboundTo(
   port: number,
   protocol: Protocol = "http1",

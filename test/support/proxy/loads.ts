@@ -4,7 +4,7 @@ import type { Endpoint } from "../../../src/core/model/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
 import type { InstanceId, RegistrationId } from "../../../src/core/model/names.ts";
 
-/** A healthy endpoint, unless the test says otherwise. */
+/** Builds an endpoint, which is healthy by default. */
 export function endpointNamed(
   id: string,
   changes: Partial<Omit<Endpoint, "id" | "registrationId">> & { registrationId?: string } = {},
@@ -26,12 +26,12 @@ export function endpointNamed(
   };
 }
 
-/** Loads `e0`, `e1`... with these weights. */
+/** Builds `EndpointLoad`s named `e0`, `e1`, ... with the given weights. */
 export function loadsWeighing(...weights: readonly number[]): EndpointLoad[] {
   return weights.map((weight, i) => new EndpointLoad(endpointNamed(`e${i}`, { weight })));
 }
 
-/** `count` loads of the same weight. */
+/** Builds `count` `EndpointLoad`s of equal weight. */
 export function equalLoads(count: number): EndpointLoad[] {
   return loadsWeighing(...new Array<number>(count).fill(100));
 }

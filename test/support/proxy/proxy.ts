@@ -51,7 +51,7 @@ export interface TestProxyOptions {
   readonly maxInFlight?: number;
   readonly listen?: string;
   readonly takeOver?: boolean;
-  /** Calls all endpoints by mutual TLS. */
+  /** If set, the proxy connects to all endpoints with mutual TLS. */
   readonly identity?: MeshIdentity | undefined;
   readonly listener?: Partial<ProxyListenerOptions>;
 }

@@ -9,7 +9,7 @@ export interface RawEndpoint {
   readonly connectionCount: number;
 }
 
-/** @param answer runs for each received piece, with all text of its connection so far. */
+/** @param answer called for each received chunk, with all text received on that connection so far */
 export async function rawEndpoint(
   answer: (socket: Socket, text: string) => void,
 ): Promise<RawEndpoint> {
@@ -36,7 +36,7 @@ export async function rawEndpoint(
   return endpoint;
 }
 
-/** Answers each request with the same bytes. */
+/** Returns a `rawEndpoint` handler that responds to each request with the same bytes. */
 export function always(bytes: string): (socket: Socket, text: string) => void {
   return (socket, text) => {
     if (text.endsWith("\r\n\r\n")) socket.write(bytes, "latin1");

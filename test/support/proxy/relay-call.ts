@@ -17,7 +17,7 @@ export interface CallResult {
   resetCode: number | undefined;
 }
 
-/** A POST in any protocol. */
+/** A POST request in progress, over any `ClientProtocol`. */
 export interface Call {
   /** Filled as the response arrives. */
   readonly seen: CallResult;

@@ -3,7 +3,7 @@ import { onTestFinished } from "vitest";
 import { EchoClient } from "./echo-client.ts";
 import { endpointAt, startProxy, type TestProxy, type TestProxyOptions } from "./proxy.ts";
 
-/** An agent between gRPC programs, stopped when the test ends. Its endpoints are `orders-0`, `orders-1` .. */
+/** Starts a proxy to the gRPC servers until the test ends. Its endpoints are `orders-0`, `orders-1`, and so on. */
 export async function proxyToGrpc(
   servers: readonly { readonly port: number }[],
   options?: TestProxyOptions,

@@ -1,12 +1,12 @@
 import { type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
 
-/** A proxy's answer to a CONNECT request from Node's own client. */
+/** A proxy's response to a CONNECT request from Node's own client. */
 export interface TunnelAnswer {
   readonly status: number;
   readonly reason: string;
   readonly socket: Socket;
-  /** Data after the answer's head; for a refusal, its text. */
+  /** The body of an error response; empty if the tunnel was established. */
   readonly text: Promise<string>;
 }
 

@@ -6,7 +6,10 @@ import { onTestFinished } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import type { TestProxy } from "./proxy.ts";
 
-/** What a port speaks: HTTP/1.1; HTTP/2 with WebSockets as streams; both versions, without those; HTTP/2 without them. */
+/**
+ * An instance's protocols: HTTP/1.1 (`http1`), HTTP/2 with WebSocket streams (`streams`), HTTP/2 without them (`none`),
+ * or HTTP/1.1 plus HTTP/2 without them (`both`).
+ */
 export type Upgrades = "http1" | "streams" | "both" | "none";
 
 /** Runs an instance that echoes WebSocket messages until the test ends. @returns its port. */
@@ -20,7 +23,7 @@ export async function webSocketInstance(upgrades: Upgrades): Promise<number> {
     stream.on("error", () => {});
     const isValid = headers[":protocol"] === "websocket" && !("sec-websocket-key" in headers);
     stream.respond({ ":status": isValid ? 200 : 400 });
-    // `ws` knows only the handshake of HTTP/1.1, so it gets one, and its response is dropped.
+    // `ws` only supports the HTTP/1.1 handshake, so fake that request and drop the handshake response.
     const write = stream.write;
     stream.write = () => Boolean(Object.assign(stream, { write }));
     const key = { upgrade: "websocket", "sec-websocket-key": Buffer.alloc(16).toString("base64") };
@@ -42,7 +45,7 @@ export async function webSocketInstance(upgrades: Upgrades): Promise<number> {
     socket.once("data", (first: Buffer) => {
       socket.pause().unshift(first);
       const isHttp2 = first.toString("latin1").startsWith("PRI ");
-      // Node's HTTP/2 server would read the socket's handle, and miss the first bytes.
+      // Wrap the socket: Node's HTTP/2 server would read its handle directly, and miss the first bytes.
       if (isHttp2) http2.emit("connection", Duplex.from({ readable: socket, writable: socket }));
       else http1.emit("connection", socket.resume());
     });
@@ -55,7 +58,7 @@ export async function webSocketInstance(upgrades: Upgrades): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Sends one message, and closes after the reply. @returns the reply, or the body of a refusal. */
+/** Sends one WebSocket message, and closes after the reply. @returns the reply, or the body of an error response */
 export function echoOnce({ address }: TestProxy, text: string): Promise<string> {
   const socket = new WebSocket(`ws://${address}/`, { headers: { host: "orders.weir" } });
   onTestFinished(() => socket.terminate());

@@ -27,7 +27,7 @@ export function anInstance(
   return instance as ValidInstance;
 }
 
-/** Names a lease of `default/orders`. */
+/** Builds the lease key of an instance of `default/orders`. */
 export function aLease(id: string, registrationId = ""): LeaseKey {
   return {
     service: "default/orders" as ServiceKey,
