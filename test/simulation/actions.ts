@@ -7,7 +7,7 @@ import type { SimAgent } from "./sim-agent.ts";
 import { SimClient } from "./sim-client.ts";
 import type { World } from "./world.ts";
 
-/** Does what a step says; a step that fits nothing now does nothing. */
+/** Executes one step of the plan. A step that does not apply to the current state has no effect. */
 export function act(world: World, features: readonly FeatureRun[], step: Step): void {
   const { kind } = step;
   const action = features.find(({ actions }) => kind in actions)?.actions[kind];
@@ -142,7 +142,7 @@ function pause(world: World, { process }: SimAgent | SimClient, durationMs: numb
   return true;
 }
 
-/** Between an agent or a client and one replica, or several. */
+/** Cuts the links between an agent or client and one or more replicas for the step's duration. */
 function cut(world: World, { who, what, durationMs }: Step, isUp: boolean, isDown: boolean): void {
   const { network, replicas } = world;
   const name = memberOf(world, who);
@@ -168,7 +168,7 @@ function clientOf({ clients }: World, who: number): SimClient {
   return at(clients, who);
 }
 
-/** An agent or a client. */
+/** Returns the name of the agent or client selected by `who`. */
 function memberOf({ agents, clients }: World, who: number): string {
   return at([...agents, ...clients], who).name;
 }

@@ -7,7 +7,7 @@ import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
 
-/** I2: an agent holds what the replica serves. */
+/** Invariant I2: an agent holds the endpoints that the replica serves. Returns the first difference, if any. */
 export function whyApart(
   agent: SimAgent,
   { plane, name }: SimReplica,
@@ -22,14 +22,16 @@ export function whyApart(
     const held = new Map(set.endpoints().map((endpoint) => [endpoint.id, endpoint]));
     let isOver = false;
     for (const { endpoint } of records) {
-      // An older process of the id, which a replica without its disk let in again: it is over, and the agent knows.
+      // A replica that lost its disk readmitted an older process of this id. The agent knows that the process has
+      // ended.
       const its = held.get(endpoint.id)?.registrationId;
       if (its !== endpoint.registrationId && !isRunning(ledger, endpoint)) {
         isOver = true;
         held.delete(endpoint.id);
         continue;
       }
-      // An operator evicted it, and the replica that was asked lost its disk before it told the others.
+      // An operator evicted the instance, and the replica that handled the eviction lost its disk before replicating
+      // it.
       const isEvicted = ledger.find(endpoint.registrationId)?.isEvicted === true;
       if (isEvicted && its === undefined) {
         isOver = true;
@@ -50,7 +52,7 @@ export function whyApart(
 
 function isRunning(ledger: Ledger, { registrationId }: Endpoint): boolean {
   const entry = ledger.find(registrationId);
-  // One of two that claimed an id may not have been told yet that it lost it.
+  // When two processes claim one id, the loser may not have been notified yet.
   return entry?.isRunning() === true && !ledger.hasRival(entry);
 }
 
@@ -64,10 +66,10 @@ function whyDifferent(
   served: Endpoint,
   held: Endpoint | undefined,
 ): string | undefined {
-  // It keeps what it could read before, or nothing.
+  // An old agent cannot parse this endpoint, so it keeps the previous version or none.
   if (agent.isOld && served.weight === UNREADABLE_WEIGHT) return undefined;
   const isRefused = agent.check?.whyNotSelectable(served) !== undefined;
-  // It has seen the end of what a replica without its disk let in again, or the drain that was forgotten there.
+  // The agent has seen a removal or a drain that the replica forgot when it lost its disk.
   if (isRefused && held?.state !== "healthy") return undefined;
   if (isRefused && held?.registrationId !== served.registrationId) return undefined;
   if (held?.registrationId !== served.registrationId) {

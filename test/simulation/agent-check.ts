@@ -10,17 +10,17 @@ import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimWorld } from "./sim-world.ts";
 import { StreamOrder } from "./stream-order.ts";
 
-/** What an older agent makes of an address of a kind that it does not know. */
+/** The value to which an older agent decodes an address of an unknown kind. */
 const NO_ADDRESS = { kind: "ip", value: "" } as const;
 
-/** The agent, as its check sees it. */
+/** The parts of a simulated agent that `AgentCheck` reads. */
 interface CheckedAgent {
   readonly name: string;
   readonly isOld: boolean;
   readonly plane: DataPlane | undefined;
 }
 
-/** Looks at everything that one process of an agent is told, and at what it makes of it. */
+/** Checks invariants on every update that one agent process receives, and on the agent's resulting state. */
 export class AgentCheck {
   readonly #world: SimWorld;
   readonly #agent: CheckedAgent;
@@ -32,7 +32,7 @@ export class AgentCheck {
     this.#agent = agent;
   }
 
-  /** What it restored from its file counts as seen. */
+  /** Marks the endpoints that the agent restored from its state file as seen. */
   started(): void {
     for (const key of SERVICE_KEYS) {
       for (const endpoint of this.#entry(key)?.set.endpoints() ?? [])
@@ -40,7 +40,7 @@ export class AgentCheck {
     }
   }
 
-  /** Stands between the network and the agent. */
+  /** Wraps the agent's listener so that every update from the network is checked. */
   observe(listener: WatchListener): WatchListener {
     const order = new StreamOrder((what) => this.#violate(what));
     return {
@@ -57,17 +57,17 @@ export class AgentCheck {
     };
   }
 
-  /** Why this agent must not pick an endpoint, by what it has seen. */
+  /** Returns why the agent must not pick `endpoint`, based on the updates that it has seen. */
   whyNotSelectable(endpoint: Endpoint): string | undefined {
     return this.#seen.whyNotSelectable(endpoint);
   }
 
-  /** Whether it may refuse that endpoint, whichever replica lists it. */
+  /** Returns whether the agent is allowed to ignore `endpoint`, even if a replica lists it. */
   mayRefuse(endpoint: Endpoint): boolean {
     return this.whyNotSelectable(endpoint) !== undefined || this.#seen.wasReplaced(endpoint);
   }
 
-  /** A request is about to go there. */
+  /** Checks that the agent was allowed to pick `endpoint` for a request. */
   picked(key: ServiceKey, endpoint: Endpoint): void {
     const reason = this.#seen.whyNotSelectable(endpoint);
     if (reason !== undefined) this.#violate(`picked ${endpoint.registrationId}, ${reason}`);
@@ -152,7 +152,7 @@ function isUndoneDrain(offered: Endpoint, known: readonly Endpoint[]): boolean {
   return offered.state === "draining" && isNewer && same.state !== "draining";
 }
 
-/** Takes requests in the ordinary course. */
+/** Returns whether an endpoint is eligible for requests: healthy or suspect, with a positive weight. */
 export function isOrdinary({ state, weight }: Endpoint): boolean {
   return (state === "healthy" || state === "suspect") && weight > 0;
 }

@@ -14,8 +14,8 @@ interface Applied extends Pick<EndpointsUpdate, "settled" | "positions" | "upser
 }
 
 /**
- * An agent never goes back to older state because of a replica that is not settled. A settled replica has everything that the
- * agent has seen, unless that was lost with a disk or a replica.
+ * Checks that an unsettled replica never makes an agent revert to older state. A settled replica has everything that
+ * the agent has seen, unless that state was lost with a disk or a replica.
  */
 export class AgentOrder {
   /** The version of the content that the agent last used, by registration id. */
@@ -25,12 +25,12 @@ export class AgentOrder {
 
   #hasResources = false;
 
-  /** The agent has opened a new stream. */
+  /** Records that the agent has opened a new stream. */
   welcomed(): void {
     this.#hasResources = false;
   }
 
-  /** @returns how the agent went back */
+  /** Returns a description of each way in which the update reverted the agent to older state. */
   check(applied: Applied): string[] {
     const { settled, positions, upserts, removals, before, after } = applied;
     const resources = positions?.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);

@@ -27,14 +27,14 @@ import type { Connection, ServerEnd } from "./connection.ts";
 import type { Network } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** What the world wants to know of the server's ends. */
+/** Notifies the simulation of events at the server side of Attach sessions. */
 export interface AttachObserver {
-  /** A session's message came, which is a sign of life of what it keeps. */
+  /** Called for each message of a session. Any message shows that the session's instances are alive. */
   heard(end: AttachServerEnd): void;
-  /** @param wanted the id that the client sent: a process that was superseded comes back under another one */
+  /** @param wanted the id that the client sent. It differs from `registrationId` when a superseded process returns. */
   registered(end: AttachServerEnd, registrationId: string, wanted: string): void;
   announced(session: OpenSession): void;
-  /** Deregistered, and the client is answered so. */
+  /** Called when an instance has been deregistered and the confirmation is sent to the client. */
   out(registrationId: string): void;
 }
 
@@ -152,7 +152,7 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
 }
 
 function inputOf({ defaults, leaseToken, ...sent }: Registration): RegisterInput {
-  // Simulated clients send what they were planned with, which is valid.
+  // Simulated clients only send the valid instances from the plan.
   const instance = sent.instance as ValidInstance;
   const { unansweredMs } = sent;
   if (leaseToken.length === 0) return { instance, defaults, ...(unansweredMs && { unansweredMs }) };
@@ -161,7 +161,7 @@ function inputOf({ defaults, leaseToken, ...sent }: Registration): RegisterInput
   return { instance, defaults, firstRegisteredHlc: token.firstRegisteredHlc };
 }
 
-/** Attach sessions through the world's network. */
+/** Returns an `AttachSource` that opens sessions over the simulated network. */
 export function simAttachSource(
   network: Network,
   process: SimProcess,

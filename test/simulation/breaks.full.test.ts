@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { ALL_BREAKS, FEATURES, wholePlanOf } from "./features/all.ts";
 import { run } from "./run.ts";
 
-/** Most are found by the first few. */
+/** The seeds to search. The first few seeds find most planted faults. */
 const SEEDS = Array.from({ length: 1_000 }, (_, i) => i + 1);
 
-/** Tried first, to save a long search. If a change of the simulation outdates one, the search still finds another. */
+/** Per fault, the seeds to try first to avoid a long search. If a seed stops working, the search finds another. */
 const LIKELY_SEEDS: Readonly<Record<string, readonly number[]>> = {
   "clock-forgets": [43],
   "delay-as-offset": [121],
@@ -15,7 +15,7 @@ const LIKELY_SEEDS: Readonly<Record<string, readonly number[]>> = {
 };
 
 test.each(Object.entries(ALL_BREAKS))(
-  "the planted fault %s is found",
+  "the simulation detects the planted fault %s",
   async (name, planted) => {
     const feature = FEATURES.find(({ breaks = {} }) => name in breaks);
     let found: string | undefined;

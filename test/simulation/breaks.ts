@@ -6,17 +6,20 @@ import { Tombstones } from "../../src/core/registry/tombstones.ts";
 import { CatchUp } from "../../src/core/replication/catch-up.ts";
 import type { Registration } from "../../src/ports/attach-source.ts";
 
-/** A fault that is planted into the programs, to see that it is found. */
+/** A bug that is deliberately injected into the production code, to verify that the simulation detects it. */
 export interface Break {
-  /** Changes the shipped code within this process. @returns what puts it right again. */
+  /**
+   * Patches the production code in this process.
+   * @returns a function that undoes the patch
+   */
   readonly plant: () => () => void;
-  /** What a client sends instead. */
+  /** Alters each registration that a client sends. */
   readonly registration?: (registration: Registration) => Registration;
 }
 
 const nothing = (): (() => void) => () => undefined;
 
-/** By the names that `--break` takes. */
+/** The planted faults, keyed by the names that `--break` accepts. */
 export const BREAKS: Readonly<Record<string, Break>> = {
   /** A registry forgets which instances were deregistered, superseded, evicted or expired. */
   tombstones: { plant: () => replaced(Tombstones.prototype, "get", () => undefined) },
@@ -28,19 +31,19 @@ export const BREAKS: Readonly<Record<string, Break>> = {
       instance: { ...instance, generation: 1 },
     }),
   },
-  /** A replica that lacks messages of another one does not ask for them. */
+  /** A replica does not request the messages that it missed from a peer. */
   "gap-pull": { plant: () => replaced(CatchUp.prototype, "want", () => undefined) },
-  /** A replica that restarted takes what it does not find on its disk for ended. */
+  /** A restarted replica treats its own instances that are missing from its disk as expired. */
   "epoch-swap": { plant: plantEpochSwap },
-  /** An agent believes whatever comes last about an endpoint that it saw draining or leaving. */
+  /** An agent accepts any later update for an endpoint that it has seen draining or removed. */
   "drain-merge": {
     plant: () => replaced(RetiredRegistrations.prototype, "judge", () => "allowed"),
   },
-  /** An agent takes an endpoint's content from a replica that lags. */
+  /** An agent accepts outdated endpoint data from a lagging replica. */
   "older-state": { plant: plantOlderState },
-  /** An agent that cannot read an endpoint goes on without its former content. */
+  /** An agent that cannot parse an endpoint's update drops the endpoint instead of keeping the previous version. */
   "nack-cursor": { plant: plantNackCursor },
-  /** Replicas take the time at which they hear of a process for its first registration. */
+  /** Replicas use the time at which they learn of a process as its first registration time. */
   "join-first": {
     plant: () =>
       plantMerge((theirs, ours, { hlc }) => ({
@@ -48,22 +51,22 @@ export const BREAKS: Readonly<Record<string, Break>> = {
         firstHlc: ours?.firstHlc ?? hlc.last + 1,
       })),
   },
-  /** Replicas do not merge where a client is attached. */
+  /** Replicas do not merge a client's attachment. */
   "join-attachment": {
     plant: () =>
       plantMerge((theirs, ours = theirs) => ({ ...theirs, attachment: ours.attachment })),
   },
-  /** Replicas do not merge what operators decided. */
+  /** Replicas do not merge operator decisions, such as drains. */
   "join-decision": {
     plant: () => plantMerge((theirs, ours = theirs) => ({ ...theirs, decision: ours.decision })),
   },
-  /** Replicas do not merge what is over. */
+  /** Replicas do not merge the end of a registration. */
   "join-end": {
     plant: () => plantMerge((theirs, ours = theirs) => ({ ...theirs, end: ours.end })),
   },
 };
 
-/** Changes what replicas receive about processes that they know. */
+/** Patches `Registry.merge` so that `changed` alters each process state received from a peer. */
 function plantMerge(
   changed: (
     theirs: ProcessState,
@@ -82,7 +85,7 @@ function plantMerge(
         return changed(process, ours, this);
       });
       const merged = merge.call(this, service, id, state, ...rest);
-      // Answers would never end, because the replicas stay different.
+      // Suppresses correction replies, which would loop forever because the replicas never converge.
       return { ...merged, isOutdated: false };
     },
   );
@@ -142,7 +145,10 @@ function plantNackCursor(): () => void {
   };
 }
 
-/** The same for a getter. */
+/**
+ * Replaces a getter of `target`.
+ * @returns a function that restores the original
+ */
 export function replacedGetter<T extends object, K extends keyof T>(
   target: T,
   name: K,
@@ -153,7 +159,10 @@ export function replacedGetter<T extends object, K extends keyof T>(
   return () => void Object.defineProperty(target, name, former);
 }
 
-/** Replaces a member of the shipped code. @returns what puts it back */
+/**
+ * Replaces a member of `target`.
+ * @returns a function that restores the original
+ */
 export function replaced<T extends object, K extends keyof T>(
   target: T,
   name: K,

@@ -177,17 +177,17 @@ describe("http prober", () => {
     expect(asked).toEqual([["POST", "consul"]]);
   });
 
-  test("reports a path that cannot be sent", async () => {
+  test("an HTTP probe with an invalid path fails", async () => {
     expect((await answered((_request, response) => response.end(), "/a b")).ok).toBe(false);
   });
 
-  test("reports a connection that is dropped", async () => {
+  test("an HTTP probe fails when the connection is dropped", async () => {
     const result = await answered((request) => request.socket.destroy());
     expect(result.ok).toBe(false);
   });
 });
 
-test("tcp prober takes an accepted connection as healthy and closes it", async () => {
+test("a TCP probe succeeds when its connection is accepted, and then closes the connection", async () => {
   const { port, sockets } = await listen(silentServer());
   const result = await tcpProber.probe({ kind: "tcp", host, port }, PATIENT_MS, never());
   expect(result).toEqual({ ok: true, detail: "connection accepted" });
@@ -195,7 +195,7 @@ test("tcp prober takes an accepted connection as healthy and closes it", async (
 });
 
 describe("grpc prober", () => {
-  /** A health service that knows `orders` (serving) and `carts` (not). */
+  /** Starts a gRPC server. If `isImplemented`, its health service reports `orders` as serving and `carts` as not. */
   async function startHealthServer(isImplemented: boolean): Promise<number> {
     const server = new GrpcServer();
     if (isImplemented) {
@@ -226,7 +226,7 @@ describe("grpc prober", () => {
     { service: "carts", isImplemented: true, ok: false, detail: /NOT_SERVING$/ },
     { service: "none", isImplemented: true, ok: false, detail: /does not know .*"none"/ },
     { service: "", isImplemented: false, ok: false, detail: /does not implement/ },
-  ])('"$service", implemented $isImplemented: healthy $ok', async (expected) => {
+  ])("a gRPC probe of \"$service\" (health service implemented: $isImplemented) reports ok: $ok", async (expected) => {
     const port = await startHealthServer(expected.isImplemented);
     const { service } = expected;
     const result = await grpcProber.probe(
@@ -238,7 +238,7 @@ describe("grpc prober", () => {
     expect(result.ok).toBe(expected.ok);
   });
 
-  test("says so when an HTTP/1 server listens there", async () => {
+  test("a gRPC probe of an HTTP/1.1 server fails", async () => {
     const { port } = await listen(createHttpServer((_request, response) => response.end("hello")));
     const target = { kind: "grpc", host, port, service: "" } as const;
     expect((await grpcProber.probe(target, PATIENT_MS, never())).ok).toBe(false);
@@ -248,7 +248,7 @@ describe("grpc prober", () => {
 test.each([
   [401, true],
   [200, false],
-])("a probe that accepts only 401 finds the status %d healthy: %s", async (code, ok) => {
+])("a probe that accepts only 401 and gets status %d reports ok: %s", async (code, ok) => {
   const { port } = await listen(createHttpServer((_, response) => response.writeHead(code).end()));
   const statuses = [{ first: 401, last: 401 }];
   const target = { kind: "http", host, port, path: "/", statuses } as const;

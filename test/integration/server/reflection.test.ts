@@ -14,7 +14,7 @@ import { reflectionServices } from "../../../src/io/grpc/reflection.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 
-/** Only their names matter here. */
+/** Services without handlers, because reflection only needs their definitions. */
 const SERVED = [DiscoveryServiceService, RegistryServiceService, AdminServiceService].map(
   (definition) => ({ definition, handlers: {} }),
 );
@@ -43,7 +43,7 @@ test("buf curl lists the methods and calls one, without any proto file", async (
 
 type Question = ServerReflectionRequest["messageRequest"];
 
-/** Asks on one stream, then ends it. */
+/** Sends the reflection requests on one stream, and resolves with the responses. */
 function ask(
   client: InstanceType<typeof V1> | InstanceType<typeof V1Alpha>,
   questions: Question[],
@@ -65,7 +65,7 @@ test.each([
   { version: "v1", Client: V1 },
   { version: "v1alpha", Client: V1Alpha },
 ])(
-  "reflection $version answers files and symbols, and says what it does not know",
+  "reflection $version resolves files and symbols, and returns errors for unknown names",
   async ({ Client }) => {
     const address = await serveForTest(reflectionServices(SERVED));
     const answers = await ask(connectForTest(Client, address), [

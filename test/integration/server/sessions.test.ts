@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Endpoint } from "../../../src/core/model/endpoint.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
-/** Instances that answer with their ids, behind an agent that keeps sessions. */
+/** Starts an agent with sticky sessions in front of instances that respond with their ids. */
 async function withSessions(
   session: string,
   ids = ["a", "b", "c"],
@@ -43,7 +43,7 @@ async function ask(proxy: TestProxy, headers: Record<string, string> = {}) {
   return { id: await answer.body.text(), cookie, headers: answer.headers };
 }
 
-/** As a browser sends it back. */
+/** Checks the Set-Cookie headers, and returns the Cookie header that a browser would send back. */
 function pairOf(cookie: unknown): string {
   const [shared = "", own] = cookie as string[];
   expect(shared).toMatch(/^cart=[\w-]{16}; Path=\/; HttpOnly$/);
@@ -57,7 +57,7 @@ async function answersTo(proxy: TestProxy, headers: Record<string, string>, coun
   return [...ids];
 }
 
-test("a client with the cookie stays at the instance that answered it first", async () => {
+test("a client with the session cookie stays on the instance that served its first request", async () => {
   const { proxy } = await withSessions("cookie:cart");
   const first = await ask(proxy);
   const cookie = `theme=dark; ${pairOf(first.cookie)}`;
@@ -66,14 +66,14 @@ test("a client with the cookie stays at the instance that answered it first", as
   expect(await answersTo(proxy, {})).toHaveLength(3);
 });
 
-test("programs that keep no cookies send a header back", async () => {
+test("a session can be carried in a header instead of a cookie", async () => {
   const { proxy } = await withSessions("header:X-Home");
   const first = await ask(proxy);
   const home = String(first.headers["x-home"]);
   expect(await answersTo(proxy, { "x-home": home })).toEqual([first.id]);
 });
 
-test("a cookie that no agent made counts as none", async () => {
+test("an invalid session cookie is treated as absent", async () => {
   const { proxy } = await withSessions("cookie:cart");
   for (const value of ["a", "AAAAAAAAAAAAAAAA", "", "__proto__", "%00"]) {
     const answer = await ask(proxy, { cookie: `cart=${value}` });
@@ -81,7 +81,7 @@ test("a cookie that no agent made counts as none", async () => {
   }
 });
 
-test("another agent honours the cookie, and so does the same one after a restart of the instance", async () => {
+test("a session cookie works at another agent, and after the instance restarts", async () => {
   const { proxy, endpoints } = await withSessions("cookie:cart");
   const first = await ask(proxy);
   const cookie = pairOf(first.cookie);
@@ -94,7 +94,7 @@ test("another agent honours the cookie, and so does the same one after a restart
   expect(await answersTo(proxy, { cookie })).toEqual([first.id]);
 });
 
-test("old sessions stay when instances join, when their weight is 0, and move when their instance is gone", async () => {
+test("a session stays on an instance with weight 0, and moves when the instance is removed", async () => {
   const { proxy, endpoints } = await withSessions("cookie:cart");
   const first = await ask(proxy);
   const cookie = pairOf(first.cookie);
@@ -107,7 +107,7 @@ test("old sessions stay when instances join, when their weight is 0, and move wh
   expect(await answersTo(proxy, { cookie: pairOf(second.cookie) })).toEqual([second.id]);
 });
 
-test("a session moves when its instance cannot be connected", async () => {
+test("a session moves when its instance refuses connections", async () => {
   const { port, stop } = await startServer((_incoming, response) => response.end("gone"));
   const gone = endpointAt("gone", port);
   const { proxy, endpoints } = await withSessions("cookie:cart", ["a"]);
@@ -121,7 +121,7 @@ test("a session moves when its instance cannot be connected", async () => {
 });
 
 test.each(["http1", "http2"] as const)(
-  "clients of HTTP/2 get the cookie, too, from %s",
+  "HTTP/2 clients get a session cookie from %s instances",
   async (protocol) => {
     const { proxy } = await withSessions("cookie:cart", ["a", "b", "c"], protocol);
     const client = connect(proxy.url);

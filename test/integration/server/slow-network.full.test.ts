@@ -8,7 +8,7 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { byteByByte } from "../../support/tcp/slow-relay.ts";
 
-/** Only ends a wait for what never comes. */
+/** A generous timeout that only guards against hangs. */
 const LIMIT_MS = 90_000;
 
 const ANY = "127.0.0.1:0";
@@ -34,7 +34,7 @@ async function aReplica(id: string, natsPort: number): Promise<string> {
 }
 
 test.skipIf(findNatsServer() === undefined)(
-  "byte by byte an agent registers, watches and relays, and replicas agree",
+  "an agent registers and replicas stay in sync over links that deliver one byte at a time",
   async () => {
     const nats = await NatsServerProcess.start();
     onTestFinished(() => nats.stop());

@@ -12,7 +12,7 @@ beforeEach(async () => {
   ({ address } = await aSecureServer({}));
 });
 
-/** The end of a health check by a client that sends its message, if any, and never ends it. */
+/** Starts a health check that never half-closes, with a request only if `service` is given. Resolves with its error. */
 function unfinishedCheck(service?: string): Promise<ServiceError | null> {
   const { path, requestSerialize, responseDeserialize } = HealthService.check;
   const client = connectForTest(HealthClient, address);
@@ -37,13 +37,13 @@ function reflection(symbol?: string): Promise<ServiceError> {
   return new Promise((resolve) => stream.on("error", resolve));
 }
 
-test("calls that need no token may only be small", async () => {
+test("calls that need no token are limited to a small message size", async () => {
   const large = "x".repeat(MAX_SMALL_BYTES);
   const ends = await Promise.all([unfinishedCheck(large), reflection(large)]);
   for (const end of ends) expect(end?.code).toBe(status.RESOURCE_EXHAUSTED);
 });
 
-test("calls that need no token must arrive within seconds", async () => {
+test("calls that need no token time out unless their request arrives within 5 s", async () => {
   const ends = await Promise.all([unfinishedCheck(), unfinishedCheck(""), reflection()]);
   for (const end of ends) {
     expect(end?.code).toBe(status.DEADLINE_EXCEEDED);

@@ -35,7 +35,7 @@ async function aServer(settleAfter = "0s") {
   return server;
 }
 
-/** Hears everything and keeps it. */
+/** Opens a Watch stream that acknowledges every update and records all events. */
 function watched(address: string, agentId = "agent-1") {
   const updates: Update[] = [];
   const refusals: string[] = [];
@@ -108,7 +108,7 @@ function registration(i: number, port = 8_080) {
   };
 }
 
-test("5,000 instances travel in chunks, each batch has its results, and the digest fits", async () => {
+test("5,000 instances register in batches, and reach a watcher in chunks with a matching digest", async () => {
   const { grpcAddress } = await aServer();
   const { session, results, isWelcome } = attached(grpcAddress);
   await waitUntil("the welcome", isWelcome);
@@ -136,10 +136,10 @@ test("5,000 instances travel in chunks, each batch has its results, and the dige
   expect(record?.defaults).toEqual({ protocol: "http1", policy: "peak_ewma" });
 });
 
-test("of too many subscriptions some are refused with a reason, and the stream goes on", async () => {
+test("subscriptions above the limit are rejected with a reason, and the stream stays open", async () => {
   const { grpcAddress } = await aServer("10m");
   const { stream, refusals, updates, ends } = watched(grpcAddress);
-  // Until the server has settled, a stream of all services forgets no name, so that few messages are enough here.
+  // Until the server settles, a stream subscribed to all services keeps every name, so a few messages reach the limit.
   stream.subscribe(true, []);
   const name = (i: number) => ({ namespace: "default", service: `s-${i}`, resume: undefined });
   for (let i = 0; i <= 10_000; i += 1_000) {
@@ -158,7 +158,7 @@ test("of too many subscriptions some are refused with a reason, and the stream g
   expect(ends).toEqual([]);
 }, 180_000);
 
-test("a refused instance of a batch says why, and the others are registered", async () => {
+test("an invalid instance in a batch is rejected with a reason, and the others are registered", async () => {
   const { grpcAddress } = await aServer();
   const { session, results, isWelcome } = attached(grpcAddress);
   await waitUntil("the welcome", isWelcome);
@@ -176,13 +176,13 @@ test("a stream that the server refuses ends once, with the server's reason", asy
   expect(ends).toMatchObject([{ code: 3, reason: "INVALID_ARGUMENT" }]);
 });
 
-test("an address where nobody listens is an end with status 14", async () => {
+test("a Watch stream to a closed port ends with UNAVAILABLE", async () => {
   const { ends } = watched("127.0.0.1:1");
   await waitUntil("the end", () => ends.length > 0);
   expect(ends.map(({ code }) => code)).toEqual([14]);
 });
 
-test("a goodbye ends the stream in order", async () => {
+test("a Watch stream ends with OK after the client's goodbye", async () => {
   const { grpcAddress } = await aServer();
   const { stream, ends, epoch } = watched(grpcAddress);
   await waitUntil("the welcome", () => epoch() !== undefined);
@@ -191,12 +191,12 @@ test("a goodbye ends the stream in order", async () => {
   expect(ends.map(({ code }) => code)).toEqual([0]);
 });
 
-test("a frozen server is left after 5 s for one that answers, and its connection is closed", async () => {
+test("a watcher fails over from a frozen server after 5 s, and closes the frozen connection", async () => {
   const { grpcAddress } = await aServer();
   const sockets: Socket[] = [];
   const frozen = createServer((socket) => {
     socket.on("error", () => undefined);
-    // Without reading, the end of the connection would go unnoticed here.
+    // The socket must be read in order to notice that the client has closed it.
     socket.resume();
     sockets.push(socket);
   });
@@ -207,7 +207,7 @@ test("a frozen server is left after 5 s for one that answers, and its connection
   });
   const { port } = frozen.address() as AddressInfo;
   const clock = new FakeClock();
-  // The first two numbers order the addresses: the frozen one comes first.
+  // The first two random numbers order the replica addresses, so the frozen server is tried first.
   const numbers = [0, 1];
   const random = () => numbers.shift() ?? 0;
   const watch = new EndpointWatch({
@@ -232,7 +232,7 @@ test("a frozen server is left after 5 s for one that answers, and its connection
   await watch.stop();
 });
 
-test("a stream that its agent cuts is missed, and one that says goodbye is not", async () => {
+test("an agent that aborts its stream is listed as disconnected, and an agent that says goodbye is removed", async () => {
   const { grpcAddress } = await aServer();
   const api = connectApi(grpcAddress);
   onTestFinished(() => api.close());

@@ -19,7 +19,7 @@ test.each([
     port: "a port with tokens",
     security: { tokens: new TokenList([{ name: "a", token: TOKEN }]) },
   },
-])("a stream on $port can be reset, and its client learns that it was too much", async (on) => {
+])("a stream on $port can be reset with ENHANCE_YOUR_CALM, and its client gets RESOURCE_EXHAUSTED", async (on) => {
   const serverReflectionInfo = (call: object) =>
     http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
   const service = { definition: ServerReflectionService, handlers: { serverReflectionInfo } };

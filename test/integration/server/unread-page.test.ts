@@ -4,10 +4,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { startAdmin } from "../../../src/io/http/admin-listener.ts";
 import type { AdminRequest } from "../../../src/ports/admin-http.ts";
 
-/** More than the system keeps for a connection that is not read. */
+/** A body larger than the kernel's socket buffers. */
 const LARGE = "x".repeat(64 * 1024 * 1024);
 
-test("a page of many parts arrives whole", async () => {
+test("a large admin page arrives complete", async () => {
   const body = Array.from({ length: 200_000 }, (_, number) => number).join();
   const admin = await startAdmin("127.0.0.1:0", { "/page": () => ({ status: 200, body }) }, {});
   onTestFinished(() => admin.stop());
@@ -15,7 +15,7 @@ test("a page of many parts arrives whole", async () => {
   expect(page === body).toBe(true);
 });
 
-test("a client that does not read its page is cut off, and the page is given up", async () => {
+test("a client that does not read an admin page is disconnected, and the page's handler is aborted", async () => {
   const asked = Promise.withResolvers<AbortSignal>();
   const page = ({ signal }: AdminRequest) => {
     asked.resolve(signal);
@@ -28,7 +28,7 @@ test("a client that does not read its page is cut off, and the page is given up"
   socket.write("GET /page HTTP/1.1\r\nhost: localhost\r\n\r\n");
   const signal = await asked.promise;
   if (!signal.aborted) await once(signal, "abort");
-  // The page was not sent whole.
+  // Reads the remaining data to check that the page was truncated.
   socket.on("error", () => undefined);
   let bytes = 0;
   socket.on("data", (chunk: Buffer) => {

@@ -29,7 +29,7 @@ import { aCaller, aSecuredPlane } from "../../support/security/rights.ts";
 const ORDERS = { namespace: "", service: "orders", metadata: new Map<string, string>() };
 const V2 = new Map([["version", "2"]]);
 
-/** With the default size, a snapshot is one chunk. */
+/** Creates a replica on a fake clock. With the default `sizeOf`, a snapshot fits in one chunk. */
 function aReplica(sizeOf = updateEncoder.sizeOf) {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { encoder: { ...updateEncoder, sizeOf } });

@@ -31,7 +31,7 @@ async function aCalledService(port: number, protocol: Protocol) {
   return { server, api, agent };
 }
 
-/** Reads the connection metrics that are not 0, by their last label or else by their name. */
+/** Reads the non-zero connection metrics, keyed by their last label or else by their name. */
 async function countsAt(address: string | undefined): Promise<Record<string, number>> {
   const text = await (await fetch(`http://${address}/metrics`)).text();
   const lines = text.matchAll(
@@ -42,7 +42,7 @@ async function countsAt(address: string | undefined): Promise<Record<string, num
   );
 }
 
-test("the bytes of an open TCP connection and the reasons of closed ones reach the metrics and weir stat", async () => {
+test("TCP byte counts and close reasons appear in the metrics and in weir stat", async () => {
   const { port } = await tcpService((socket) => {
     socket.on("end", () => socket.end());
     socket.on("data", (data) => {

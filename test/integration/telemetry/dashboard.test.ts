@@ -17,7 +17,7 @@ async function post(address: string, path: string, fields: object, headers: obje
   return { status: answer.status, text: await answer.text() };
 }
 
-/** With the headers that only browsers may set. */
+/** Sends POST /evict with raw headers, including those that fetch does not allow, and resolves with the status. */
 function forged(address: string, headers: Record<string, string>): Promise<number | undefined> {
   const [host, port] = address.split(":");
   return new Promise((resolve, reject) => {
@@ -33,7 +33,7 @@ interface Event {
   readonly instance: string;
 }
 
-test("an instance is drained, undrained and evicted by POST, and each is an event", async () => {
+test("POST requests drain, undrain and evict an instance, and each action is recorded as an event", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   await registered(address, "a", 1);
   await registered(address, "b", 2);
@@ -63,7 +63,7 @@ test("a policy is set and deleted by POST", async () => {
   expect(await policy()).toEqual({});
 });
 
-test("what another web page can send changes nothing", async () => {
+test("cross-origin requests to the admin port are rejected and change nothing", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const api = await registered(address, "a", 1);
   const plain = { "content-type": "text/plain" };
@@ -78,7 +78,7 @@ test("what another web page can send changes nothing", async () => {
   expect(await forged(adminAddress, { ...JSON_TYPE, origin: `http://${adminAddress}` })).toBe(200);
 });
 
-test("a body that is no JSON object is refused, whatever its size", async () => {
+test("the admin port rejects a POST body that is malformed or too large", async () => {
   const { adminAddress } = await aControlPlaneServer();
   const ask = async (body: string) => {
     const init = { method: "POST", headers: JSON_TYPE, body };
@@ -91,7 +91,7 @@ test("a body that is no JSON object is refused, whatever its size", async () => 
   expect(await ask('{"service": 7}')).toMatch(/^400 service: is not a text/);
 });
 
-test("the page itself needs no token, and everything that it asks for does", async () => {
+test("the dashboard's static files need no token, but its API requests do", async () => {
   const tokenFile = join(scratchFolder(), "tokens");
   writeFileSync(tokenFile, "ops:secret-secret-secret\n", { mode: 0o600 });
   const { adminAddress } = await aControlPlaneServer({ tokenFile });

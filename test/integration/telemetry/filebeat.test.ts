@@ -8,7 +8,7 @@ const { processors } = parse(
   readFileSync(repositoryFile("packaging/elastic/filebeat.yml"), "utf8"),
 );
 
-/** Its syntax means the same in Go. */
+/** The shipped Filebeat pattern that selects lines to decode as JSON. It means the same in Go and JavaScript. */
 const UNPACKED = new RegExp(processors[0].decode_json_fields["when.regexp.message"]);
 
 function lineOf(program: string): string {
@@ -21,7 +21,7 @@ function lineOf(program: string): string {
 }
 
 test.each(["agent", "server", "haproxy", "mirror", "kubernetes"])(
-  "Filebeat unpacks the lines of weir %s",
+  "Filebeat decodes the JSON log lines of weir %s",
   (program) => {
     expect(lineOf(`weir-${program}`)).toMatch(UNPACKED);
   },

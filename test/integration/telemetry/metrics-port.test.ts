@@ -7,7 +7,7 @@ import { testAuthority } from "../../support/security/test-identity.ts";
 
 const READER = "spiffe://weir/reader/prometheus";
 
-/** @returns status and body */
+/** Fetches `url` with a client certificate, and resolves with "STATUS BODY". */
 function scrape(url: string, ca: string, svid: Partial<Svid>): Promise<string> {
   const tls = { ca, cert: svid.cert, key: svid.key, servername: "member.weir", agent: false };
   return new Promise((resolve, reject) => {
@@ -50,7 +50,7 @@ test("a joined agent serves its metrics, and nothing else, to readers and operat
   expect(await as(reader)).toMatch(/^403 .*was revoked/);
 });
 
-test("the port can be turned off, and cannot be had without an identity", async () => {
+test("the agent's metrics port can be disabled, and requires an identity", async () => {
   const { mesh, address } = await anAgent("metrics: none");
   expect(address).toBeUndefined();
   await expect(mesh.agent(undefined, "metrics: 127.0.0.1:0")).rejects.toThrow(

@@ -25,7 +25,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-/** The figures of a real server after real calls. */
+/** Tests the metrics of a real server after real calls. */
 
 const HELLO = { clientId: "c", softwareVersion: "1" };
 
@@ -58,7 +58,7 @@ function securePage({ adminAddress }: RunningServer, ca: TestCa): Promise<string
   });
 }
 
-/** The samples of one figure that are not 0, by their labels. */
+/** Returns the non-zero samples of one metric, keyed by their labels. */
 async function stats(name: string): Promise<Record<string, number>> {
   const samples = (await page()).split("\n").filter((line) => line.startsWith(`${name}{`));
   const found = samples.map((line): [string, number] => {
@@ -82,7 +82,7 @@ function register(request: RegisterRequest): Promise<ServiceError | null> {
   });
 }
 
-/** A call by hand, of a method that may not exist. */
+/** Makes a raw gRPC call to `path`, which need not exist. */
 function callPath(path: string): Promise<ServiceError | null> {
   const raw = connectForTest(Client, server.grpcAddress);
   const bytes = (buffer: Buffer) => buffer;
@@ -100,7 +100,7 @@ test("calls are counted by method and status, and unknown methods not at all", a
   expect(await calls()).toEqual({ [named("OK")]: 2, [named("INVALID_ARGUMENT")]: 1 });
 });
 
-test("the end of the certificate in use, also of one that came while it ran", async () => {
+test("the certificate expiry metric follows the certificate in use, even after a reload", async () => {
   expect(await page()).not.toContain("weir_cert_expiry_timestamp_seconds");
   const ca = new TestCa(scratchFolder());
   const [first, next] = [ca.issue({ days: 20 }), ca.issue({ days: 25 })];
@@ -117,7 +117,7 @@ test("the end of the certificate in use, also of one that came while it ran", as
   expect(await securePage(secured, ca)).toContain(line(nextEnd));
 });
 
-test("an answer that its caller waits for no more is counted as cancelled", async () => {
+test("a call that its client cancels is counted as CANCELLED", async () => {
   const finished = new FinishedCalls();
   const entered = Promise.withResolvers<void>();
   const handlers = {
@@ -143,7 +143,7 @@ test("an answer that its caller waits for no more is counted as cancelled", asyn
   expect(finished.list()).toEqual([{ method, code: "CANCELLED", count: 1 }]);
 });
 
-test("a stream is counted once, when it ends, by what ended it", async () => {
+test("a stream is counted once, when it ends, under its final status", async () => {
   const named = (code: string) => `{method="weir.v1.RegistryService/Attach",code="${code}"}`;
   const open = () => {
     const stream = client.attach();
@@ -160,17 +160,17 @@ test("a stream is counted once, when it ends, by what ended it", async () => {
   expect(await calls()).toEqual({});
   leaves.end();
   breaks.cancel();
-  // What comes first must be `hello`.
+  // A protocol error: the first message must be `hello`.
   errs.write({ message: { $case: "beat", value: { sequence: 1n } } });
   const ended = { [named("OK")]: 1, [named("CANCELLED")]: 1, [named("FAILED_PRECONDITION")]: 1 };
   await waitUntil("three ends", async () => Object.keys(await calls()).length === 3);
   expect(await calls()).toEqual(ended);
 });
 
-test("registrations that are refused are counted by why, in batches too", async () => {
+test("rejected registrations are counted by reason, including those in batches", async () => {
   await register(registration());
   await register(registration({ registrationId: "r2" as RegistrationId }));
-  // The former process comes again.
+  // The superseded process tries to register again.
   expect((await register(registration()))?.code).toBe(status.ABORTED);
   await register(registration({ weight: 20_000 }));
   expect(await refusals()).toEqual({

@@ -8,7 +8,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { dashboardsIn, filledIn } from "../../support/telemetry/grafana-dashboards.ts";
 import { findPrometheus } from "../../support/third-party/prometheus.ts";
 
-/** packaging/prometheus/alerts.yml, checked by Prometheus' own promtool: each fault fires its alert, and no other one. */
+/** Checks packaging/prometheus/alerts.yml with promtool: each fault must fire its own alert and no other. */
 
 interface Rule {
   readonly alert: string;
@@ -22,20 +22,20 @@ const RULES: Rule[] = parse(readFileSync(ALERTS, "utf8"))
   .groups.flatMap(({ rules }: { rules: Rule[] }) => rules)
   .filter(({ alert }: Rule) => alert !== undefined);
 
-/** Longer than the longest `for`. */
+/** The length of the test series, which exceeds the longest `for` duration of any alert. */
 const MINUTES = 70;
 
-/** `VALUE` stays as it is; `+STEP` grows by that much each minute. */
+/** Expands `text` to promtool's series notation: `VALUE` is constant, and `+STEP` grows by STEP each minute. */
 function values(text: string): string {
   return text.startsWith("+") ? `0${text}x${MINUTES}` : `${text}+0x${MINUTES}`;
 }
 
-/** A cluster of two replicas in which some things are slow or fail, as everywhere. */
+/** The metrics of a healthy cluster of two replicas, with a normal level of slow and failed requests. */
 const HEALTHY: Readonly<Record<string, string>> = {
   'up{job="weir",instance="a"}': "1",
   'up{job="weir",instance="b"}': "1",
   'weir_service_requests_total{instance="a",service="s",code_class="success"}': "+600",
-  // Attempts that retries made up for.
+  // Failed attempts whose retries succeeded.
   'weir_service_requests_total{instance="a",service="s",code_class="failure"}': "+300",
   'weir_requests_total{instance="a",service="s",outcome="success"}': "+600",
   'weir_requests_total{instance="a",service="s",outcome="client_error"}': "+60",
@@ -89,7 +89,7 @@ const HEALTHY: Readonly<Record<string, string>> = {
   'weir_watch_slow_closed_total{instance="a"}': "0",
 };
 
-/** What is different when an alert must fire. */
+/** Per alert, the series that must differ from the healthy cluster to fire it. */
 const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirServiceFailing: {
     'weir_requests_total{instance="a",service="s",outcome="server_error"}': "+20",
@@ -161,7 +161,7 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirAgentsDisconnected: { 'weir_watch_slow_closed_total{instance="a"}': "+1" },
 };
 
-/** Faults with consequences, and the one alert that explains them. */
+/** Faults that cause secondary symptoms, keyed by the only alert that should fire. */
 const WITH_CONSEQUENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirServiceEmpty: {
     'weir_service_instances{instance="a",service="s",state="healthy"}': "0",
@@ -182,9 +182,9 @@ const WITH_CONSEQUENCES: Readonly<Record<string, Readonly<Record<string, string>
   },
 };
 
-/** Services that have only some of the series. */
+/** Faults of services that export only some of the series, keyed by the alert that should fire. */
 const WITH_FEWER_SERIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  // Its replica is not upgraded yet.
+  // The service's replica has not been upgraded yet.
   WeirServiceFailing: {
     'weir_service_instances{instance="b",service="old",state="healthy"}': "1",
     'weir_service_requests_total{instance="b",service="old",code_class="failure"}': "+60",
@@ -225,7 +225,10 @@ function unitTest(name: string, fault: Readonly<Record<string, string>>): object
   };
 }
 
-/** @param stats by the titles of their panels */
+/**
+ * Builds a promtool test for Grafana's stat panels.
+ * @param stats the expected values, by panel title
+ */
 function statsTest(series: Record<string, string>, stats: Record<string, number>): object {
   const panels = dashboardsIn().flatMap((one) => one.panels.filter(({ type }) => type === "stat"));
   return {
@@ -242,7 +245,7 @@ function statsTest(series: Record<string, string>, stats: Record<string, number>
   };
 }
 
-test("every alert says how urgent it is, what happened and what to do, and has a fault here", () => {
+test("every alert has a severity, a summary, a description and a test fault", () => {
   for (const { alert, labels, annotations } of RULES) {
     expect(["critical", "warning"], alert).toContain(labels.severity);
     expect(annotations.summary.length, alert).toBeGreaterThan(20);
@@ -253,22 +256,22 @@ test("every alert says how urgent it is, what happened and what to do, and has a
 });
 
 describe.skipIf(findPrometheus("promtool") === undefined)("promtool", () => {
-  test("accepts the rules", () => {
+  test("promtool accepts the alert rules", () => {
     expect(promtool("check", "rules", ALERTS)).toBe("");
   });
 
-  test("sees every fault fire its alert, and a healthy cluster none", () => {
+  test("every fault fires its alert, and a healthy cluster fires none", () => {
     const faults = [{ "": {} }, FAULTS, WITH_CONSEQUENCES, WITH_FEWER_SERIES, WITH_OTHERS].flatMap(
       Object.entries,
     );
     const path = join(scratchFolder(), "faults.yml");
     const tests = faults.map(([name, fault]) => unitTest(name, fault));
-    // JSON is YAML.
+    // JSON is valid YAML, so promtool can read it.
     writeFileSync(path, JSON.stringify({ rule_files: [ALERTS], evaluation_interval: "1m", tests }));
     expect(promtool("test", "rules", path)).toBe("");
   });
 
-  test("sees Grafana's figures count a request once, and show 0 as 0", () => {
+  test("Grafana's stat panels count each request once, and show 0 when there is no data", () => {
     const busy = {
       'weir_service_instances{service="s",state="healthy"}': "2",
       'weir_registry_instances{state="healthy"}': "2",

@@ -11,7 +11,7 @@ import { aServer } from "../../support/mesh/mesh.ts";
 import { secureCluster } from "../../support/security/secure-cluster.ts";
 import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
-/** Members renew within 30 s of a rotation. */
+/** The timeout for each wait. Members renew their certificates within 30 s of a rotation. */
 const WITHIN_MS = 90_000;
 
 const FOLDER = repositoryFile("packaging/prometheus");
@@ -24,7 +24,7 @@ async function joinedAgent(token: string, fileText: string): Promise<void> {
 }
 
 test.skipIf(findPrometheus("prometheus") === undefined)(
-  "the shipped settings scrape a strict cluster with verification, also after its root is replaced",
+  "the shipped Prometheus config scrapes a strict cluster over verified TLS, even after a root rotation",
   async () => {
     vi.stubEnv("WEIR_LOG_LEVEL", "silent");
     onTestFinished(() => void vi.unstubAllEnvs());

@@ -23,7 +23,7 @@ import {
 } from "../../support/telemetry/grafana-dashboards.ts";
 import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
-/** packaging/prometheus and packaging/grafana with a real Prometheus, two replicas, an agent and its requests. */
+/** Tests packaging/prometheus and packaging/grafana against a real Prometheus, two replicas and an agent. */
 
 const FOLDER = repositoryFile("packaging/prometheus");
 
@@ -34,7 +34,10 @@ async function aReplica(replicaId: string, nats: string): Promise<RunningServer>
   return server;
 }
 
-/** An agent with an instance that has metrics of its own. @returns the port for requests */
+/**
+ * Starts an agent with an instance that exports its own metrics.
+ * @returns the agent's proxy port
+ */
 async function anAgent(controlPlane: string): Promise<{ port: number }> {
   const { port } = await aServer((_request, response) => {
     response.setHeader("content-type", "text/plain; version=0.0.4").end("app_greetings_total 7\n");
@@ -51,14 +54,14 @@ instances:
   return { port: Number(agent.listenAddress.split(":").at(-1)) };
 }
 
-/** An instance on no port of a service that gets no requests. */
+/** Builds a registration for a dummy instance of a service that gets no requests. */
 function aRegistration(id: string, weight = 100) {
   const registrationId = `${id}-process` as RegistrationId;
   const about = { id, weight, registrationId, service: "changing", leaseMs: 300_000 };
   return { instance: anInstance(about), defaults: undefined, leaseToken: new Uint8Array() };
 }
 
-/** Until the test ends: requests, and changes that the agent acknowledges. */
+/** Sends requests and registers instances, which the agent acknowledges, until the test ends. */
 function keepBusy(agent: { port: number }, api: ControlPlaneApi): void {
   let isOver = false;
   const work = (async () => {
@@ -74,7 +77,7 @@ function keepBusy(agent: { port: number }, api: ControlPlaneApi): void {
   });
 }
 
-/** The documented configuration, for these replicas. */
+/** Returns the shipped prometheus.yml, adapted to scrape `replicas`. */
 function configFor(replicas: readonly RunningServer[]): string {
   const admins = replicas.map(({ adminAddress }) => adminAddress);
   const text = readFileSync(`${FOLDER}/prometheus.yml`, "utf8")
@@ -88,7 +91,7 @@ function configFor(replicas: readonly RunningServer[]): string {
   return text;
 }
 
-/** The values that a variable offers. */
+/** Returns the values that a Grafana dashboard variable offers. */
 async function choices(prometheus: Prometheus, { query }: Variable): Promise<string[]> {
   const text = typeof query === "string" ? query : query.query;
   const [, series = "", label = ""] = /^label_values\((.+), (\w+)\)$/.exec(text) ?? [];
@@ -105,7 +108,7 @@ beforeEach(() => {
 const isInstalled = findPrometheus("prometheus") !== undefined && findNatsServer() !== undefined;
 
 describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-server)", () => {
-  test("finds everything, fills every panel, and raises no alarm about a healthy mesh", async () => {
+  test("Prometheus discovers all targets, fills the dashboard panels, and fires no alert for a healthy mesh", async () => {
     const nats = await NatsServerProcess.start({ hasJetStream: true });
     onTestFinished(() => nats.stop());
     const replicas = [await aReplica("one", nats.url), await aReplica("two", nats.url)];

@@ -9,7 +9,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 
-/** All requests to a service so far, and those that failed. */
+/** Returns a service's request counts so far, as [total, failed]. */
 async function counted(adminAddress: string, service: string): Promise<number[]> {
   const page = await fetch(`http://${adminAddress}/traffic?service=${service}`);
   const { lastMinutes = [] } = (await page.json()) as { lastMinutes?: [number, number, number][] };
@@ -22,7 +22,7 @@ function aProgram() {
   return aServer(({ url }, response) => response.writeHead(url === "/bad" ? 500 : 200).end());
 }
 
-test("instances report the requests of every caller, and none counts twice", async () => {
+test("instances report requests from all callers, and no request is counted twice", async () => {
   const { address: controlPlane, adminAddress } = await aControlPlaneServer();
   const [plain, own, inbound] = [await aProgram(), await aProgram(), await freePort()];
   const flags = { controlPlane, listen: "127.0.0.1:0", admin: "127.0.0.1:0" };

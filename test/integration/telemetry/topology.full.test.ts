@@ -6,7 +6,7 @@ import { findChromium } from "../../support/third-party/chromium.ts";
 
 const WIDE = "wmwmwmwmwmwmwmwmwmwm";
 
-/** Every caller calls every service, so that lines cross where their labels would be. */
+/** Traffic data in which every caller calls every service, so that edges cross at their label positions. */
 const TRAFFIC = {
   services: [WIDE, "cart", "orders", "stock"].map((name, i) => ({
     ...{ namespace: "default", name, balancing: "", perSecond: 9, failedShare: i === 0 ? 1 : 0 },
@@ -33,20 +33,20 @@ const TRAFFIC = {
 
 type Box = Record<"left" | "right" | "top" | "bottom", number>;
 
-/** Runs in the page: each text and lock, with the box that it belongs to. */
+/** A browser script that returns the bounding box of each text and lock icon, and of its node's frame. */
 const MEASURE = `[...document.querySelectorAll(".scroll text, .scroll .lock")].map((one) => ({
   text: one.textContent || "a lock",
   own: one.getBoundingClientRect().toJSON(),
   frame: one.closest(".node")?.querySelector("rect").getBoundingClientRect().toJSON(),
 }))`;
 
-/** A text's box includes a pixel or two above and below its letters. */
+/** Returns whether two boxes overlap, ignoring the 2 px of padding above and below a text's letters. */
 function overlap(a: Box, b: Box): boolean {
   return a.left < b.right && b.left < a.right && a.top + 2 < b.bottom && b.top + 2 < a.bottom;
 }
 
 test.skipIf(findChromium() === undefined)(
-  "the topology shows a gateway as one, and no text leaves its box or covers another",
+  "the topology view marks gateways, and no text overflows its box or overlaps other text",
   async () => {
     vi.stubEnv("WEIR_LOG_LEVEL", "silent");
     onTestFinished(() => void vi.unstubAllEnvs());

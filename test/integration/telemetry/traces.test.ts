@@ -12,7 +12,7 @@ const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const CALLER = "b7ad6b7169203331";
 const SAMPLED = { traceparent: `00-${TRACE}-${CALLER}-01`, tracestate: "a=b,c=d" };
 
-/** An agent with instances of `orders`, as in its settings. */
+/** Starts an agent with instances of `orders`. Each entry of `instances` is a YAML fragment of its settings. */
 async function anAgentWith(instances: readonly string[], more: Record<string, unknown>) {
   const { address } = await aControlPlaneServer();
   const entries = instances.map((of) => `\n  - { service: orders, probe: { none: true }, ${of} }`);
@@ -34,7 +34,7 @@ function only(spans: readonly ReceivedSpan[], kind: number): ReceivedSpan {
   return found[0] as ReceivedSpan;
 }
 
-test("caller, agent, the agent beside the instance, and the instance are one trace", async () => {
+test("the spans of the caller, both agents and the instance belong to one trace", async () => {
   const collector = await aCollector();
   const { port } = await aServer(echo);
   const agent = await anAgentWith([`id: o-1, port: ${port}, inbound: "127.0.0.1:0"`], {
@@ -63,7 +63,7 @@ test("caller, agent, the agent beside the instance, and the instance are one tra
   expect(server.attributes).toMatchObject({ "url.path": "/a", "network.peer.port": port });
 });
 
-test("what nothing records stays as it is [full]", async () => {
+test("an unsampled or invalid traceparent is forwarded unchanged and creates no span [full]", async () => {
   const collector = await aCollector();
   const { port } = await aServer(echo);
   const agent = await anAgentWith([`id: o-1, port: ${port}, inbound: "127.0.0.1:0"`], {
@@ -78,20 +78,20 @@ test("what nothing records stays as it is [full]", async () => {
   }
   const { body } = await ask(agent);
   expect(JSON.parse(body).headers).not.toHaveProperty("traceparent");
-  // The last one shows that spans arrive at all.
+  // A final sampled request shows that spans do reach the collector.
   await ask(agent, { headers: SAMPLED });
   await agent.stop();
   expect(collector.spans).toHaveLength(2);
 });
 
-test("a retry shows each attempt, below the request [full]", async () => {
+test("each attempt of a retried request is a child span of the request's span [full]", async () => {
   const collector = await aCollector();
   const { port: broken } = await aServer((request) => request.socket.destroy());
   const { port } = await aServer(echo);
   const agent = await anAgentWith([`id: bad, port: ${broken}`, `id: good, port: ${port}`], {
     traces: collector.url,
   });
-  // In turn: at least one of two requests begins at the broken instance.
+  // With round robin, at least one of two requests starts at the broken instance.
   const answers = [await ask(agent, { headers: SAMPLED }), await ask(agent, { headers: SAMPLED })];
   await agent.stop();
   const { spans } = collector;
@@ -108,7 +108,7 @@ test("a retry shows each attempt, below the request [full]", async () => {
   expect(seen).toContain(`00-${TRACE}-${attempts[1]?.spanId}-01`);
 });
 
-test("gRPC calls are named by their method, and show the code that the client sees [full]", async () => {
+test("gRPC spans are named after their method, and carry the status that the client sees [full]", async () => {
   const collector = await aCollector();
   const [server] = await echoServers("a");
   const ports = `ports: [{ name: grpc, port: ${server.port}, protocol: grpc }]`;
@@ -126,11 +126,11 @@ test("gRPC calls are named by their method, and show the code that the client se
   const call = { "rpc.system.name": "grpc", "rpc.method": "weir.test.Echo/Unary" };
   const failure = { "rpc.status_code": "FAILED_PRECONDITION", "error.type": "FAILED_PRECONDITION" };
   expect(sent.attributes).toMatchObject({ ...call, ...failure });
-  // The caller's mistake, not the instance's.
+  // FAILED_PRECONDITION is a client error, so the server span is not marked as failed.
   expect(received.attributes).not.toHaveProperty("error.type");
 });
 
-test("an agent begins traces only when it is told to [full]", async () => {
+test("an agent with traceRate set starts new traces [full]", async () => {
   const collector = await aCollector();
   const { port } = await aServer(echo);
   const agent = await anAgentWith([`id: o-1, port: ${port}`], {

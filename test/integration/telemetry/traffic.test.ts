@@ -13,7 +13,7 @@ interface Service extends Stats {
   readonly callers: readonly ({ readonly source: string } & Stats)[];
 }
 
-test("the control plane knows what clients see of a service, and which service asks", async () => {
+test("the control plane reports a service's traffic as clients observe it, per calling service", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const { port } = await aServer((request, response) => {
     response.writeHead(request.url === "/bad" ? 500 : 200).end();
@@ -45,7 +45,7 @@ test("the control plane knows what clients see of a service, and which service a
   expect(asked.status).toBe(404);
 });
 
-test("each request has one outcome, and its operation names the failing path [full]", async () => {
+test("each request is counted under one outcome, both per service and per operation [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const { port } = await aServer(({ url = "" }, response) => {
     if (url !== "/hang") response.writeHead(url.startsWith("/pay") ? 500 : 200).end();
@@ -73,7 +73,7 @@ test("each request has one outcome, and its operation names the failing path [fu
   );
 });
 
-test("a long stream is no slow request [full]", async () => {
+test("a streamed response's latency is measured up to its headers, not to its end [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const { port } = await aServer((_request, response) => {
     response.write("first");
@@ -93,7 +93,7 @@ test("a long stream is no slow request [full]", async () => {
   expect(await seconds()).toBeLessThanOrEqual(headMs / 1_000);
 });
 
-test("with `operations: false`, requests count and no path leaves the program [full]", async () => {
+test("with `operations: false`, requests are counted but their paths are not reported [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   await registered(address, "a", (await aServer((_request, response) => response.end())).port);
   const mesh = await aMesh(address, { operations: false });

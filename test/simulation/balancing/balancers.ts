@@ -11,7 +11,7 @@ import {
 } from "../../../src/data-plane/upstream/upstream-service.ts";
 import type { SimHost } from "./sim-host.ts";
 
-/** Ends a request at its client. */
+/** Reports the end of a request to the client's balancer. */
 export type End = (
   outcome: AttemptOutcome,
   report: LoadReport | undefined,
@@ -22,13 +22,13 @@ export type End = (
 /** Chooses hosts for the requests of one client. */
 export interface Balancer {
   begin(nowMs: number): { readonly host: number; readonly end: End };
-  /** The control plane sent other endpoints. Their ids are the numbers of the hosts. */
+  /** Replaces the endpoints, as a control plane update would. Each endpoint's id is its host's index. */
   update(endpoints: readonly Endpoint[]): void;
 }
 
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
-/** What an agent or the library does. */
+/** The production balancer that agents and the library use. */
 export class AgentBalancer implements Balancer {
   readonly #service: UpstreamService;
   readonly #random: Random;
@@ -66,13 +66,13 @@ export class AgentBalancer implements Balancer {
     return { host: Number(load.endpoint.id), end };
   }
 
-  /** No two requests belong together. */
+  /** Returns a random hash key, because the simulated requests are unrelated to each other. */
   #newKey(): number {
     return this.#service.isHashing ? Math.floor(this.#random() * 2 ** 32) : 0;
   }
 }
 
-/** Knows all hosts as they are now, requests on the wire included: no real client can. */
+/** An ideal balancer that knows every host's current state, including requests in transit, as no real client can. */
 export class Oracle implements Balancer {
   readonly #hosts: readonly SimHost[];
   readonly #costOf: (host: SimHost) => number;
@@ -87,7 +87,7 @@ export class Oracle implements Balancer {
   update(): void {}
 
   begin(): { host: number; end: End } {
-    // Starts anywhere, so that equal hosts are used equally.
+    // Starts at a random host, so that ties are broken evenly.
     const first = Math.floor(this.#random() * this.#hosts.length);
     let [best, least] = [first, Number.POSITIVE_INFINITY];
     for (let i = 0; i < this.#hosts.length; i++) {

@@ -5,7 +5,7 @@ import type { Figures } from "./latencies.ts";
 import { SCENARIOS } from "./scenarios.ts";
 import { SharedCores } from "./shared-cores.ts";
 
-/** A small part of `npm run bench -- balancing`. The same seed gives the same figures on every machine. */
+/** Runs a small part of `npm run bench -- balancing`. The same seed gives the same results on every machine. */
 function figuresOf(policy: SimPolicy, name: string, utilisation = 0.8): Figures {
   const scenario = SCENARIOS[name];
   if (scenario === undefined) throw new Error(`no scenario ${name}`);
@@ -21,13 +21,13 @@ test("requests share a server's cores equally", () => {
   run("short", 10);
   run("long", 30);
   const cancel = run("cancelled", 100);
-  // Each has had 3 of its milliseconds by then.
+  // By then, each of the three requests has received 3 ms of CPU time.
   timeline.after(9, cancel);
   timeline.after(25, () => {
     cores.speed = 2;
   });
   timeline.runAtOnce(100);
-  // Two shared it until 23, then one had it alone, and from 25 on at twice the speed.
+  // Two requests share the core until 23 ms. Then "long" runs alone, at twice the speed from 25 ms on.
   expect(ends).toEqual(["short 23", "long 34"]);
 });
 
@@ -41,7 +41,7 @@ test.each([
   "masters_lost",
   "zones",
   "zone_lost",
-])("%s: adaptive is better than the simple policies", (scenario) => {
+])("in the scenario %s, adaptive is no worse than round_robin and least_request", (scenario) => {
   const adaptive = figuresOf("adaptive", scenario);
   for (const simple of ["round_robin", "least_request"] as const) {
     const other = figuresOf(simple, scenario);
@@ -50,16 +50,16 @@ test.each([
   }
 });
 
-// Of the requests of evenly spread clients two thirds would leave their zone.
+// Without zone awareness, two thirds of the requests would leave their zone.
 test.each([
   { scenario: "zones", mostPercent: 25 },
   { scenario: "zone_lost", mostPercent: 40 },
-])("$scenario: few requests leave their zone", ({ scenario, mostPercent }) => {
+])("in the scenario $scenario, adaptive sends few requests to other zones", ({ scenario, mostPercent }) => {
   expect(figuresOf("adaptive", scenario).awayPercent).toBeLessThan(mostPercent);
 });
-/** Following these reports would take 1.6 to 3.6 times as long as `least_request`. */
+/** A policy that trusted these load reports would have 1.6 to 3.6 times the latency of `least_request`. */
 test.each(["wrong_unit", "wrong_count", "late"])(
-  "%s: adaptive does not follow reports that do harm",
+  "in the scenario %s, adaptive ignores misleading load reports",
   (scenario) => {
     const adaptive = figuresOf("adaptive", scenario);
     const simple = figuresOf("least_request", scenario);

@@ -26,7 +26,7 @@ const COLD_SPEED = 0.1;
 const WARM_AFTER_MS = 10_000;
 const WARMING_STEP_MS = 50;
 
-/** With perfect knowledge: the shortest time for this request, or the least load for its speed. */
+/** Ideal policies with perfect knowledge: they pick the shortest response time, or the least load relative to speed. */
 export const ORACLES = ["oracle_shortest", "oracle_least"] as const;
 
 export type SimPolicy = PolicyName | (typeof ORACLES)[number] | "prequal";
@@ -40,7 +40,7 @@ export interface Cell {
   readonly measuredMs: number;
 }
 
-/** The same requests, sizes and speeds for every policy. */
+/** Simulates one policy in one scenario. For a given seed, all policies see the same requests and server speeds. */
 export function simulate(cell: Cell): Figures {
   return new Fleet(cell).run();
 }
@@ -138,7 +138,10 @@ class Fleet {
     if (hedgeAfterMs !== undefined) cancels.push(this.#timeline.after(hedgeAfterMs, attempt));
   }
 
-  /** @returns cancels it, unless it has ended */
+  /**
+   * Sends one attempt of a request.
+   * @returns a function that cancels the attempt if it is still running
+   */
   #attempt(
     index: number,
     demandMs: number,
@@ -162,7 +165,7 @@ class Fleet {
       isOver = true;
       chosen.end(outcome, report, timeline.nowMs);
     };
-    // The deadline is known at the server, too, and ends the work there.
+    // The server also knows the deadline, and stops working on the request when it expires.
     const cancelDeadline = timeline.after(deadlineAtMs - timeline.nowMs, () => {
       stop();
       end("failure");
@@ -208,7 +211,10 @@ class Fleet {
     this.#tellClients(undefined, count);
   }
 
-  /** @param restarted so many servers have a new process */
+  /**
+   * Sends the current endpoints to all clients.
+   * @param restarted the number of servers that have a new process
+   */
   #tellClients(isLost?: (server: number) => boolean, restarted = 0): void {
     const { placeOf } = this.#cell.scenario;
     const endpoints = this.#hosts.map((_, i) => {

@@ -1,4 +1,4 @@
-/** Fleets of any shape, made from a seed, for the laws in docs/reference/balancing.md. */
+/** A random fleet generated from a seed, used to test the laws in docs/reference/balancing.md. */
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
 import type { Random } from "../../../src/core/model/random.ts";
 
@@ -6,20 +6,20 @@ export interface GeneratedFleet {
   readonly seed: number;
   readonly weights: readonly number[];
   readonly clients: number;
-  /** Requests come at this rate whatever happens, or each when another one has ended. */
+  /** `open`: requests arrive at a fixed mean rate. `closed`: each request starts when another has ended. */
   readonly loop: "open" | "closed";
   readonly perSecond: number;
   /** Mean time of a request on an idle instance. */
   readonly responseMs: number;
-  /** `routes`: one request in twenty takes a hundred times as long as the others. */
+  /** The distribution of request costs. `routes`: one request in twenty takes a hundred times as long as the others. */
   readonly sizes: "similar" | "lognormal" | "routes";
-  /** `grpc`: headers come early, and the report with the trailers. `tcp`: only connecting is timed. */
+  /** `grpc`: headers arrive early, and the load report is in the trailers. `tcp`: only the connect time is measured. */
   readonly traffic: "http" | "grpc" | "tcp";
-  /** Which instances report their load. `some`: every second one. */
+  /** Which instances report their load. `some` means every second instance. */
   readonly reports: "none" | "some" | "all";
 }
 
-/** As many small values as large ones: the same chance for each power of ten. */
+/** Returns a random number between `least` and `most`. Each order of magnitude is equally likely. */
 export function between(random: Random, least: number, most: number): number {
   return least * (most / least) ** random();
 }
@@ -28,7 +28,7 @@ export function oneOf<T>(random: Random, values: readonly T[]): T {
   return values[Math.floor(random() * values.length)] as T;
 }
 
-/** Half of the fleets have two or three instances, as most services do. */
+/** Generates a random fleet. Half of the fleets have two or three instances, as most real services do. */
 export function generateFleet(seed: number): GeneratedFleet {
   const random = newFastRandom(seed);
   const instances = random() < 0.5 ? oneOf(random, [2, 2, 3]) : Math.round(between(random, 4, 100));

@@ -12,7 +12,7 @@ import type { Cores } from "./shared-cores.ts";
 
 const ROUND_TRIP_MS = 0.3;
 
-/** What an instance does with a request instead of working on it. */
+/** An injected result that replaces an instance's normal handling of a request. */
 export interface Incident {
   readonly outcome: AttemptOutcome;
   readonly afterMs: number;
@@ -20,20 +20,24 @@ export interface Incident {
 
 export interface RunOptions {
   readonly requests: number;
-  /** @param request counts from 0 in the whole fleet. @param inFlight at that instance, without this request */
+  /**
+   * Returns the incident to inject for a request, if any.
+   * @param request the request's index in the whole run
+   * @param inFlight the number of other requests at the instance
+   */
   readonly incident?: (instance: number, request: number, inFlight: number) => Incident | undefined;
-  /** Default: no limit, so that a request takes the same time whatever else runs. */
+  /** Models an instance's CPU. By default capacity is unlimited, so load does not affect a request's duration. */
   readonly coresOf?: (instance: number, timeline: Timeline) => Cores;
 }
 
-/** By request. */
+/** The results of a run. Each array is indexed by request number. */
 export interface RunRecord {
   readonly instances: Uint8Array;
   readonly latenciesMs: Float64Array;
   readonly isError: Uint8Array;
 }
 
-/** Sends requests through the shipped policy. Their sizes and arrivals are the same for every policy. */
+/** Sends requests through the production balancer. Request costs and arrivals are the same for every policy. */
 export function runFleet(
   fleet: GeneratedFleet,
   policy: PolicyName,

@@ -5,11 +5,14 @@ export interface Figures {
   readonly p99Ms: number;
   readonly errorsPercent: number;
   readonly requests: number;
-  /** The share of requests to other zones. */
+  /** The percentage of attempts sent to another zone. */
   readonly awayPercent: number;
 }
 
-/** Latencies as clients see them: a request that ran into its deadline took that long, a quick error counts as an error only. */
+/**
+ * Collects client-side latencies. A timed-out request counts with its full duration; a fast failure only counts as an
+ * error.
+ */
 export class Latencies {
   readonly #deadlineMs: number;
   readonly #latencies: number[] = [];

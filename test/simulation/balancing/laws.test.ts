@@ -9,7 +9,7 @@ import {
   sharesFollowWeights,
 } from "./laws.ts";
 
-/** With how many fleets each policy that takes weights is tried. `npm run bench -- balancing-laws` tries more. */
+/** The number of generated fleets per weighted policy. `npm run bench -- balancing-laws` tries more. */
 const FLEETS: readonly (readonly [PolicyName, number])[] = [
   ["adaptive", 30],
   ["least_request", 8],
@@ -24,19 +24,19 @@ function breaches(law: Law, policy: PolicyName, fleets: number): string[] {
   return Array.from({ length: fleets }, (_, i) => law(i + 1, policy)).flat();
 }
 
-test.each(FLEETS)("%s gives equal instances their weight's share", (policy, fleets) => {
+test.each(FLEETS)("%s gives identical instances traffic in proportion to their weights", (policy, fleets) => {
   expect(breaches(sharesFollowWeights, policy, fleets)).toEqual([]);
 });
 
-test.each(FLEETS)("%s rewards no refusal and no failure [full]", (policy, fleets) => {
+test.each(FLEETS)("%s sends no extra traffic to an instance that fails or rejects quickly [full]", (policy, fleets) => {
   expect(breaches(errorsAreNotRewarded, policy, fleets)).toEqual([]);
 });
 
-test.each(FLEETS)("%s starves no instance for one bad response [full]", (policy, fleets) => {
+test.each(FLEETS)("%s does not starve an instance after one bad response [full]", (policy, fleets) => {
   expect(breaches(oneSampleStarvesNothing, policy, fleets)).toEqual([]);
 });
 
-test.each(FLEETS)("%s returns to an instance that has recovered [full]", (policy, fleets) => {
+test.each(FLEETS)("%s sends traffic again to an instance that has recovered [full]", (policy, fleets) => {
   expect(breaches(recoveredInstanceReturns, policy, fleets)).toEqual([]);
 });
 

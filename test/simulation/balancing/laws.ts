@@ -1,4 +1,4 @@
-/** The laws of docs/reference/balancing.md. Each returns how a generated fleet breaks it. */
+/** A law from docs/reference/balancing.md. Returns the violations found in the fleet generated from `seed`. */
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
 import type { Timeline } from "../timeline.ts";
@@ -9,7 +9,7 @@ import { type Cores, SharedCores } from "./shared-cores.ts";
 
 export type Law = (seed: number, policy: PolicyName) => string[];
 
-/** Fewer requests than this are expected: chance alone may move a share by a fifth. */
+/** Below this expected number of requests, chance alone can change an instance's share by 20 %. */
 const MIN_EXPECTED = 250;
 
 const MAX_REQUESTS = 40_000;
@@ -18,12 +18,12 @@ function dueShare({ weights }: GeneratedFleet, instance: number): number {
   return (weights[instance] ?? 0) / weights.reduce((sum, weight) => sum + weight, 0);
 }
 
-/** Enough to expect so many at an instance. */
+/** Returns how many requests the fleet needs so that `instance` can expect `expected` of them. */
 function requestsFor(fleet: GeneratedFleet, instance: number, expected: number): number {
   return Math.min(MAX_REQUESTS, Math.ceil(expected / dueShare(fleet, instance)));
 }
 
-/** What an instance got of the requests from `from` on, where 1 is its weight's share; NaN when too few are expected. */
+/** Returns an instance's traffic since request `from`, relative to its weighted share. NaN if the sample is too small. */
 function gotten(
   fleet: GeneratedFleet,
   { instances }: RunRecord,
@@ -46,7 +46,7 @@ export const sharesFollowWeights: Law = (seed, policy) => {
   const fleet = generateFleet(seed);
   const lightest = fleet.weights.indexOf(Math.min(...fleet.weights));
   const record = runFleet(fleet, policy, { requests: requestsFor(fleet, lightest, 400) });
-  // Twenty requests make the load of 400 there, and a policy that follows load follows their luck.
+  // With `routes`, about 20 of 400 requests cause most of the load, so a load-aware policy's shares vary more.
   const tolerance = fleet.sizes === "routes" ? 1 / 3 : 0.2;
   const wrong = fleet.weights
     .map((_, instance) => gotten(fleet, record, instance))
@@ -55,7 +55,7 @@ export const sharesFollowWeights: Law = (seed, policy) => {
   return breach(fleet, `shares of ${wrong.map((share) => share.toFixed(2))} times the weight`);
 };
 
-/** One instance returns errors at once: always, or for a part of its requests. */
+/** An instance that fails all or some of its requests immediately must not get more than its weighted share. */
 export const errorsAreNotRewarded: Law = (seed, policy) => {
   const fleet = generateFleet(seed);
   const random = newFastRandom(-seed);
@@ -69,11 +69,11 @@ export const errorsAreNotRewarded: Law = (seed, policy) => {
       instance === bad && random() < part ? { outcome, afterMs: 0.2 } : undefined,
   });
   const share = gotten(fleet, record, bad);
-  // The rest is chance.
+  // Allows 10 % for random variation.
   return share > 1.1 ? breach(fleet, `${bad} (${part} ${outcome}) gets ${share.toFixed(2)}`) : [];
 };
 
-/** One error, or one response that takes a hundred times as long as usual. */
+/** One error, or one response that is a hundred times slower than usual, must not starve an instance. */
 export const oneSampleStarvesNothing: Law = (seed, policy) => {
   const fleet = generateFleet(seed);
   const random = newFastRandom(-seed);
@@ -100,7 +100,10 @@ export const oneSampleStarvesNothing: Law = (seed, policy) => {
     : [];
 };
 
-/** An instance fails, refuses or is slow for a while. Ejections end by time, and all else by the requests of each client. */
+/**
+ * An instance that was failing, rejecting or slow must regain its share. Ejections expire with time; other penalties
+ * fade as each client sends requests.
+ */
 export const recoveredInstanceReturns: Law = (seed, policy) => {
   const generated = generateFleet(seed);
   const perSecond = Math.min(100, generated.perSecond);
@@ -128,7 +131,10 @@ export const recoveredInstanceReturns: Law = (seed, policy) => {
     : [];
 };
 
-/** Instances have the capacity that their weights say, but one may be slow, or fail, or all refuse what is too much. */
+/**
+ * A policy must not be clearly worse than weighted round robin. Capacities match the weights, but one instance may be
+ * slow or failing, or all instances may reject excess requests.
+ */
 export const noWorseThanRoundRobin: Law = (seed, policy) => {
   const random = newFastRandom(-seed);
   const generated = generateFleet(seed);
@@ -153,7 +159,7 @@ export const noWorseThanRoundRobin: Law = (seed, policy) => {
     const fails = isFull || (trouble === "fails" && instance === 1);
     return fails ? { outcome: "failure", afterMs: 0.2 } : undefined;
   };
-  // The p99 of a short run depends on a few queues, so a longer one decides.
+  // The p99 of a short run depends on a few long queues, so a longer run must confirm a bad result.
   const worse =
     worseThanRoundRobin(fleet, policy, { requests: 8_000, coresOf, incident }) &&
     worseThanRoundRobin(fleet, policy, { requests: 100_000, coresOf, incident });
@@ -174,7 +180,7 @@ function worseThanRoundRobin(
   const [own, simple] = [figuresOf(policy), figuresOf("weighted_round_robin")];
   const ratio = own.p99Ms / simple.p99Ms;
   const moreErrors = own.errorsPercent - simple.errorsPercent;
-  // A policy that fails another hundredth of the requests has no p99.
+  // If round robin fails over 1 % more of the requests, its p99 is not comparable and the policy passes.
   if (moreErrors < -1 || (ratio <= 1.1 && moreErrors <= 1)) return undefined;
   return `p99 ${ratio.toFixed(2)} times, errors ${moreErrors.toFixed(1)} points more`;
 }

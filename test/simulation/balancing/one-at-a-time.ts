@@ -8,10 +8,10 @@ interface Work {
 
 /** A server that works on one request at a time, in order of arrival, as Node and Python do. */
 export class OneAtATime implements Cores {
-  /** A change applies from the next request on. */
+  /** The relative speed. A change applies from the next request on. */
   speed: number;
   readonly #timeline: Timeline;
-  /** The first one runs. */
+  /** The pending work in order of arrival. The first item is running. */
   readonly #queue: Work[] = [];
   #cancelRunning: () => void = () => {};
 

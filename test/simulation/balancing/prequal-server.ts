@@ -5,7 +5,7 @@ export interface Probe {
 
 const KEPT = 64;
 
-/** The last latencies of a server, by the number of requests that each found there. */
+/** A server's recent latencies, grouped by the number of requests in flight when each request arrived. */
 export class LatenciesByLoad {
   readonly #latencies: (number[] | undefined)[] = [];
   readonly #medians: (number | undefined)[] = [];
@@ -17,7 +17,7 @@ export class LatenciesByLoad {
     this.#medians[inFlight] = undefined;
   }
 
-  /** At the nearest load that has any; 0 before the first. */
+  /** Returns the median latency at the nearest load level that has samples, or 0 if there are none. */
   medianAt(inFlight: number): number {
     for (let away = 0; away <= Math.max(inFlight, this.#latencies.length); away++) {
       const at = this.#latencies[inFlight - away] === undefined ? inFlight + away : inFlight - away;

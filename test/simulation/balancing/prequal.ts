@@ -21,14 +21,15 @@ interface Entry {
 }
 
 /**
- * The peer of `adaptive`: it probes three servers for each request, and takes the cold one with the least latency.
+ * The Prequal policy, as a baseline for `adaptive`. Probes three servers per request, and picks the fastest server that
+ * is not heavily loaded.
  * Source: Wydrowski et al., "Load is not what you should balance: Introducing Prequal", 2024.
  */
 export class Prequal implements Balancer {
   readonly #hosts: readonly SimHost[];
   readonly #timeline: Timeline;
   readonly #random: Random;
-  /** Oldest first. */
+  /** Recent probe results, oldest first. */
   #pool: Entry[] = [];
   readonly #loads: number[] = [];
   #requests = 0;

@@ -1,48 +1,51 @@
 import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
 import type { Random } from "../../../src/core/model/random.ts";
 
-/** The best that an endpoint can say of itself. */
+/** The most attractive load report that an endpoint can send. */
 export const ALWAYS_IDLE: LoadReport = { inFlight: 0, idleMs: 1, errorRate: 0 };
 
-/** A fleet under load. */
+/** The parameters of a load balancing simulation: clients, servers and faults. */
 export interface Scenario {
   readonly clients: number;
   readonly servers: number;
-  /** Of each server; its requests share them equally. */
+  /** The number of cores per server. A server's requests share them equally. */
   readonly cores: number;
-  /** Its one core takes requests in order of arrival instead. */
+  /** If true, each server handles one request at a time in order of arrival, instead of sharing its cores. */
   readonly isOneAtATime?: boolean;
-  /** What requests take on an idle core, on average. Lognormal with sigma 1. */
+  /** The mean duration of a request on an idle core. Durations are lognormal with sigma 1. */
   readonly demandMs: number;
   /** Speed of a server, where 1 is normal. */
   readonly speedOf: (server: number) => number;
-  /** When set, each server gets another speed every two seconds on average. */
+  /** If set, draws a new speed for each server every two seconds on average. */
   readonly speedNow?: (random: Random) => number;
   /** Mean speed of the servers in the long run. */
   readonly meanSpeed: number;
-  /** What begins with the measurement at server 0: an error within 1 ms for all or for three of ten requests, no answers, or false reports. */
+  /**
+   * A fault of server 0 during the measurement: it fails all or 30 % of requests within 1 ms, never responds, or sends
+   * false load reports.
+   */
   readonly fault?: "fails" | "fails_often" | "hangs" | "lies";
-  /** So many servers are replaced by cold ones when the measurement begins. */
+  /** The number of servers that are replaced by cold servers when the measurement begins. */
   readonly restarted?: number;
-  /** Default: all are masters, in no zone. */
+  /** A server's priority and zone. By default all servers are primaries without a zone. */
   readonly placeOf?: (server: number) => { readonly priority?: number; readonly zone?: string };
-  /** Default: none. Messages to another zone take a millisecond longer. */
+  /** A client's zone (default: none). Messages to another zone take 1 ms longer. */
   readonly zoneOfClient?: (client: number) => string;
-  /** Servers that are unhealthy, as all clients know, from the beginning of the measurement on. */
+  /** Selects the servers that all clients know to be unhealthy once the measurement begins. */
   readonly isLost?: (server: number) => boolean;
   /** When set, a request without a response after this time is also sent to a second server. */
   readonly hedgeAfterMs?: number;
-  /** When set, a server refuses requests beyond this many at once. */
+  /** If set, a server rejects requests above this concurrency. */
   readonly maxInFlight?: number;
   /** When set, each client uses only this many servers. */
   readonly subset?: number;
-  /** What a server reports with its responses instead of what was measured beside it; `undefined` is nothing. */
+  /** Replaces the measured load report that a server sends with its responses. Returns `undefined` for no report. */
   readonly says?: (measured: LoadReport, server: number) => LoadReport | undefined;
-  /** Before the measurement. Default: 4 s. */
+  /** The simulated time before the measurement begins. Default: 4 s. */
   readonly warmUpMs?: number;
-  /** What the bench measures. Default: 12 s. */
+  /** The duration of the benchmark's measurement. Default: 12 s. */
   readonly measuredMs?: number;
-  /** Reports are as old as that. */
+  /** If set, servers send load reports that are stale by this amount. */
   readonly reportAgeMs?: number;
 }
 
@@ -55,14 +58,14 @@ const equal: Scenario = {
   meanSpeed: 1,
 };
 
-/** Ten of a hundred have half of the speed, ten a third. */
+/** Ten of the hundred servers run at half speed, and ten at a third of the speed. */
 const slowFifth: Scenario = {
   ...equal,
   speedOf: (server) => [1 / 2, 1 / 3][server % 10] ?? 1,
   meanSpeed: 0.8 + 0.1 / 2 + 0.1 / 3,
 };
 
-/** Other programs on the servers' machines come and go. */
+/** Server speeds fluctuate because other programs compete for their machines. */
 const antagonists: Scenario = {
   ...equal,
   speedNow: (random) => {
@@ -74,7 +77,7 @@ const antagonists: Scenario = {
   meanSpeed: 0.5 * 1.2 + 0.25 + 0.2 * 0.5 + 0.05 * 0.25,
 };
 
-/** As many backups as masters. Two fifths of the masters fail, and `utilisation` counts the masters' capacity only. */
+/** Half of the servers are backups. Two fifths of the primaries fail. `utilisation` counts only the primaries' capacity. */
 const mastersLost: Scenario = {
   ...equal,
   meanSpeed: 0.5,
@@ -82,7 +85,7 @@ const mastersLost: Scenario = {
   isLost: (server) => server < 20,
 };
 
-/** Three zones with as many servers each, of which the first has half of the clients and the last a fifth. */
+/** Three zones with equal server counts. The zones have 50 %, 30 % and 20 % of the clients. */
 const zones: Scenario = {
   ...equal,
   servers: 99,
@@ -90,7 +93,7 @@ const zones: Scenario = {
   zoneOfClient: (client) => "aaaaabbbcc"[client % 10] ?? "",
 };
 
-/** The first zone loses 26 of its 33 servers; all zones have as many clients. */
+/** The first zone loses 26 of its 33 servers. Clients are spread evenly across the zones. */
 const zoneLost: Scenario = {
   ...zones,
   meanSpeed: 73 / 99,
@@ -98,14 +101,14 @@ const zoneLost: Scenario = {
   isLost: (server) => server % 3 === 0 && server < 78,
 };
 
-/** Ten of a hundred have a third of the speed. */
+/** Ten of the hundred servers run at a third of the speed. */
 const slowTenth: Scenario = {
   ...equal,
   speedOf: (server) => (server % 10 === 0 ? 1 / 3 : 1),
   meanSpeed: 0.9 + 0.1 / 3,
 };
 
-/** Those that published figures exist for. */
+/** The scenarios for which published results exist. */
 export const MAIN_SCENARIOS = {
   equal,
   slow_fifth: slowFifth,
@@ -128,31 +131,31 @@ function halfSilent(measured: LoadReport, server: number): LoadReport | undefine
   return server % 2 === 0 ? measured : undefined;
 }
 
-/** A client sends a thousand requests per second: by then it has found out that reports do harm. */
+/** Each client sends a thousand requests per second, so it can detect misleading reports during this warm-up. */
 const learned = { clients: 10, warmUpMs: 24_000 };
 
-/** The reports of these fleets lead requests to the wrong servers. */
+/** Scenarios whose load reports steer requests to the wrong servers. */
 export const HARMFUL_REPORTS = {
-  /** Those that are slow claim to be idle. */
+  /** The slow servers claim to be idle. */
   slow_claim_idle: {
     ...slowTenth,
     ...learned,
     says: (measured, server) => (server % 10 === 0 ? ALWAYS_IDLE : measured),
   },
   all_claim_idle: { ...slowTenth, ...learned, says: () => ALWAYS_IDLE },
-  /** Half of them measure in another unit. */
+  /** Half of the servers report their latency in the wrong unit. */
   wrong_unit: {
     ...equal,
     ...learned,
     says: (measured, server) => (server % 2 === 0 ? scaled(measured, 1 / 10) : measured),
   },
-  /** A tenth of them is ten times faster than it says, and a tenth as much slower. */
+  /** A tenth of the servers overstate their latency tenfold, and another tenth understate it tenfold. */
   wrong_speeds: {
     ...equal,
     ...learned,
     says: (measured, server) => scaled(measured, [10, 1 / 10][server % 10] ?? 1),
   },
-  /** Half of them count requests that ended long ago. */
+  /** Half of the servers report 50 requests in flight that have already ended. */
   wrong_count: {
     ...equal,
     ...learned,
@@ -161,7 +164,7 @@ export const HARMFUL_REPORTS = {
       inFlight: server % 2 === 0 ? inFlight + 50 : inFlight,
     }),
   },
-  /** As from a cache between agent and servers. */
+  /** Reports are 3 s old, as if a cache sat between the agent and the servers. */
   late: { ...equal, ...learned, reportAgeMs: 3_000 },
 } as const satisfies Record<string, Scenario>;
 

@@ -2,26 +2,29 @@ import TinyQueue from "tinyqueue";
 import type { Timeline } from "../timeline.ts";
 
 interface Work {
-  /** What `#givenMs` will be when it is done. */
+  /** The value of `#givenMs` at which this work is complete. */
   readonly endsAt: number;
   readonly done: () => void;
   isCancelled: boolean;
 }
 
-/** What does the work of a server. */
+/** A model of a server's CPU. */
 export interface Cores {
-  /** 1 is normal. */
+  /** The relative speed, where 1 is normal. */
   speed: number;
-  /** @param demandMs on an idle core of speed 1. @returns cancels the work */
+  /**
+   * Runs work that takes `demandMs` on an idle core of speed 1.
+   * @returns a function that cancels the work
+   */
   run(demandMs: number, done: () => void): () => void;
 }
 
-/** The cores of a server, shared equally by all that runs there. */
+/** A server's cores, shared equally among all running requests. */
 export class SharedCores implements Cores {
   readonly #timeline: Timeline;
   readonly #count: number;
   #speed: number;
-  /** Milliseconds that each piece of work has been given since the start. */
+  /** The CPU time that a request running since the start would have received. */
   #givenMs = 0;
   #givenAtMs: number;
   #running = 0;
@@ -59,7 +62,7 @@ export class SharedCores implements Cores {
     };
   }
 
-  /** Milliseconds that each piece of work gets in one. */
+  /** The CPU milliseconds that each running request receives per elapsed millisecond. */
   get #rate(): number {
     return this.#speed * Math.min(1, this.#count / this.#running);
   }

@@ -8,25 +8,25 @@ import type { Cores } from "./shared-cores.ts";
 
 const FAILS_AFTER_MS = 1;
 
-/** @param report what the instance says about itself; `undefined` when it does not */
+/** @param report the instance's load report, or `undefined` if it sends none */
 export type Answer = (outcome: AttemptOutcome, report: LoadReport | undefined) => void;
 
-/** An instance, and the agent beside it that measures and reports. */
+/** A simulated instance, together with the sidecar agent that measures and reports its load. */
 export class SimHost {
   readonly cores: Cores;
   fault: Scenario["fault"];
-  /** Requests on their way to it or there: more than anybody can know. */
+  /** The number of requests at this host or in transit to it. Only the oracle balancers can know this. */
   assigned = 0;
   readonly #timeline: Timeline;
   readonly #served: ServedLoad;
   readonly #scenario: Scenario;
   readonly #index: number;
-  /** Reports that are not old enough yet, and the newest one that is. */
+  /** The queue that delays load reports: the newest report that is old enough, followed by the younger reports. */
   readonly #reports: { readonly atMs: number; readonly report: LoadReport }[] = [];
-  /** Kept from the first probe on. */
+  /** The latency history for Prequal, recorded only after the first probe. */
   #latencies: LatenciesByLoad | undefined;
   #inFlight = 0;
-  /** Of ten. */
+  /** A counter modulo 10 that selects the failing requests of the `fails_often` fault. */
   #turn = 0;
 
   constructor(timeline: Timeline, cores: Cores, scenario: Scenario, index: number) {
@@ -37,7 +37,10 @@ export class SimHost {
     this.#index = index;
   }
 
-  /** @returns cancels the request */
+  /**
+   * Serves a request.
+   * @returns a function that cancels the request
+   */
   serve(demandMs: number, answer: Answer): () => void {
     const request = this.#served.begin(this.#timeline.nowMs);
     const found = this.#inFlight;
@@ -59,7 +62,7 @@ export class SimHost {
     };
   }
 
-  /** What it tells a probe of Prequal. */
+  /** Responds to a Prequal probe. */
   probe(): Probe {
     this.#latencies ??= new LatenciesByLoad();
     return { inFlight: this.#inFlight, latencyMs: this.#latencies.medianAt(this.#inFlight) };
@@ -72,7 +75,7 @@ export class SimHost {
     return says === undefined ? measured : says(measured, this.#index);
   }
 
-  /** A report of so long ago; the first one before there was any. */
+  /** Returns the report from `ageMs` ago, or the first report if none is that old. */
   #aged(report: LoadReport, ageMs: number): LoadReport {
     if (ageMs === 0) return report;
     const { nowMs } = this.#timeline;
@@ -81,7 +84,7 @@ export class SimHost {
     return this.#reports[0]?.report ?? report;
   }
 
-  /** Three of ten, and never two in a row. */
+  /** Under the `fails_often` fault, returns true for three of every ten requests, never twice in a row. */
   #failsNow(): boolean {
     if (this.fault !== "fails_often") return false;
     this.#turn = (this.#turn + 3) % 10;

@@ -3,10 +3,13 @@ import { anInput, TestAgent } from "../../support/control-plane/control-plane.ts
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
-/** Longer than it takes to be dead, and then to be forgotten. */
+/** Long enough for a silent replica to be declared dead and then forgotten by its peers. */
 const FORGOTTEN_MS = 90_000;
 
-/** `two` has forgotten `three`, to which a client came meanwhile; `one` hears both. */
+/**
+ * Builds a cluster in which `two` has forgotten `three`, a client has since registered at `three`, and `one` reaches
+ * both.
+ */
 async function forgotten() {
   const cluster = new FakeCluster();
   const { network } = cluster;
@@ -25,7 +28,7 @@ async function forgotten() {
   return { cluster, one, two };
 }
 
-test("an agent that saw what a forgotten replica told since does not lose it where that one is not heard", async () => {
+test("an agent keeps a forgotten replica's instance after moving to a replica that cannot reach the forgotten one", async () => {
   const { cluster, one, two } = await forgotten();
   const agent = new TestAgent(one, "agent-1").watch();
   expect(agent.told).toEqual(["snapshot>1 +a:healthy"]);
@@ -38,13 +41,13 @@ test("an agent that saw what a forgotten replica told since does not lose it whe
   expect(moved.told.slice(0, forGood + 1).join(" ")).toContain("+a:healthy");
 });
 
-test("what a forgotten replica told others since is adopted when all of them are dead", async () => {
+test("a replica adopts a forgotten replica's instance when all other replicas are dead", async () => {
   const { cluster, two } = await forgotten();
   await cluster.pass(5_000);
   cluster.network.kill("one");
   cluster.network.kill("three");
   expect(two.replica.registry.find(aLease("a"))?.isSuspect).toBe(false);
-  // Alone, it declares no replica dead for five minutes.
+  // An isolated replica waits five minutes before it declares any peer dead.
   await cluster.pass(400_000, 100);
   expect(two.replica.registry.find(aLease("a"))).toMatchObject({ isSuspect: true, isOwn: true });
 });

@@ -6,7 +6,7 @@ import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** Hours in steps of a second take seconds. */
+/** Simulating hours in one-second steps takes several seconds of real time. */
 const PATIENCE = { timeout: 600_000 };
 
 type Plane = ReturnType<FakeCluster["replica"]>;
@@ -25,7 +25,7 @@ function idsAt({ replica }: Plane): string[] {
 }
 
 test(
-  "what ended while a replica was away for hours ends there, when its owner is dead",
+  "a replica that was offline for hours removes an instance evicted meanwhile, when the owner is dead",
   PATIENCE,
   async () => {
     const { cluster, one, two, three } = await four();
@@ -43,7 +43,7 @@ test(
 );
 
 test(
-  "what ended while a replica was away for hours ends there, when its owner restarted",
+  "a replica that was offline for hours removes an instance evicted meanwhile, when the owner has restarted",
   PATIENCE,
   async () => {
     const { cluster, one, two, three } = await four();
@@ -53,7 +53,7 @@ test(
     await three.replica.evict(aLease("a"));
     cluster.network.kill("one");
     await cluster.pass(1_000);
-    // Later changes push the end out of the log of the replica that reported it.
+    // Later changes push the eviction out of the log of the replica that recorded it.
     const others = three.replica.attach("others", { notice() {}, drain() {}, end() {} });
     for (let i = 0; i <= LOG_ENTRIES; i++)
       others.register(anInput({ service: "other", id: `i${i}` }));

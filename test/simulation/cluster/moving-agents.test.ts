@@ -8,25 +8,25 @@ function isTold(agent: TestAgent, id: string): boolean {
   return agent.told.join(" ").includes(`+${id}:`);
 }
 
-/** Until the first answer that is for good, and with it. */
+/** Returns the updates that the agent received, up to and including the first settled update. */
 function toldForGood({ updates, told }: TestAgent): string {
   return told.slice(0, updates.findIndex(({ settled }) => settled) + 1).join(" ");
 }
 
-/** The client of `a` comes to that replica. */
+/** Attaches a client to the replica, and registers the instance `a`. */
 function attach({ replica }: ControlPlane, generation: number): void {
   const session = replica.attach("client", { notice() {}, drain() {}, end() {} });
   session.register(anInput({ id: "a", generation }));
   session.flush();
 }
 
-/** Ends the cuts between two of them. */
+/** Restores the links between two replicas in both directions. */
 function join(network: FakeBusNetwork, a: string, b: string): void {
   network.link(a, b).isCut = false;
   network.link(b, a).isCut = false;
 }
 
-test("what an agent is told at once is counted before the others are told of it", async () => {
+test("an update sent to agents immediately has a position that covers changes not yet replicated", async () => {
   const cluster = new FakeCluster();
   cluster.network.everyLink({ delayMs: [0, 0] });
   const one = cluster.replica("one");
@@ -35,12 +35,12 @@ test("what an agent is told at once is counted before the others are told of it"
   const agent = new TestAgent(one, "agent-1").watch();
   one.replica.register(anInput({ id: "a", registrationId: "r-a" as never }));
   cluster.clock.advance(0.1);
-  // So soon after `a`, it waits for what else comes; but what leaves is told to agents at once.
+  // `b` follows `a` so closely that it is batched, but a deregistration is sent to agents immediately.
   one.replica.register(anInput({ id: "b", registrationId: "r-b" as never }));
   const lease = { service: "default/orders", instanceId: "a", registrationId: "r-a" } as never;
   await one.replica.deregister(lease);
   expect(agent.told.at(-1)).toContain("+b:");
-  // Of what goes out after that, the other one hears nothing for a moment.
+  // For a short time, `two` receives no further messages from `one`.
   cluster.network.link("one", "two").isCut = true;
   await cluster.pass(100);
   const moved = new TestAgent(two, "agent-1", true, agent.updates.at(-1)?.positions).watch();
@@ -53,7 +53,7 @@ test("what an agent is told at once is counted before the others are told of it"
   expect(toldForGood(moved)).toContain("+b:");
 });
 
-test("a replica that learns of a registration and of its move at once has the registration", async () => {
+test("a replica that learns of a registration and its move to another owner together keeps the instance", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -82,7 +82,7 @@ test("a replica that learns of a registration and of its move at once has the re
   expect(moved.updates.at(-1)).toMatchObject({ settled: true });
 });
 
-test("a replica that starts without its peers takes nothing from an agent of another one", async () => {
+test("a replica that starts without its peers does not remove endpoints that an agent got from another replica", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -98,7 +98,7 @@ test("a replica that starts without its peers takes nothing from an agent of ano
   moved.ack();
   await cluster.pass(60_000, 100);
   expect(moved.updates.map(({ settled }) => settled)).toEqual([false]);
-  // It was sent away, and has found no better replica.
+  // The agent was told to reconnect elsewhere, but found no better replica and returns.
   const back = new TestAgent(two, "agent-1", true, agent.updates.at(-1)?.positions).watch();
   network.restore();
   await cluster.pass(5_000);
@@ -107,7 +107,7 @@ test("a replica that starts without its peers takes nothing from an agent of ano
   expect(back.updates.at(-1)).toMatchObject({ settled: true });
 });
 
-test("a replica that cannot ask for what it lacks does not settle without it", async () => {
+test("a replica that cannot fetch the changes it missed does not send settled updates", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -117,7 +117,7 @@ test("a replica that cannot ask for what it lacks does not settle without it", a
   const agent = new TestAgent(one, "agent-1").watch();
   one.replica.register(anInput({ id: "a" }));
   await cluster.pass(100);
-  // It is heard again, but does not hear what it is asked.
+  // `two` receives from `one` again, but its requests still do not reach `one`.
   network.link("one", "two").isCut = false;
   const moved = new TestAgent(two, "agent-1", true, agent.updates.at(-1)?.positions).watch();
   await cluster.pass(3_000);
@@ -132,7 +132,7 @@ test("a replica that cannot ask for what it lacks does not settle without it", a
   expect(back.updates.at(-1)).toMatchObject({ settled: true });
 });
 
-test("a replica that is cut off settles no answer until it has received what it missed", async () => {
+test("a partitioned replica sends no settled update until it has received the changes it missed", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -142,7 +142,7 @@ test("a replica that is cut off settles no answer until it has received what it 
   network.partition(["one", "three"], ["two"]);
   await cluster.pass(15_000, 100);
   one.replica.register(anInput({ id: "a" }));
-  // Begun anew, an agent remembers nothing of what it had seen.
+  // A newly started agent has no positions from earlier updates.
   const agent = new TestAgent(two, "agent-1").watch();
   await cluster.pass(5_000, 100);
   agent.ack();
@@ -154,7 +154,7 @@ test("a replica that is cut off settles no answer until it has received what it 
   expect(agent.updates.at(-1)).toMatchObject({ settled: true });
 });
 
-test("the copy of another one's records is no more complete than what that one had heard", async () => {
+test("records copied from a peer do not count as more complete than the peer's own state", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -171,8 +171,8 @@ test("the copy of another one's records is no more complete than what that one h
   attach(two, 2);
   join(network, "one", "two");
   await cluster.pass(3_000);
-  // The third one has heard that it went from the first one, not yet where to: that is what the fourth one has
-  // from it, because it hears neither of the others.
+  // `three` knows that the instance left `one`, but not where it went. `four` gets this state from `three`, because it
+  // cannot reach `one` or `two`.
   join(network, "three", "four");
   join(network, "three", "five");
   const moved = new TestAgent(four, "agent-1", true, seen).watch();

@@ -6,7 +6,7 @@ import { anInput } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
-/** Until a replica is dead, its clients have had two leases, and the adopter has asked. */
+/** Long enough for a replica to be declared dead, for two leases to pass, and for the adopter to probe the instances. */
 const ADOPTED_MS = 60_000;
 
 let cluster: FakeCluster;
@@ -17,7 +17,7 @@ let four: ControlPlane;
 
 const probeAddressOf = (i: number) => ({ kind: "ip" as const, value: `10.0.0.${i + 1}` });
 
-/** A process that keeps `i0`, `i1`... at one replica, in one session. */
+/** A client that registers the instances `i0`, `i1`, ... in one session at one replica. */
 class Client {
   readonly notices: string[] = [];
   readonly #count: number;
@@ -55,7 +55,7 @@ class Client {
   }
 }
 
-/** Lets time pass in which the client beats. */
+/** Advances the clock while `client` sends heartbeats. */
 async function pass(ms: number, client?: Client): Promise<void> {
   for (let passed = 0; passed < ms; passed += 1_000) {
     client?.beat();
@@ -63,7 +63,7 @@ async function pass(ms: number, client?: Client): Promise<void> {
   }
 }
 
-/** `id generation+adoption state@owner` as a replica has it. */
+/** Formats a replica's instances as `id generation+adoption state@owner`. */
 function viewOf({ replica: { registry, replicaId } }: ControlPlane): string {
   const records = [...(registry.services.get(aLease("").service)?.records.values() ?? [])];
   return records
@@ -87,8 +87,8 @@ beforeEach(async () => {
   await pass(3_000);
 });
 
-describe("a replica dies and its clients, too", () => {
-  test("an instance that answers stays as suspect, with one owner; where nothing listens it ends everywhere", async () => {
+describe("a replica and its clients die", () => {
+  test("a dead replica's instance is adopted as suspect if it accepts connections, and is removed everywhere otherwise", async () => {
     const client = new Client(10);
     client.attach(one);
     await pass(1_000, client);
@@ -105,7 +105,7 @@ describe("a replica dies and its clients, too", () => {
     expect(viewOf(two).match(/1\+1 suspect/g)).toHaveLength(9);
   });
 
-  test("the last endpoint of a service ends, too, where nothing listens", async () => {
+  test("an orphaned instance that refuses connections is removed even if it is the service's last endpoint", async () => {
     const client = new Client(1);
     client.attach(one);
     await pass(1_000, client);
@@ -116,7 +116,7 @@ describe("a replica dies and its clients, too", () => {
     expect(viewOf(two)).toBe("");
   });
 
-  test("when many are refused at once, none is believed to be gone", async () => {
+  test("when many orphaned instances refuse connections at once, at least half are kept as suspect", async () => {
     const client = new Client(12);
     client.attach(one);
     await pass(1_000, client);
@@ -127,7 +127,7 @@ describe("a replica dies and its clients, too", () => {
     expect(viewOf(two).match(/suspect/g)?.length).toBeGreaterThanOrEqual(6);
   });
 
-  test("the adopters die in turn: the next ones take over", async () => {
+  test("when an adopting replica dies too, the remaining replicas adopt its instances", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -142,7 +142,7 @@ describe("a replica dies and its clients, too", () => {
 });
 
 describe("a replica dies, and its clients attach elsewhere", () => {
-  test("in time: nothing is ever adopted, nor suspect", async () => {
+  test("instances whose client reattaches promptly after its replica dies are never adopted or marked suspect", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -155,7 +155,7 @@ describe("a replica dies, and its clients attach elsewhere", () => {
     expect(client.notices).toEqual([]);
   });
 
-  test("late: they have their instances back, healthy at once", async () => {
+  test("a client that reattaches after the adoption gets its instances back as healthy immediately", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -169,7 +169,7 @@ describe("a replica dies, and its clients attach elsewhere", () => {
 });
 
 describe("a replica that was thought dead returns", () => {
-  test("with its clients: it takes their instances back, and they notice nothing", async () => {
+  test("a replica that returns with its clients reclaims their instances without notifying the clients", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -185,7 +185,7 @@ describe("a replica that was thought dead returns", () => {
     expect(client.notices).toEqual([]);
   });
 
-  test("before any replica acted: nothing changes", async () => {
+  test("nothing changes when a replica returns before its instances are adopted", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -198,7 +198,7 @@ describe("a replica that was thought dead returns", () => {
     expect(client.notices).toEqual([]);
   });
 
-  test("with a new life that knows nothing: the old one's instances are served until they are claimed", async () => {
+  test("after a replica restarts without state, its former instances are served until their client reclaims them", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -213,7 +213,7 @@ describe("a replica that was thought dead returns", () => {
     expect(viewOf(two).match(/2\+0 healthy@one/g)).toHaveLength(6);
   });
 
-  test("with two new lives in a row that know nothing: what the first one held is not forgotten", async () => {
+  test("a replica's instances survive two consecutive restarts without state", async () => {
     const client = new Client(2);
     client.attach(one);
     await pass(1_000, client);
@@ -227,7 +227,7 @@ describe("a replica that was thought dead returns", () => {
     expect(agree(one, two, three, four)).toBe(true);
   });
 
-  test("with a new life, and its clients do not: it takes their instances back, as suspect", async () => {
+  test("a replica that restarts without state or clients reclaims its former instances as suspect", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -240,7 +240,7 @@ describe("a replica that was thought dead returns", () => {
   });
 });
 
-test("half of a cluster that is cut off ends nothing in haste, and all agree afterwards", async () => {
+test("a cluster split in half loses no instance, and all replicas agree after the partition heals", async () => {
   const [left, right] = [new Client(3), new Client(6)];
   left.attach(one);
   right.attach(three);
@@ -259,7 +259,7 @@ test("half of a cluster that is cut off ends nothing in haste, and all agree aft
   expect(viewOf(one).match(/i\d /g)).toHaveLength(6);
 });
 
-test("a replica that starts anew twice leaves no instance behind", async () => {
+test("a replica that restarts twice reclaims all of its instances", async () => {
   const client = new Client(3);
   client.attach(one);
   await pass(1_000, client);

@@ -14,10 +14,10 @@ import { aRegistry } from "../../support/registry/registry.ts";
 import { FakeBusNetwork } from "../../support/replication/fake-bus-network.ts";
 
 const NAMES = ["one", "two", "three", "four"] as const;
-/** The last two found that a drain was lost between owners. */
+/** The seeds 161 and 313 are regression cases for a drain that was lost when the owner changed. */
 const SEEDS = [...Array.from({ length: 40 }, (_, i) => i + 1), 161, 313];
 
-/** How long a new claim to a released registration is waited for. */
+/** The time to wait for convergence, which covers the wait for a new claim to a released registration. */
 const SETTLED_MS = 45_000;
 
 class World {
@@ -48,7 +48,7 @@ class World {
   }
 }
 
-/** A registry with its replicator, in which anything may happen at any time. */
+/** A registry with its replicator, on which the test performs random operations. */
 class Replica {
   readonly name: string;
   readonly registry: Registry;
@@ -79,7 +79,7 @@ class Replica {
     this.replicator.start();
   }
 
-  /** One thing that a client, an operator, a lease or an adopter does here. */
+  /** Performs one random operation of a client, an operator, a lease timer or an adopting replica. */
   act(processes: Map<string, number>): void {
     const { clock } = this.#world;
     const records = [...(this.registry.services.get(aLease("a").service)?.records.values() ?? [])];
@@ -95,7 +95,7 @@ class Replica {
     this.replicator.publish();
   }
 
-  /** `id process.generation+adoption revision state@owner`, in order. */
+  /** The sorted instances, each as `id process.generation+adoption revision state@owner`. */
   get view(): string[] {
     const records = this.registry.services.get(aLease("a").service)?.records.values() ?? [];
     return [...records]
@@ -108,7 +108,7 @@ class Replica {
       .sort();
   }
 
-  /** A process attaches, with the next generation; sometimes a new process takes the id. */
+  /** Registers a known process with its next generation, or sometimes a new process that takes over an id. */
   #register(processes: Map<string, number>): void {
     const { clock, pick, chance } = {
       clock: this.#world.clock,
@@ -151,7 +151,7 @@ function disturb(world: World): void {
   if (world.chance(0.3)) network.partition([pick()], [...NAMES]);
 }
 
-test.each(SEEDS)("whatever happens where, all agree in the end: seed %i", async (seed) => {
+test.each(SEEDS)("replicas converge after random operations and network faults: seed %i", async (seed) => {
   const world = new World(seed);
   await world.pass(2_000);
   const processes = new Map<string, number>();

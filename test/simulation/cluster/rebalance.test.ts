@@ -10,7 +10,7 @@ import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 type Choice = (moveTo: string, from: string) => string;
 
-/** Replicas with clients of all kinds, which reconnect where `choose` says when they are sent away. */
+/** Replicas with clients of all kinds. A client that is asked to move reconnects to the replica that `choose` returns. */
 class Fleet {
   readonly cluster = new FakeCluster();
   readonly planes = new Map<string, ControlPlane>();
@@ -88,7 +88,7 @@ class Fleet {
 }
 
 test.each(["watch", "attach"] as const)(
-  "added replicas get their shares of %s clients, with few needless moves",
+  "an added replica gets its share of %s clients, with few unnecessary moves",
   async (kind) => {
     const fleet = new Fleet();
     await fleet.start("a", "b");
@@ -105,7 +105,7 @@ test.each(["watch", "attach"] as const)(
 );
 
 test.each([0, 4_000, 20_000])(
-  "a rolling restart with pauses of %i ms ends even, within 1.5 times the 500 moves that it needs",
+  "a rolling restart with pauses of %i ms ends balanced, with at most 1.5 times the minimum of 500 moves",
   async (pauseMs) => {
     const fleet = new Fleet();
     await fleet.start("a", "b", "c");
@@ -123,7 +123,7 @@ test.each([0, 4_000, 20_000])(
 );
 
 test.each(["xds", "watch"] as const)(
-  "%s clients that choose a replica at random are spread in rounds",
+  "%s clients that reconnect to a random replica are balanced over several rounds",
   async (kind) => {
     const fleet = new Fleet(() => "");
     await fleet.start("a", "b");
@@ -135,7 +135,7 @@ test.each(["xds", "watch"] as const)(
   },
 );
 
-test("clients that always come back are left alone after two small trials", async () => {
+test("rebalancing stops after two small attempts if clients always reconnect to the same replica", async () => {
   const fleet = new Fleet((_moveTo, from) => from);
   await fleet.start("a");
   fleet.add("xds", 300, "a");
@@ -155,7 +155,7 @@ test("a replica gets no clients before it has settled", async () => {
   expect(fleet.counts("watch")).toEqual([5, 5]);
 });
 
-test("the shortest lease outlasts a move that takes long, and ends when its client never arrives", async () => {
+test("the shortest lease survives a slow move between replicas, and expires if the client never reconnects", async () => {
   const cluster = new FakeCluster();
   const plane = cluster.replica("a");
   cluster.replica("b");
@@ -179,7 +179,7 @@ test("the shortest lease outlasts a move that takes long, and ends when its clie
   expect(plane.replica.registry.find(aLease("moved"))).toBeUndefined();
 });
 
-test("a drain waits for an xDS client that was sent away as for a lost one", async () => {
+test("a drain treats an xDS client that was moved away as disconnected, and waits for it", async () => {
   const cluster = new FakeCluster();
   const plane = cluster.replica("a");
   cluster.replica("b");

@@ -5,7 +5,7 @@ import { anInput } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
-/** A client whose session stays at `one`, which the others do not hear. */
+/** Builds a cluster with a client attached to `one`, and then partitions `one` from the other replicas. */
 async function cutOff() {
   const cluster = new FakeCluster();
   const [one, two, three] = [
@@ -48,7 +48,7 @@ function recordAt({ replica }: ControlPlane) {
   return record;
 }
 
-test("a live client whose registration was adopted attaches again, and its owner has it back", async () => {
+test("a live client whose registration was adopted is asked to reattach, and its replica regains ownership", async () => {
   const { cluster, one, two, three, session, notices, heal } = await cutOff();
   const { registry } = two.replica;
   registry.adopt(recordAt(two), registry.unowned.group, cluster.clock.nowMs());
@@ -64,7 +64,7 @@ test("a live client whose registration was adopted attaches again, and its owner
   expect(notices).toEqual(["reattach"]);
 });
 
-test("a registration that expired elsewhere stays, if its owner hears the client", async () => {
+test("a registration that another replica expired survives if its owner is still in contact with the client", async () => {
   const { cluster, one, two, three, notices, heal } = await cutOff();
   two.replica.registry.remove(recordAt(two), "expired", cluster.clock.wallMs());
   two.replica.publish();
@@ -73,7 +73,7 @@ test("a registration that expired elsewhere stays, if its owner hears the client
   expect(views(one, two, three)).toEqual(new Set(["1+1@one"]));
 });
 
-test("a replica that hears the owner never serves another one's guess", async () => {
+test("a replica in contact with an instance's owner ignores another replica's provisional state", async () => {
   const { cluster, one, two, three } = await cutOff();
   cluster.network.calm();
   cluster.network.partition(["one"], ["two"]);
@@ -86,7 +86,7 @@ test("a replica that hears the owner never serves another one's guess", async ()
   expect(views(one, three)).toEqual(new Set(["1+0@one"]));
 });
 
-test("a silent client whose registration expired elsewhere attaches again", async () => {
+test("a silent client whose registration another replica expired is asked to reattach", async () => {
   const { cluster, one, two, three, session, notices, heal } = await cutOff();
   await cluster.pass(16_000, 100);
   const { registry } = two.replica;
@@ -101,7 +101,7 @@ test("a silent client whose registration expired elsewhere attaches again", asyn
   expect(views(one, two, three)).toEqual(new Set(["2+0@one"]));
 });
 
-test("a client that went elsewhere by itself is not asked to attach again", async () => {
+test("a client that has already moved to another replica is not asked to reattach", async () => {
   const { cluster, one, two, three, notices, heal } = await cutOff();
   two.replica.register(anInput({ id: "a", generation: 2 }));
   await cluster.pass(100);
@@ -110,7 +110,7 @@ test("a client that went elsewhere by itself is not asked to attach again", asyn
   expect(views(one, two, three)).toEqual(new Set(["2+0@two"]));
 });
 
-test("the last changes of a dead replica spread from those that received them", async () => {
+test("a dead replica's last changes are propagated by the replicas that received them", async () => {
   const { cluster, one, two, three, notices, heal } = await cutOff();
   await three.replica.deregister(aLease("a"));
   await cluster.pass(100);
@@ -121,7 +121,7 @@ test("the last changes of a dead replica spread from those that received them", 
   expect(notices).toEqual(["evicted"]);
 });
 
-test("what a replica ended just before it lost everything is not kept by one that missed it", async () => {
+test("a deregistration just before a replica loses its state still reaches the peer that missed it", async () => {
   const { cluster, one, two, three } = await cutOff();
   cluster.network.calm();
   await cluster.pass(2_000);
@@ -135,7 +135,7 @@ test("what a replica ended just before it lost everything is not kept by one tha
   expect(views(again, two, three)).toEqual(new Set(["gone"]));
 });
 
-test("an earlier attachment that only a new life remembers has no owner", async () => {
+test("an outdated attachment that only a restarted replica remembers is treated as ownerless and removed", async () => {
   const cluster = new FakeCluster();
   const one = cluster.replica("one");
   const two = cluster.replica("two");
@@ -152,7 +152,7 @@ test("an earlier attachment that only a new life remembers has no owner", async 
   await cluster.pass(1_000);
   expect(views(two)).toEqual(new Set(["3+0@one"]));
   cluster.network.kill("one");
-  // As from an old disk: it does not know that this attachment ended, nor of the next one.
+  // Simulates a restart from an old disk: the replica knows neither the end of this attachment nor its successor.
   const again = cluster.replica("one", "again");
   register(again, 2);
   cluster.refused.add("10.0.0.1:8081");
@@ -171,12 +171,12 @@ const GOODBYES: readonly [string, Goodbye][] = [
 ];
 
 test.each(GOODBYES)(
-  "a goodbye %s to a replica that never heard of the registration ends it everywhere",
+  "a deregistration %s at a replica that never saw the registration removes it everywhere",
   async (_, goodbye) => {
     const cluster = new FakeCluster();
     const [one, two] = [cluster.replica("one"), cluster.replica("two")];
     await cluster.pass(3_000);
-    // One id is free there, and the other one's former process holds it.
+    // On `two`, the id `a` is unused and the id `b` is held by an earlier process.
     two.replica.register(anInput({ id: "b", registrationId: "rb1" as never }));
     await cluster.pass(100);
     cluster.network.partition(["one"], ["two"]);

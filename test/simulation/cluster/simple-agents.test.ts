@@ -66,7 +66,7 @@ async function settledPair() {
   return { cluster, one, two };
 }
 
-test("a lagging replica refuses the cursor, waits for the agent in drains, and accepts it after catching up", async () => {
+test("a lagging replica rejects an agent's cursor but counts the agent for drains, and accepts it after catching up", async () => {
   const { cluster, one, two } = await settledPair();
   const first = simpleAgent(one);
   cluster.network.partition(["one"], ["two"]);
@@ -92,7 +92,7 @@ test("a lagging replica refuses the cursor, waits for the agent in drains, and a
   expect(moved).toMatchObject({ lists: ["b"], error: "" });
 });
 
-test("changes that never arrive count as lost after 30 s", async () => {
+test("a replica accepts a cursor after waiting 30 s for changes that never arrive", async () => {
   const { cluster, one } = await settledPair();
   const lost = simpleAgent(one).cursor.map((position) => ({ ...position, sequence: 99 }));
   const early = simpleAgent(one, lost);
@@ -115,7 +115,7 @@ test("the majority accepts a cursor of a replica that has been silent for 30 s",
   expect(moved.lists).toEqual(["ab"]);
 });
 
-test("a drain waits for the list's confirmation and for busy requests", async () => {
+test("a drain waits until a simple agent acknowledges the endpoint list and finishes its in-flight requests", async () => {
   const { cluster, one } = await settledPair();
   const agent = simpleAgent(one);
   const pending = async (id: string) => {
@@ -136,7 +136,7 @@ test("a drain waits for the list's confirmation and for busy requests", async ()
   expect(await pending("b")).toEqual(["last-endpoint"]);
 });
 
-test("a filter applies before the choice of endpoints", async () => {
+test("a simple agent's endpoint list is filtered by metadata", async () => {
   const { one } = await settledPair();
   expect(simpleAgent(one, undefined, new Map([["zone", "x"]])).lists).toEqual(["b"]);
 });
