@@ -13,7 +13,6 @@ import { StreamOrder } from "./stream-order.ts";
 /** The value to which an older agent decodes an address of an unknown kind. */
 const NO_ADDRESS = { kind: "ip", value: "" } as const;
 
-/** The parts of a simulated agent that `AgentCheck` reads. */
 interface CheckedAgent {
   readonly name: string;
   readonly isOld: boolean;

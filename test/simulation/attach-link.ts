@@ -27,7 +27,6 @@ import type { Connection, ServerEnd } from "./connection.ts";
 import type { Network } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** Notifies the simulation of events at the server side of Attach sessions. */
 export interface AttachObserver {
   /** Called for each message of a session. Any message shows that the session's instances are alive. */
   heard(end: AttachServerEnd): void;
@@ -161,7 +160,6 @@ function inputOf({ defaults, leaseToken, ...sent }: Registration): RegisterInput
   return { instance, defaults, firstRegisteredHlc: token.firstRegisteredHlc };
 }
 
-/** Returns an `AttachSource` that opens sessions over the simulated network. */
 export function simAttachSource(
   network: Network,
   process: SimProcess,

@@ -25,7 +25,6 @@ async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Pr
   return proxy;
 }
 
-/** Starts a WebSocket echo server, and returns its port. */
 async function echoServer(): Promise<number> {
   const { server, port, stop } = await startServer((_request, response) => response.end("plain"));
   const sockets = new WebSocketServer({ server });

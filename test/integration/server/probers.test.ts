@@ -54,7 +54,6 @@ function silentServer(): Server {
   return createTcpServer((socket) => socket.resume());
 }
 
-/** Returns a port that was just released, so nothing listens on it. */
 async function closedPort(): Promise<number> {
   const server = createTcpServer();
   await new Promise<void>((resolve) => server.listen(0, host, resolve));
@@ -69,7 +68,6 @@ function never(): AbortSignal {
 
 type AskPort = (port: number, timeoutMs: number, signal: AbortSignal) => Promise<ProbeResult>;
 
-/** A function per prober kind that probes a local port. */
 const askPort: Readonly<Record<string, AskPort>> = {
   http: (port, timeoutMs, signal) =>
     httpProber.probe({ kind: "http", host, port, path: "/healthz" }, timeoutMs, signal),

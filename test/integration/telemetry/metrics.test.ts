@@ -82,7 +82,6 @@ function register(request: RegisterRequest): Promise<ServiceError | null> {
   });
 }
 
-/** Makes a raw gRPC call to `path`, which need not exist. */
 function callPath(path: string): Promise<ServiceError | null> {
   const raw = connectForTest(Client, server.grpcAddress);
   const bytes = (buffer: Buffer) => buffer;

@@ -11,7 +11,6 @@ import {
 } from "../../../src/data-plane/upstream/upstream-service.ts";
 import type { SimHost } from "./sim-host.ts";
 
-/** Reports the end of a request to the client's balancer. */
 export type End = (
   outcome: AttemptOutcome,
   report: LoadReport | undefined,

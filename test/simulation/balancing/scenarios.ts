@@ -4,7 +4,6 @@ import type { Random } from "../../../src/core/model/random.ts";
 /** The most attractive load report that an endpoint can send. */
 export const ALWAYS_IDLE: LoadReport = { inFlight: 0, idleMs: 1, errorRate: 0 };
 
-/** The parameters of a load balancing simulation: clients, servers and faults. */
 export interface Scenario {
   readonly clients: number;
   readonly servers: number;
@@ -18,7 +17,6 @@ export interface Scenario {
   readonly speedOf: (server: number) => number;
   /** If set, draws a new speed for each server every two seconds on average. */
   readonly speedNow?: (random: Random) => number;
-  /** Mean speed of the servers in the long run. */
   readonly meanSpeed: number;
   /**
    * A fault of server 0 during the measurement: it fails all or 30 % of requests within 1 ms, never responds, or sends

@@ -8,7 +8,6 @@ interface Work {
   isCancelled: boolean;
 }
 
-/** A model of a server's CPU. */
 export interface Cores {
   /** The relative speed, where 1 is normal. */
   speed: number;
@@ -19,7 +18,6 @@ export interface Cores {
   run(demandMs: number, done: () => void): () => void;
 }
 
-/** A server's cores, shared equally among all running requests. */
 export class SharedCores implements Cores {
   readonly #timeline: Timeline;
   readonly #count: number;
