@@ -4,7 +4,7 @@ import { LeaseGroup } from "../../../src/core/registry/lease.ts";
 import { InstanceRecord, ServiceEntry } from "../../../src/core/registry/record.ts";
 import { aProcess } from "./registry.ts";
 
-/** Time of the first registration in all of these records. */
+/** The first-registration time of every record that `aRecord` builds. */
 export const FIRST_REGISTERED_HLC = 1_700_000_000_000 * 1024 + 5;
 
 /** A registry's record of an instance of `default/orders`. */

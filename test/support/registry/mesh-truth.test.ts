@@ -19,8 +19,8 @@ function live(truth: MeshTruth, registrationId: string): void {
   truth.live(registrationId);
 }
 
-describe("a registration", () => {
-  test("may be listed while it starts, and must be once it is confirmed", () => {
+describe("a registration in MeshTruth", () => {
+  test("a registration may be listed while it starts, and must be listed once it is confirmed", () => {
     const { truth } = aTruth();
     truth.starting(one("r1"));
     expect([truth.judge(KEY, undefined), truth.judge(KEY, "r1")]).toEqual(["right", "right"]);
@@ -29,7 +29,7 @@ describe("a registration", () => {
     expect(truth.judge(KEY, "r0")).toBe("zombie");
   });
 
-  test("may be listed while it leaves, and must not be once that is confirmed", () => {
+  test("a registration may be listed while it leaves, but not after its removal is confirmed", () => {
     const { truth } = aTruth();
     live(truth, "r1");
     truth.leaving("r1");
@@ -40,7 +40,7 @@ describe("a registration", () => {
     expect(truth.unconfirmed()).toEqual([]);
   });
 
-  test("ends its predecessor when it is confirmed", () => {
+  test("a confirmed registration supersedes its predecessor", () => {
     const { truth } = aTruth();
     live(truth, "r1");
     truth.starting(one("r2"));
@@ -56,7 +56,7 @@ describe("a registration", () => {
     expect(truth.liveOf("orders")).toMatchObject([{ registrationId: "r2" }]);
   });
 
-  test("stays leaving when its confirmation arrives late", () => {
+  test("a leaving registration stays leaving when its confirmation arrives late", () => {
     const { truth } = aTruth();
     truth.starting(one("r1"));
     truth.leaving("r1");
@@ -64,7 +64,7 @@ describe("a registration", () => {
     expect(truth.phaseOf("r1")).toBe("leaving");
   });
 
-  test("counts as recent for the given time", () => {
+  test("a registration counts as recent for the given time after a change", () => {
     const { truth, wait } = aTruth();
     live(truth, "r1");
     wait(999);
@@ -76,7 +76,7 @@ describe("a registration", () => {
   });
 });
 
-describe("a watcher's list", () => {
+describe("WatcherCheck", () => {
   function watching() {
     const { truth } = aTruth();
     const check = new WatcherCheck(truth);
@@ -89,7 +89,7 @@ describe("a watcher's list", () => {
     return { truth, check, see, counts };
   }
 
-  test("a removal with a cause is correct, and one without a cause is a shrink", () => {
+  test("WatcherCheck counts the removal of a live registration as an error, but not that of a leaving one", () => {
     const { truth, see, counts, check } = watching();
     see("removed", "r1");
     expect(counts()).toEqual([1, 0]);
@@ -100,7 +100,7 @@ describe("a watcher's list", () => {
     expect(counts()).toEqual([1, 0]);
   });
 
-  test("a leaving registration that was removed and returns is resurrected", () => {
+  test("WatcherCheck counts a removed, leaving registration that reappears as resurrected", () => {
     const { truth, see, counts } = watching();
     truth.leaving("r1");
     see("removed", "r1");
@@ -108,7 +108,7 @@ describe("a watcher's list", () => {
     expect(counts()).toEqual([0, 1]);
   });
 
-  test("an expired registration may return until its end is reported", () => {
+  test("WatcherCheck allows an expired registration to reappear until its removal is reported", () => {
     const { truth, check, see, counts } = watching();
     truth.leaving("r1");
     check.saw("w", [{ kind: "removed", isDraining: false, isExpired: true, ...one("r1") }]);
@@ -121,7 +121,7 @@ describe("a watcher's list", () => {
     expect(counts()).toEqual([0, 1]);
   });
 
-  test("a predecessor that returns is resurrected, and its successor lost", () => {
+  test("WatcherCheck counts a returning predecessor as resurrected, and its successor as wrongly removed", () => {
     const { truth, check, counts, see } = watching();
     live(truth, "r2");
     const swap = (from: string, to: string): void => {
@@ -139,7 +139,7 @@ describe("a watcher's list", () => {
     expect(counts()).toEqual([1, 1]);
   });
 
-  test("a forgotten drain is a resurrection", () => {
+  test("WatcherCheck counts an endpoint that stops draining as resurrected", () => {
     const { see, counts } = watching();
     see("changed", "r1", true);
     see("changed", "r1", true);
@@ -148,7 +148,7 @@ describe("a watcher's list", () => {
     expect(counts()).toEqual([0, 1]);
   });
 
-  test("names differences from the truth, except recent changes", () => {
+  test("WatcherCheck lists differences from the ground truth, except for recent changes", () => {
     const { truth, check, see } = watching();
     expect(check.mismatches(0)).toEqual([]);
     live(truth, "r2");

@@ -1,10 +1,9 @@
 /**
  * The true state of a registration, as its client knows it and independent of any server.
- *
- * - `starting`: its registration was sent; watchers may list it.
- * - `live`: a server confirmed it; all watchers must list it soon, and none may lose it.
- * - `leaving`: its end was requested, or another process claims its id; watchers may list it or not.
- * - `gone`: its end or its successor was confirmed; soon no watcher may list it.
+ * - `starting`: the registration was sent; watchers may list it.
+ * - `live`: a server confirmed it; all watchers must list it soon, and none may drop it.
+ * - `leaving`: its removal was requested, or another process claims its id; watchers may list it or not.
+ * - `gone`: its removal or its successor was confirmed; all watchers must drop it soon.
  */
 export type Phase = "starting" | "live" | "leaving" | "gone";
 
@@ -29,7 +28,7 @@ interface Claim {
 /** A watcher's view of one instance compared with the truth. */
 export type Verdict = "right" | "lost" | "zombie";
 
-/** The model of all registrations, with which every list in the mesh is compared. */
+/** The ground truth about all registrations, against which every endpoint list in the mesh is checked. */
 export class MeshTruth {
   readonly #nowMs: () => number;
   readonly #known = new Map<string, Known>();
@@ -55,7 +54,7 @@ export class MeshTruth {
     this.touched(registration);
   }
 
-  /** A server confirmed the registration. @returns the registrations that it superseded. */
+  /** Records that a server confirmed the registration. @returns the registrations that it superseded */
   live(registrationId: string): TrueRegistration[] {
     const known = this.#known.get(registrationId);
     // A registration whose end was requested before its confirmation stays `leaving`.
@@ -69,7 +68,7 @@ export class MeshTruth {
     return superseded;
   }
 
-  /** Call before its end is requested. */
+  /** Call before requesting the registration's removal. */
   leaving(registrationId: string): void {
     const known = this.#known.get(registrationId);
     if (known === undefined || known.phase === "gone") return;
@@ -77,7 +76,7 @@ export class MeshTruth {
     this.touched(known);
   }
 
-  /** A server confirmed the end of the registration. */
+  /** Records that a server confirmed the registration's removal. */
   gone(registrationId: string): void {
     const known = this.#known.get(registrationId);
     if (known === undefined) return;
@@ -87,7 +86,7 @@ export class MeshTruth {
     this.touched(known);
   }
 
-  /** Call before anything else about it changes, such as its health or a drain. */
+  /** Call before any other change to the instance, such as a health change or a drain. */
   touched(registration: Pick<TrueRegistration, "service" | "id">): void {
     const claim = this.#claims.get(keyOf(registration));
     if (claim !== undefined) claim.changedAtMs = this.#nowMs();
@@ -103,7 +102,7 @@ export class MeshTruth {
     return claim !== undefined && this.#nowMs() - claim.changedAtMs < withinMs;
   }
 
-  /** `SERVICE/ID` of all instances that were live once and may be listed. */
+  /** Returns the `SERVICE/ID` key of every instance of the service that has ever started to register. */
   keysOf(service: string): ReadonlySet<string> {
     return this.#keysOfService.get(service) ?? new Set();
   }
@@ -119,7 +118,7 @@ export class MeshTruth {
     );
   }
 
-  /** Registrations whose end was never confirmed. They vanish with their lease or with their successor. */
+  /** Returns the registrations whose removal is unconfirmed. They disappear when they expire or are superseded. */
   unconfirmed(): TrueRegistration[] {
     return [...this.#claims.values()].flatMap(({ holders }) =>
       holders.filter(({ phase }) => phase === "leaving"),

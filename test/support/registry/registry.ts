@@ -9,7 +9,7 @@ import { aLease, anInstance } from "./builders.ts";
 
 const nothing = (): void => undefined;
 
-/** The registry of replica `us`. */
+/** Creates a registry whose own replica id is `us`. */
 export function aRegistry(
   listener: Partial<RegistryListener> = {},
   options: Partial<RegistryOptions> = {},
@@ -27,7 +27,7 @@ export function aRegistry(
   );
 }
 
-/** A process of an instance, as its owner, by default the replica `them`, tells of it. */
+/** Builds the replicated state of an instance's process. The owner defaults to the replica id `them`. */
 export function aProcess(
   of: Parameters<typeof anInstance>[0] = {},
   more: Partial<ProcessState> & {
@@ -60,7 +60,7 @@ export function aProcess(
   };
 }
 
-/** Merges what another replica knows of an instance of `default/orders`. @returns its record */
+/** Merges another replica's state for an instance of `default/orders`. @returns the instance's record */
 export function merged(registry: Registry, ...state: readonly ProcessState[]): InstanceRecord {
   const { id = "a" } = state[0]?.attachment?.instance ?? {};
   const lease = aLease(id);

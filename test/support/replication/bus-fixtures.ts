@@ -9,10 +9,10 @@ import { waitUntil } from "../harness/wait-until.ts";
 import { findNatsServer, NatsServerProcess } from "../nats/nats-server.ts";
 import { FakeBusNetwork } from "./fake-bus-network.ts";
 
-/** Generous for a restart on a busy machine; it only ends a wait that would never succeed. */
+/** The timeout for bus conditions. It only catches hangs, and allows for a restart on a busy machine. */
 export const LIMIT_MS = 20_000;
 
-/** Buses on one network, for tests that run with the fake and the real one. */
+/** A network of buses, for tests that run against both the fake bus and NATS. */
 export interface BusFixture {
   join(name: string): Bus;
   until(what: string, check: () => boolean): Promise<void>;
@@ -68,7 +68,7 @@ function fakeFixture(): Promise<BusFixture> {
   });
 }
 
-/** Every kind of bus, and whether this machine has what it needs. */
+/** One fixture per bus implementation. `isHere` tells whether it can run on this machine. */
 export const BUS_FIXTURES = [
   { name: "a fake network", start: fakeFixture, isHere: true },
   { name: "NATS", start: natsFixture, isHere: findNatsServer() !== undefined },

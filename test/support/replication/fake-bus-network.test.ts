@@ -34,7 +34,7 @@ function stage(seed = 1): Stage {
   return { clock, network, a, b, got, say };
 }
 
-test("equal seeds give equal deliveries, different seeds different ones", () => {
+test("the fake network's deliveries are equal for equal seeds, and differ for different seeds", () => {
   const run = (seed: number): string => {
     const { network, got, say, clock } = stage(seed);
     network.everyLink({ dropShare: 0.1, duplicateShare: 0.1, reorderShare: 0.2, delayMs: [0, 30] });
@@ -46,7 +46,7 @@ test("equal seeds give equal deliveries, different seeds different ones", () => 
   expect(run(5)).not.toBe(run(6));
 });
 
-test("jitter alone keeps the order", () => {
+test("the fake network keeps the message order despite jitter", () => {
   const { network, got, say, clock } = stage();
   network.link("a", "b").delayMs = [0, 100];
   const sent = say(500);
@@ -54,7 +54,7 @@ test("jitter alone keeps the order", () => {
   expect(got).toEqual(sent);
 });
 
-test("each fault has its effect, and is counted", () => {
+test("the fake network drops, duplicates and reorders messages, and counts each fault", () => {
   const { network, got, say, clock } = stage();
   network.link("a", "b").dropShare = 1;
   say(3);
@@ -72,7 +72,7 @@ test("each fault has its effect, and is counted", () => {
   expect(network.fired.reordered).toBeGreaterThan(20);
 });
 
-test("a cut of one direction leaves the other one open, and no node is notified", () => {
+test("a one-way cut leaves the opposite direction open, and does not disconnect the sender", () => {
   const { network, a, b, got, say, clock } = stage();
   const back: string[] = [];
   a.subscribe("y", ({ payload }) => back.push(Buffer.from(payload).toString()));
@@ -91,7 +91,7 @@ test("a cut of one direction leaves the other one open, and no node is notified"
   expect(got).toEqual(sent);
 });
 
-test("an outage loses messages under way; nodes reconnect by themselves, except disconnected ones", () => {
+test("an outage drops messages in flight, and nodes then reconnect unless they were explicitly disconnected", () => {
   const { network, a, b, got, clock, say } = stage();
   a.publish("x", Buffer.alloc(4));
   network.outage();
@@ -109,7 +109,7 @@ test("an outage loses messages under way; nodes reconnect by themselves, except 
   expect(network.fired.lostWithConnection).toBe(1);
 });
 
-test("a frozen node reads waiting messages later, or is disconnected after too long", () => {
+test("a frozen node receives queued messages after it thaws, unless it was frozen for too long", () => {
   const { network, b, got, say, clock } = stage();
   network.freeze("b");
   const sent = say(3);

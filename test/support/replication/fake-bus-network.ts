@@ -4,11 +4,11 @@ import { FakeBus, type FakeNetwork, type Packet } from "./fake-bus.ts";
 
 /** Faults of the link from one node to another. Shares are between 0 and 1. */
 export interface LinkFaults {
-  /** Messages that are lost without notice to the sender. */
+  /** The share of messages that are silently dropped. */
   dropShare: number;
-  /** Messages that arrive twice. */
+  /** The share of messages that arrive twice. */
   duplicateShare: number;
-  /** Messages that later ones overtake; all others keep their order, whatever their delays. */
+  /** The share of messages that later messages may overtake. All others keep their order despite delays. */
   reorderShare: number;
   /** Shortest and longest delay, uniformly distributed. */
   delayMs: readonly [number, number];
@@ -16,7 +16,7 @@ export interface LinkFaults {
   isCut: boolean;
 }
 
-/** A local network. */
+/** The link settings of a fault-free local network. */
 export const CALM: Readonly<LinkFaults> = {
   dropShare: 0,
   duplicateShare: 0,
@@ -34,7 +34,7 @@ const CUT_OFF_AFTER_MS = 10_000;
 interface Link extends LinkFaults {
   /** Arrival time of the last ordered message. */
   lastDueMs: number;
-  /** Ordered messages under way. Each timer delivers the first one, so rounded times cannot swap two. */
+  /** Ordered messages in flight. Each timer delivers the oldest, so that rounded times cannot swap two messages. */
   readonly inOrder: (() => void)[];
 }
 
@@ -53,7 +53,7 @@ export interface FakeBusNetworkOptions {
   readonly random: Random;
   /** The default is that of a NATS server. */
   readonly maxPayloadBytes?: number;
-  /** Shortest and longest time until a node connects, uniformly distributed, as with the adapter's first waits. */
+  /** The range of a node's uniformly distributed connect delay, like the NATS adapter's first retry delays. */
   readonly reconnectMs?: readonly [number, number];
 }
 
@@ -102,7 +102,7 @@ export class FakeBusNetwork implements FakeNetwork {
     return node;
   }
 
-  /** The faults of one direction, to be read and set. */
+  /** Returns the mutable faults of the link from one node to another. */
   link(from: string, to: string): LinkFaults {
     return this.#linkOf(from, to);
   }
@@ -126,12 +126,12 @@ export class FakeBusNetwork implements FakeNetwork {
     this.cut(other, one);
   }
 
-  /** Ends all faults of links. Disconnected and frozen nodes stay as they are. */
+  /** Clears all link faults. Disconnected and frozen nodes stay as they are. */
   calm(): void {
     this.everyLink(CALM);
   }
 
-  /** Stops the servers; messages under way are lost. */
+  /** Simulates stopping the NATS servers. Messages in flight are lost. */
   outage(): void {
     this.#isDown = true;
     for (const node of this.#nodes.values()) node.disconnected();
@@ -143,7 +143,7 @@ export class FakeBusNetwork implements FakeNetwork {
     for (const node of this.#nodes.values()) this.#connectSoon(node);
   }
 
-  /** Disconnects one node; messages under way to it are lost. */
+  /** Disconnects one node. Messages in flight to that node are lost. */
   disconnect(name: string): void {
     this.#away.add(name);
     const node = this.#nodes.get(name);
@@ -156,12 +156,12 @@ export class FakeBusNetwork implements FakeNetwork {
     if (node !== undefined) this.#connectSoon(node);
   }
 
-  /** Ends a process without a goodbye. */
+  /** Removes a node abruptly, as in a crash. */
   kill(name: string): void {
     this.#nodes.get(name)?.leave();
   }
 
-  /** Stops a process from reading. The test must hold its timers as well. */
+  /** Stops a node from reading messages. The test must pause the node's timers itself. */
   freeze(name: string): void {
     if (!this.#frozen.has(name)) {
       this.#frozen.set(name, { sinceMs: this.clock.nowMs(), waiting: [] });
@@ -169,7 +169,7 @@ export class FakeBusNetwork implements FakeNetwork {
     }
   }
 
-  /** Lets the process read waiting messages, unless the server has disconnected it meanwhile. */
+  /** Resumes a frozen node and delivers its queued messages, unless the server has disconnected it meanwhile. */
   thaw(name: string): void {
     const frozen = this.#frozen.get(name);
     const node = this.#nodes.get(name);
@@ -185,7 +185,7 @@ export class FakeBusNetwork implements FakeNetwork {
     }
   }
 
-  /** For nodes. @returns the number of nodes with a listener */
+  /** Sends a packet to all other subscribed nodes. @returns the number of those nodes */
   broadcast(from: FakeBus, packet: Packet): number {
     let count = 0;
     for (const node of this.#nodes.values()) {
@@ -196,7 +196,7 @@ export class FakeBusNetwork implements FakeNetwork {
     return count;
   }
 
-  /** For nodes: calls `arrive` when the message reaches `to`, unless a fault loses it. */
+  /** Calls `arrive` when the message reaches `to`, unless a fault drops the message. */
   send(from: FakeBus, to: FakeBus, arrive: () => void): void {
     const link = this.#linkOf(from.name, to.name);
     if (link.isCut) {
@@ -214,12 +214,12 @@ export class FakeBusNetwork implements FakeNetwork {
     }
   }
 
-  /** For nodes: the delay of one message. */
+  /** Draws the delay of one message. */
   latencyMs([from, to]: readonly [number, number] = this.#default.delayMs): number {
     return from + this.#random() * (to - from);
   }
 
-  /** For nodes: removes a closed node. */
+  /** Removes a closed node. */
   leave(node: FakeBus): void {
     if (this.#nodes.get(node.name) === node) this.#nodes.delete(node.name);
   }

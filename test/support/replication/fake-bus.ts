@@ -12,7 +12,7 @@ import type { Clock } from "../../../src/ports/clock.ts";
 
 const GONE: BusProblem = { kind: "unreachable", message: "the fake network is gone" };
 
-/** A message, and for a request the receiver of its reply. */
+/** A message on the fake bus. For a request, `reply` identifies who receives the response. */
 export interface Packet {
   readonly subject: string;
   readonly payload: Uint8Array;
@@ -25,7 +25,7 @@ export interface Packet {
 export interface FakeNetwork {
   readonly clock: Clock;
   readonly maxPayloadBytes: number;
-  /** Sends to all nodes with a listener. @returns their number */
+  /** Sends a packet to all other subscribed nodes. @returns the number of those nodes */
   broadcast(from: FakeBus, packet: Packet): number;
   /** Calls `arrive` when the message reaches `to`, unless a fault loses it. */
   send(from: FakeBus, to: FakeBus, arrive: () => void): void;
@@ -56,7 +56,7 @@ export class FakeBus implements Bus {
   #droppedCount = 0;
   #listenerErrorCount = 0;
   #lastProblem: BusProblem | undefined;
-  /** Number of the current connection; messages to earlier ones are lost. */
+  /** Identifies the current connection. Messages sent to earlier connections are lost. */
   session = 0;
 
   constructor(name: string, network: FakeNetwork) {
@@ -136,7 +136,7 @@ export class FakeBus implements Bus {
     return Promise.resolve();
   }
 
-  /** Ends without a goodbye, as in a crash. */
+  /** Leaves the network abruptly, as in a crash. */
   leave(): void {
     this.#isClosed = true;
     this.#listeners.clear();
@@ -148,12 +148,12 @@ export class FakeBus implements Bus {
     this.#network.leave(this);
   }
 
-  /** For the network: true when this node is connected and has a listener for the subject. */
+  /** Whether this node is connected and subscribed to the subject. */
   hears(subject: string): boolean {
     return this.#isConnected && this.#entriesOf(subject).length > 0;
   }
 
-  /** For the network: a packet arrived. */
+  /** Called by the network when a packet arrives. */
   receive(packet: Packet): void {
     const { subject, payload } = packet;
     const message = {
@@ -164,7 +164,7 @@ export class FakeBus implements Bus {
     for (const { listener } of this.#entriesOf(subject)) this.#guarded(() => listener(message));
   }
 
-  /** For the network. */
+  /** Called by the network when this node connects. */
   connected(): void {
     if (this.#isConnected || this.#isClosed) return;
     this.#isConnected = true;
@@ -173,7 +173,7 @@ export class FakeBus implements Bus {
     this.#tell({ kind: "connected", server: "fake://network" });
   }
 
-  /** For the network: the connection broke, and messages under way to this node are lost. */
+  /** Called by the network when the connection breaks. Messages in flight to this node are lost. */
   disconnected(): void {
     this.session++;
     if (!this.#isConnected) return;

@@ -7,18 +7,18 @@ import { FakeClock } from "../determinism/fake-clock.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
 import { FakeBusNetwork } from "./fake-bus-network.ts";
 
-/** Replicas as they ship, with their real messages, on one fake network. */
+/** Runs production replicas, with the real wire format, on a fake network. */
 export class FakeCluster {
   readonly clock = new FakeClock();
   readonly network = new FakeBusNetwork({ clock: this.clock, random: seededRandom(1) });
-  /** Where nobody listens any more, `HOST:PORT`; everywhere else somebody does. */
+  /** The `HOST:PORT` addresses that refuse probes. Probes of other addresses succeed by default. */
   readonly refused = new Set<string>();
-  /** Where no response comes from. */
+  /** The addresses whose probes get no response. */
   readonly silent = new Set<string>();
-  /** Why replicas ended. */
+  /** The reasons for which replicas were fenced. */
   readonly fenced: string[] = [];
 
-  /** @param node its place in the network, for a process that has another one's id. */
+  /** Starts a replica. @param node its network name, which must differ if two processes share a replica id */
   replica(
     replicaId: string,
     node = replicaId,
@@ -46,7 +46,7 @@ export class FakeCluster {
     });
   }
 
-  /** Lets time pass, with what requests answer in between. @param stepMs coarse steps for hours */
+  /** Advances the clock in steps, letting promises settle in between. @param stepMs increase it to simulate hours */
   async pass(ms: number, stepMs = 10): Promise<void> {
     for (let passed = 0; passed < ms; passed += stepMs) {
       this.clock.advance(stepMs);

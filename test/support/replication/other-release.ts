@@ -3,7 +3,7 @@ import { repeat } from "../../../src/timing/repeat.ts";
 import type { ReplicaPair } from "./replica-pair.ts";
 import { aHeartbeat } from "./replication.ts";
 
-/** Sends the heartbeats of a replica of another release. @returns stops it */
+/** Sends heartbeats as a replica of a different release. @returns a function that stops them */
 export function otherRelease(
   pair: ReplicaPair,
   id: string,

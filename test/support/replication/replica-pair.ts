@@ -8,7 +8,7 @@ import { FakeClock } from "../determinism/fake-clock.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
 import { FakeBusNetwork } from "./fake-bus-network.ts";
 
-/** Replicas as they ship, with their real messages, on one fake network and one clock. */
+/** Runs production replicas, with the real wire format, on a shared fake network and clock. */
 export class ReplicaPair {
   readonly clock = new FakeClock();
   readonly network = new FakeBusNetwork({ clock: this.clock, random: seededRandom(1) });
@@ -17,7 +17,7 @@ export class ReplicaPair {
     return aControlPlane(this.clock, { replicaId, cluster: this.join(replicaId) });
   }
 
-  /** What a replica needs to speak to the others. */
+  /** Adds a node to the network, and returns the cluster options for that replica. */
   join(replicaId: string): ClusterOptions {
     return {
       bus: this.network.join(replicaId),
@@ -29,7 +29,7 @@ export class ReplicaPair {
     };
   }
 
-  /** Lets time pass in steps that messages can follow. */
+  /** Advances the clock in 10 ms steps, letting messages be processed in between. */
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 10) {
       this.clock.advance(10);

@@ -30,7 +30,7 @@ interface Order {
 export interface GatewayOptions {
   readonly disk?: Disk;
   readonly directory?: string;
-  /** Of its wall clock. */
+  /** The offset of the gateway's wall clock. */
   readonly skewMs?: number;
   readonly hasEgress?: boolean;
   readonly files?: readonly string[];
@@ -49,19 +49,19 @@ export class Disk implements HostStore {
   }
 }
 
-/** Gateways, a control plane and an authority in virtual time. The authority asks every running gateway for a challenge. */
+/** Simulates gateways, a control plane and an ACME CA. Validation requires every running gateway to serve the challenge. */
 export class AcmeFixture {
   readonly clock = new FakeClock();
   readonly orders: Order[] = [];
   hosts = [SHOP];
   lifeMs = 600_000;
   isControlPlaneAway = false;
-  /** Of every call. */
+  /** While set, every call to the CA fails with this error. */
   outage: AuthorityFailure | undefined;
-  /** Of new orders. */
+  /** While set, new orders fail with this error. */
   refusal: AuthorityFailure | undefined;
   readonly misdirected = new Set<string>();
-  /** Called when the authority has issued, before the gateway knows. */
+  /** Called after the CA has issued a certificate, before the gateway receives it. */
   onIssued = ignore;
   readonly #running = new Set<CertificateManager>();
   readonly #reports = new GatewayReports({

@@ -8,13 +8,13 @@ import {
   type TokenOptions,
 } from "../../../src/apps/control-plane/identity/core/tokens.ts";
 
-/** An active root whose texts are all its name. */
+/** Builds an active root that uses `name` as its certificate, anchor and pin. */
 export const root = (name: string): Root => ({
   ...{ cert: name, anchor: name, pin: name, chain: "", cross: `${name}-cross`, succession: "" },
   ...{ isOwn: false, expiresAtMs: Infinity, state: "active", untilMs: 0 },
 });
 
-/** Its holder is `ID.k`. */
+/** Builds a replica entry with the holder `ID.k`. */
 export const replica = (id: string) => ({
   replicaId: id,
   holder: `${id}.k`,
@@ -22,7 +22,7 @@ export const replica = (id: string) => ({
   sealed: "",
 });
 
-/** A strict cluster of one replica. */
+/** The CA state of a strict cluster with one replica. */
 export const BASE: Authority = {
   ...{ id: "a", trustDomain: "weir", version: 1, trustVersion: 1, generation: 1, mode: "strict" },
   ...{ leafLifeMs: DAY_MS, longLeavesUntilMs: 0, tokens: [], revoked: [] },
@@ -30,7 +30,7 @@ export const BASE: Authority = {
   replicas: [replica("one")],
 };
 
-/** Made at time 0. */
+/** Builds a token created at time 0. */
 export function aToken(params: Partial<TokenOptions> = {}, id = "t") {
   const usual = { role: "service", names: ["shop/cart"], isBearer: false, uses: 0 };
   const made = { id, secretHash: "hash", createdBy: "admin" };

@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { calculateJwkThumbprint, decodeProtectedHeader, flattenedVerify, type JWK } from "jose";
 import { TestCa } from "./certificates.ts";
 
-/** The requests of an order, in their sequence. */
+/** The requests of an ACME order, in sequence. */
 export const ORDER_STEPS = [
   "register",
   "open",
@@ -32,7 +32,7 @@ interface Order {
   readonly token: string;
   readonly expires: string;
   status: "pending" | "ready" | "processing" | "valid" | "invalid";
-  /** The states that the next polls still show. */
+  /** The outdated statuses that the next polls return, to simulate read lag. */
   stale: Order["status"][];
   isValidating: boolean;
   chain?: string;
@@ -62,12 +62,12 @@ export function problem(status: number, type: string, headers: Record<string, st
 export class BoulderMock {
   readonly ca: TestCa;
   readonly orders: Order[] = [];
-  /** By URL. */
+  /** The registered accounts, by account URL. */
   readonly accounts = new Map<string, { readonly jwk: JWK; contact: Payload["contact"] }>();
   readonly nonces = new Set<string>();
   /** Fetches the response to a challenge. */
   fetchAnswer: (host: string, token: string) => Promise<string | undefined> = async () => undefined;
-  /** Replaces the handling of a request. */
+  /** Runs before a request is handled. If it returns a reply, the request is not handled. */
   before: (step: string) => Reply | undefined = () => undefined;
   /** Runs after a request has taken effect, and may replace its response. */
   after: (step: string, reply: Reply) => Promise<Reply> = async (_, reply) => reply;

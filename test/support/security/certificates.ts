@@ -17,7 +17,7 @@ export interface LeafOptions {
   readonly names?: string;
   /** Validity; a negative number makes an expired certificate. */
   readonly days?: number;
-  /** Default: P-256. */
+  /** Whether to use an RSA key instead of P-256. */
   readonly isRsa?: boolean;
 }
 
@@ -38,7 +38,7 @@ export class TestCa {
     ]);
   }
 
-  /** The certificate of the CA itself. */
+  /** The path of the CA's own certificate. */
   get path(): string {
     return join(this.#folder, `${this.#name}.crt`);
   }

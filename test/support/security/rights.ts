@@ -5,7 +5,10 @@ import type { Principal } from "../../../src/ports/authorizer.ts";
 import { aControlPlane, quietLog } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 
-/** A new one for each request, as ports make them. @param name `operator/a`, `anonymous`, or services like `shop/cart,shop/pay` */
+/**
+ * Builds a new principal, as listeners do for each request. @param name `operator/a`, `anonymous`, or services like
+ * `shop/cart,shop/pay`
+ */
 export function aCaller(name: string, peer = "127.0.0.1:1"): Principal {
   if (!name.includes("/")) return { name, peer };
   if (/^(operator|reader|replica)\//.test(name)) return { name: `spiffe://weir/${name}`, peer };
@@ -14,7 +17,7 @@ export function aCaller(name: string, peer = "127.0.0.1:1"): Principal {
   return { name: id, peer, holder: "token.key", services };
 }
 
-/** A replica of a cluster with identities, on a clock that is moved by hand. */
+/** Starts a replica of a cluster with identities, on a fake clock. */
 export function aSecuredPlane(mode: SecurityMode, more: Partial<ControlPlaneOptions> = {}) {
   const clock = new FakeClock();
   let trust: Trust = { trustDomain: "weir", version: 1, roots: "", mode, revoked: [] };

@@ -20,7 +20,7 @@ import { scratchFolder } from "../harness/scratch-folder.ts";
 const nothing = () => undefined;
 export const QUIET = { debug: nothing, info: nothing, warn: nothing, error: nothing } as Log;
 
-/** The API at `address`, until the test ends. */
+/** Connects to the control plane API at `address`, until the test ends. */
 export function apiAt(address: string, access: ControlPlaneAccessSettings = {}) {
   const api = connectApi(address, controlPlaneAccess(access, clock, QUIET));
   onTestFinished(() => api.close());
@@ -60,14 +60,14 @@ export async function secureCluster(
   const replica = await replicaIn(join(folder, "replica"), flags);
   const deps = { addresses: [replica.address], clock, log: QUIET };
   const operator = await loadIdentity({ ...deps, folder: operatorFolder });
-  /** On a new connection, which has the operator's present certificate. */
+  /** Opens a new API connection with the operator's current certificate. */
   const api = () => apiAt(replica.address, { member: operator });
   /** @param names `default/orders` for a service */
   const token = async (role: string, names: string[], more: Partial<CreateTokenRequest> = {}) => {
     const request = { role, names, bearer: false, uses: 0, ttlSeconds: 0, addresses: [] };
     return (await api().identity.createToken({ ...request, ...more })).token;
   };
-  /** Joins in a new folder. The identity is renewed only when the test says so. */
+  /** Joins with a token, by default in a new folder. The identity is not renewed automatically. */
   const joinWith = (text: string, at = join(folder, crypto.randomUUID())) =>
     loadIdentity({ ...deps, folder: at, join: text });
   const identityIn = (at: string, addresses = deps.addresses) =>

@@ -19,13 +19,12 @@ import { FakeClock } from "../determinism/fake-clock.ts";
 /** A control plane's gRPC port with real certificates and tokens. */
 export interface SecureServer extends RunningGrpcServer {
   readonly security: OpenListenerSecurity;
-  /** Counts of finished calls. */
   readonly finished: FinishedCalls;
   /** The caller of each permitted call, in order. */
   readonly principals: readonly Principal[];
 }
 
-/** Serves until the test ends. */
+/** Starts a `SecureServer` that runs until the test ends. */
 export async function aSecureServer(
   settings: Partial<ListenerSecuritySettings>,
 ): Promise<SecureServer> {

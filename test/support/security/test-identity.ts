@@ -8,7 +8,7 @@ import type { MeshIdentity, Svid } from "../../../src/ports/mesh-identity.ts";
 const HOUR_MS = 3_600_000;
 
 interface LeafOptions {
-  /** Negative for an expired one. Default: an hour. */
+  /** The certificate's remaining lifetime; negative for an expired certificate. Default: an hour. */
   lifeMs?: number;
   holder?: string;
   hosts?: string[];

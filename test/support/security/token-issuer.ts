@@ -34,7 +34,7 @@ export async function aKeyServer(keys: object[]) {
   const { port } = server.address() as AddressInfo;
   return Object.assign(state, {
     port,
-    /** The filter that takes its tokens. */
+    /** The JWT filter configuration that accepts tokens signed with these keys. */
     jwt: { issuer: ISSUER, audiences: [AUDIENCE], jwksUri: `http://127.0.0.1:${port}/jwks.json` },
     stop: (): undefined => void server.close().closeAllConnections(),
   });

@@ -2,7 +2,10 @@ import { connect, createServer, type Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 
-/** A busy machine relays only about 2 KiB/s in single bytes. That is less than the digests of replicas, which then fall behind for good. */
+/**
+ * How many bytes at each end of a read are relayed singly. Relaying all bytes singly reaches only about 2 KiB/s on a
+ * busy machine, too slow for replicas' digests, so replicas would never catch up.
+ */
 const SINGLE_BYTES = { first: 256, last: 16 };
 
 /**

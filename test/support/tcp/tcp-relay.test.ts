@@ -26,7 +26,7 @@ async function dial(port: number): Promise<{ socket: Socket; heard: () => string
   return { socket, heard: () => text };
 }
 
-test("forwards both ways, holds everything while cut, and delivers it late", async () => {
+test("TcpRelay forwards in both directions, holds data while cut, and delivers it after healing", async () => {
   const relay = await TcpRelay.start(await startEcho());
   onTestFinished(() => relay.stop());
   const before = await dial(relay.port);
@@ -36,7 +36,7 @@ test("forwards both ways, holds everything while cut, and delivers it late", asy
   before.socket.write("b");
   const during = await dial(relay.port);
   during.socket.write("c");
-  // Once a relay that is not cut has answered, the cut one would have answered as well.
+  // Use an uncut relay as a control: once it has responded, the cut relay has had enough time to respond.
   const beside = await TcpRelay.start(await startEcho());
   onTestFinished(() => beside.stop());
   const other = await dial(beside.port);
@@ -48,7 +48,7 @@ test("forwards both ways, holds everything while cut, and delivers it late", asy
   await waitUntil("late answers", () => during.heard() === "C");
 });
 
-test("when one side ends, so does the other", async () => {
+test("TcpRelay closes one side of a connection when the other side ends", async () => {
   const relay = await TcpRelay.start(await startEcho());
   onTestFinished(() => relay.stop());
   const { socket } = await dial(relay.port);

@@ -5,9 +5,8 @@ import { onTestFinished } from "vitest";
 export interface TcpService {
   readonly server: Server;
   readonly port: number;
-  /** Open connections. */
   readonly sockets: ReadonlySet<Socket>;
-  /** Connections since the start. */
+  /** The total number of accepted connections. */
   readonly acceptedCount: number;
 }
 
@@ -36,7 +35,7 @@ export function echo(socket: Socket): void {
   socket.pipe(socket);
 }
 
-/** All data until the other side ends. Rejects when the connection breaks. */
+/** Resolves with all data received until the peer ends the stream. Rejects if the connection breaks. */
 export function allOf(socket: Socket): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const pieces: Buffer[] = [];
@@ -47,7 +46,7 @@ export function allOf(socket: Socket): Promise<Buffer> {
   });
 }
 
-/** Resolves once this text was received. */
+/** Resolves with the received text once it contains `wanted`. */
 export function textOf(socket: Socket, wanted: string): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = "";

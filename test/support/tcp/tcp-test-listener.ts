@@ -7,13 +7,12 @@ import type { TestProxy } from "../proxy/proxy.ts";
 export interface TestListener {
   readonly port: number;
   readonly listener: TcpListener;
-  /** Logged warnings. */
   readonly warnings: readonly object[];
   /** Opens a client's connection, whose errors are ignored. */
   open(): Socket;
 }
 
-/** Stays open until the test ends. */
+/** Opens a TCP listener for `orders` on the proxy, until the test ends. */
 export async function openListener(
   { path, pools }: TestProxy,
   settings: Partial<TcpListenerSpec> = {},

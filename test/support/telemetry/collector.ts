@@ -1,6 +1,6 @@
 import { aServer } from "../mesh/mesh.ts";
 
-/** A span as OTLP names it, with its attributes as a record. */
+/** A span with OTLP's field names, and its attributes as a record. */
 export interface ReceivedSpan {
   readonly traceId: string;
   readonly spanId: string;
@@ -10,7 +10,7 @@ export interface ReceivedSpan {
   readonly kind: number;
   readonly status: { readonly code?: number };
   readonly attributes: Readonly<Record<string, string | number>>;
-  /** Of its resource. */
+  /** The `service.name` attribute of the span's resource. */
   readonly serviceName: string;
 }
 
@@ -27,7 +27,7 @@ function recordOf(fields: Fields): Record<string, string | number> {
   return Object.fromEntries(pairs);
 }
 
-/** A server that takes spans as a collector of OpenTelemetry does, OTLP in JSON. */
+/** Starts a fake OpenTelemetry collector that accepts spans as OTLP JSON. */
 export async function aCollector(): Promise<{ url: string; spans: readonly ReceivedSpan[] }> {
   const spans: ReceivedSpan[] = [];
   const { port } = await aServer(async (request, response) => {

@@ -1,4 +1,4 @@
-/** The metrics as the sources declare them. A running mesh would show some only in rare states. */
+/** A metric parsed from the source code, because a running mesh exposes some metrics only in rare states. */
 import { globSync, readFileSync } from "node:fs";
 import ts from "typescript";
 import { repositoryFile } from "../docs/text-fences.ts";
@@ -20,7 +20,7 @@ function below(node: ts.Node): ts.Node[] {
   return all;
 }
 
-/** The declaration of that name which is nearest to `use`. */
+/** Finds the declaration of an identifier in the nearest enclosing scope. */
 function declarationOf(use: ts.Identifier): ts.Node | undefined {
   for (let scope = use.parent; scope !== undefined; scope = scope.parent) {
     if (!ts.isBlock(scope) && !ts.isSourceFile(scope)) continue;
@@ -35,7 +35,7 @@ function declarationOf(use: ts.Identifier): ts.Node | undefined {
   return undefined;
 }
 
-/** `start`, and the functions and constants of its file that it uses, directly or not, with what is pushed to them. */
+/** Returns the `start` nodes, the declarations in their file that they use transitively, and `push` calls on those. */
 function reachedFrom(start: readonly ts.Node[]): Set<ts.Node> {
   const nodes = new Set(start.flatMap(below));
   for (const node of nodes) {
@@ -93,7 +93,7 @@ function metricsIn(path: string, prefix = ""): DeclaredMetric[] {
   return [...shared, ...nodes.flatMap((node) => metricsAt(node, prefix))];
 }
 
-/** @param folder of a program */
+/** @param folder the source folder of a program */
 export function declaredMetrics(folder: string): DeclaredMetric[] {
   const own = globSync(`${folder}/**/*.ts`, {
     cwd: repositoryFile("."),

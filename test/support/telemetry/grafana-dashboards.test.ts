@@ -8,12 +8,12 @@ import { dashboardsIn, type Variable } from "./grafana-dashboards.ts";
 
 const DATASOURCE = "$datasource";
 
-/** Those that the dashboards use, of the many that Grafana knows. */
+/** The Grafana units that the dashboards use. */
 const UNITS = ["short", "s", "bytes", "reqps", "ops", "percentunit", "bool_yes_no"];
 
 const METRIC = /\b(?:weir|nodejs|process)_\w+/g;
 
-test("the files are what scripts/grafana-dashboards.mjs writes", () => {
+test("the committed Grafana dashboards match the output of scripts/grafana-dashboards.mjs", () => {
   const folder = scratchFolder();
   execFileSync(process.execPath, [repositoryFile("scripts/grafana-dashboards.mjs"), folder]);
   expect(dashboardsIn()).toEqual(dashboardsIn(folder));
@@ -30,7 +30,7 @@ test.each([
   ["Leaders", 1, "green"],
   ["Leaders", 2, "red"],
   ["CA ends in", 30 * 86_400, "red"],
-])("the figure %s at %d is %s", (name, figure, colour) => {
+])("the stat panel %s shows the value %d in the colour %s", (name, figure, colour) => {
   const panel = dashboardsIn()
     .flatMap(({ panels }) => panels)
     .find(({ type, title }) => type === "stat" && title === name);
@@ -38,16 +38,16 @@ test.each([
   expect(steps.findLast(({ value }) => figure >= (value ?? figure))?.color).toBe(colour);
 });
 
-describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels }) => {
+describe.each(dashboardsIn())("the Grafana dashboard $title", ({ id, uid, editable, templating, panels }) => {
   const variable = (name: string): Variable | undefined =>
     templating.list.find((one) => one.name === name);
 
-  test("can be imported, and is not edited in place", () => {
+  test("the dashboard can be imported, and is not editable", () => {
     expect({ id, editable }).toEqual({ id: null, editable: false });
     expect(uid).toMatch(/^[a-z-]{8,40}$/);
   });
 
-  test("lets the user choose the data source, the jobs and the instances", () => {
+  test("the dashboard lets the user choose the data source, the jobs and the instances", () => {
     const sources = templating.list.filter(({ type }) => type === "datasource");
     expect(sources).toMatchObject([
       { name: "datasource", label: "Data source", query: "prometheus" },
@@ -62,7 +62,7 @@ describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels
     }
   });
 
-  test.each(panels)("$title: title, description, unit and data source", (panel) => {
+  test.each(panels)("the panel $title has a title, a description, a unit and a data source", (panel) => {
     expect(panel.title).not.toBe("");
     expect(panel.description).not.toBe("");
     expect(UNITS).toContain(panel.fieldConfig.defaults.unit);
@@ -73,7 +73,7 @@ describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels
   });
 
   test.each(panels.flatMap(({ title, targets }) => targets.map(({ expr }) => ({ title, expr }))))(
-    "$title: $expr",
+    "the panel $title filters every metric and applies rate() to counters in $expr",
     ({ expr }) => {
       const metrics = expr.match(METRIC) ?? [];
       const filtered = expr.match(
@@ -87,14 +87,14 @@ describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels
     },
   );
 
-  test("every figure has colours of its own, and shows the present", () => {
+  test("every stat panel has its own threshold colours, and uses an instant query", () => {
     for (const { title, fieldConfig, targets } of panels.filter(({ type }) => type === "stat")) {
       expect(fieldConfig.defaults.thresholds?.steps[0]?.value, title).toBeNull();
       expect(targets, title).toMatchObject([{ instant: true }]);
     }
   });
 
-  test("no panel covers another", () => {
+  test("the dashboard's panels do not overlap", () => {
     const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
       Array.from({ length: w * h }, (_, i) => `${x + (i % w)} ${y + Math.floor(i / w)}`),
     );

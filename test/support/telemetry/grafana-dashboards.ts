@@ -51,13 +51,13 @@ export interface Dashboard {
   readonly panels: readonly Panel[];
 }
 
-/** @param folder in the repository, or an absolute one. */
+/** Reads the Grafana dashboards in a folder. */
 export function dashboardsIn(folder = repositoryFile("packaging/grafana")): Dashboard[] {
   const files = readdirSync(folder).filter((name) => name.endsWith(".json"));
   return files.map((name) => JSON.parse(readFileSync(join(folder, name), "utf8")));
 }
 
-/** As Grafana fills it in for `default/orders`, when everything else is selected. */
+/** Substitutes Grafana's variables in a query: the service is `default/orders`, and other filters match everything. */
 export function filledIn(expression: string, interval = "6s"): string {
   return expression
     .replaceAll(/\$(?:job|instance)\b/g, ".+")

@@ -17,7 +17,10 @@ export function aTappedRequest(more: Partial<TappedRequest> = {}): TappedRequest
   };
 }
 
-/** One second of `default/orders`, with one request in flight. @param attempts by endpoint; all succeed at once */
+/**
+ * Builds one second of counters for `default/orders`, with one request in flight. @param attempts the count per
+ * endpoint; all succeed instantly
+ */
 export function aTappedService(attempts: Readonly<Record<string, number>>): ServiceCounters {
   const counters = (count: number): AttemptCounters => ({
     ...{ inFlight: 0, begun: count, succeeded: count, failed: 0 },
