@@ -1,7 +1,7 @@
 /** The balancing laws in more generated fleets than the tests have time for; see README.md. */
 import {
+  type BalancingLaw,
   errorsAreNotRewarded,
-  type Law,
   noWorseThanRoundRobin,
   oneSampleStarvesNothing,
   recoveredInstanceReturns,
@@ -9,7 +9,7 @@ import {
 } from "../../test/simulation/balancing/laws.ts";
 import type { BenchResult } from "../result.ts";
 
-const LAWS: Readonly<Record<string, Law>> = {
+const LAWS: Readonly<Record<string, BalancingLaw>> = {
   shares: sharesFollowWeights,
   errors_not_rewarded: errorsAreNotRewarded,
   one_sample: oneSampleStarvesNothing,

@@ -1,7 +1,7 @@
 /** Ten HTTP servers with a few slots each, two of them slow. Sends their ports when they listen. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { reportLoadOf } from "../../src/apps/library/io/http/report-load.ts";
+import { enableHttpLoadReports } from "../../src/apps/library/io/http/report-load.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { DEMAND } from "./real-protocol.ts";
 
@@ -31,7 +31,7 @@ async function listen(slowness: number): Promise<number> {
     });
     next();
   });
-  reportLoadOf(server, systemClock);
+  enableHttpLoadReports(server, systemClock);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return (server.address() as AddressInfo).port;
 }

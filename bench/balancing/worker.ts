@@ -1,6 +1,6 @@
 /** Simulates one cell for each message. */
-import { type SimPolicy, simulate } from "../../test/simulation/balancing/fleet.ts";
-import type { Figures } from "../../test/simulation/balancing/latencies.ts";
+import { type SimPolicy, simulateBalancing } from "../../test/simulation/balancing/fleet.ts";
+import type { BalancingResults } from "../../test/simulation/balancing/latencies.ts";
 import { SCENARIOS } from "../../test/simulation/balancing/scenarios.ts";
 
 export interface CellOrder {
@@ -10,7 +10,7 @@ export interface CellOrder {
   readonly seed: number;
 }
 
-export type CellAnswer = Figures;
+export type CellAnswer = BalancingResults;
 
 const MEASURED_MS = 12_000;
 
@@ -19,5 +19,5 @@ process.on("message", ({ scenario, policy, loadPercent, seed }: CellOrder) => {
   if (described === undefined) throw new Error(`no scenario ${scenario}`);
   const { measuredMs = MEASURED_MS } = described;
   const common = { scenario: described, policy, seed, measuredMs };
-  process.send?.(simulate({ ...common, utilisation: loadPercent / 100 }));
+  process.send?.(simulateBalancing({ ...common, utilisation: loadPercent / 100 }));
 });

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Api, ApiObject } from "../../test/conformance/kubernetes/api.ts";
 import { Cluster } from "../../test/conformance/kubernetes/cluster.ts";
-import { runInside } from "../../test/conformance/kubernetes/inside.ts";
-import { type Run, runOf } from "../../test/e2e/harness/scale.ts";
+import { runInNamespaces } from "../../test/conformance/kubernetes/inside.ts";
+import { buildRunOutcome, type Run } from "../../test/e2e/harness/scale.ts";
 import { Stage } from "../../test/e2e/harness/stage.ts";
 import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { median, round } from "../median.ts";
@@ -37,7 +37,7 @@ interface Options {
 }
 
 export async function kubernetes({ rounds, say }: Options & { say: Say }): Promise<BenchResult> {
-  const { result } = await runInside<Run>(import.meta.url, "scenario", { rounds }, say);
+  const { result } = await runInNamespaces<Run>(import.meta.url, "scenario", { rounds }, say);
   const { bare_p50_ms = null, bare_p99_ms = null, ...figures } = result.figures;
   return { figures, peers: { bare_p50_ms, bare_p99_ms } };
 }
@@ -109,7 +109,7 @@ export function scenario({ rounds }: Options, say: Say): Promise<Run> {
       import_s: importMs / 1_000,
     };
     const rounded = Object.entries(figures).map(([name, value]) => [name, round(value)]);
-    return runOf("kubernetes", Object.fromEntries(rounded), []);
+    return buildRunOutcome("kubernetes", Object.fromEntries(rounded), []);
   });
 }
 

@@ -1,6 +1,6 @@
 /** A fleet that starts at once: each machine joins with its own key and its own connections. */
 import { readJoinToken } from "../../src/core/identity/token-text.ts";
-import { joined, renewed } from "../../src/io/member/enrol.ts";
+import { joinWithNewKey, renewSavedIdentity } from "../../src/io/member/enrol.ts";
 import { tokenCredential } from "../../src/io/member/join-credential.ts";
 import { pinoLog } from "../../src/io/pino-log.ts";
 import { systemClock as clock } from "../../src/io/system-clock.ts";
@@ -18,8 +18,8 @@ export async function certificates(home: string): Promise<Figures> {
     const text = await operate("token", "create", "--service", "echo", "--uses", String(MACHINES));
     const token = tokenCredential(readJoinToken(text));
     const deps = { addresses: [address], clock, log: pinoLog("warn", "bench") };
-    const fleet = await timed(Array(MACHINES).fill(token), (one) => joined(one, deps));
-    const again = await timed(fleet.results, (saved) => renewed(saved, deps));
+    const fleet = await timed(Array(MACHINES).fill(token), (one) => joinWithNewKey(one, deps));
+    const again = await timed(fleet.results, (saved) => renewSavedIdentity(saved, deps));
     return { seconds_1000_certificates: fleet.seconds, seconds_1000_renewals: again.seconds };
   } finally {
     await server.stop();

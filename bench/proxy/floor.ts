@@ -7,8 +7,8 @@ import { connect, createServer, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { parseArgs } from "node:util";
 import { splitHostPort } from "../../src/core/model/host-port.ts";
-import { readLent } from "../../src/io/proxy/endpoint/socket-reader.ts";
-import { writeLent } from "../../src/io/proxy/endpoint/socket-writer.ts";
+import { readBorrowedBytes } from "../../src/io/proxy/endpoint/socket-reader.ts";
+import { writeBorrowedBytes } from "../../src/io/proxy/endpoint/socket-writer.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -19,7 +19,7 @@ let turn = 0;
 
 /** There is no backpressure, because the benchmarks' clients wait for each response. */
 function copy(from: Socket, to: Socket): void {
-  readLent(from, (bytes) => writeLent(to, "", bytes));
+  readBorrowedBytes(from, (bytes) => writeBorrowedBytes(to, "", bytes));
   from.on("error", () => to.destroy()).on("close", () => to.end());
 }
 

@@ -2,7 +2,7 @@
 
 import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
-import type { ConnectionNews } from "../../src/client/connection-loop.ts";
+import type { ConnectionChange } from "../../src/client/connection-loop.ts";
 import { EndpointWatch, type WatchedServices } from "../../src/client/endpoint-watch.ts";
 import { ReplicaList } from "../../src/client/replica-list.ts";
 import type { EndpointsUpdate } from "../../src/core/discovery/update.ts";
@@ -115,7 +115,7 @@ class StormWatcher {
     this.#isBack = Promise.withResolvers();
   }
 
-  #connection({ isConnected }: ConnectionNews): void {
+  #connection({ isConnected }: ConnectionChange): void {
     if (!isConnected) {
       failures++;
       return;

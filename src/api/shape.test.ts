@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ListMembersResponse, Member } from "../gen/weir/v1/admin.ts";
-import { ALONE, CLUSTER, type ClusterSummary } from "./cluster.ts";
+import { CLUSTER, type ClusterSummary, STANDALONE_CLUSTER_SUMMARY } from "./cluster.ts";
 
 const flags = {
   isSelf: true,
@@ -11,7 +11,7 @@ const flags = {
 };
 const counts = { instanceCount: 4, quarantinedCount: 5, mismatchCount: 6, gapCount: 7 };
 const cluster: ClusterSummary = {
-  ...ALONE,
+  ...STANDALONE_CLUSTER_SUMMARY,
   name: "prod",
   identity: "fenced",
   members: [
@@ -43,6 +43,9 @@ test("a cluster summary is encoded with the proto field names, and decodes to th
 
 test("an unrecognized enum value decodes as unknown, and an omitted duration as 0", () => {
   const member = { ...Member.decode(new Uint8Array()), state: 99 as never };
-  const [read] = CLUSTER.read({ ...CLUSTER.write(ALONE), members: [member] }).members;
+  const [read] = CLUSTER.read({
+    ...CLUSTER.write(STANDALONE_CLUSTER_SUMMARY),
+    members: [member],
+  }).members;
   expect(read).toMatchObject({ state: "unknown", digest: "unknown", silentMs: 0 });
 });

@@ -15,7 +15,7 @@ export interface AnnouncementsOptions {
 }
 
 /** Detects when a session's healthy instances have reached the other replicas, from heartbeat responses. */
-export class Announcements {
+export class AnnouncementTracker {
   readonly #options: AnnouncementsOptions;
   /** Unannounced instances, each with the heartbeat count at its last change. Only later heartbeats count. */
   readonly #waiting = new Map<LocalRegistration, number>();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { longest, startedLoop } from "../../test/support/client/connection-loop.ts";
+import { maxJitter, startedLoop } from "../../test/support/client/connection-loop.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import type { NameResolver } from "../ports/name-resolver.ts";
 import { CONNECT_WATCHDOG_MS, REFUSED_RETRY_MS } from "./connection-loop.ts";
@@ -26,7 +26,7 @@ const heard = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 test("each address of a name is tried, and the name is resolved for each attempt", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1", "10.0.0.2"] });
-  const { clock, opened } = startedLoop(["weir.example:7400"], longest, resolver);
+  const { clock, opened } = startedLoop(["weir.example:7400"], maxJitter, resolver);
   await heard();
   clock.advance(CONNECT_WATCHDOG_MS + 200);
   await heard();
@@ -43,7 +43,7 @@ test("each address of a name is tried, and the name is resolved for each attempt
 
 test("the connection state shows the control plane's host name, not its resolved address", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1"] });
-  const { last, loop } = startedLoop(["weir.example:7400"], longest, resolver);
+  const { last, loop } = startedLoop(["weir.example:7400"], maxJitter, resolver);
   await heard();
   last().events.welcomed("r1", 10_000, []);
   expect(loop.state.address).toBe("weir.example:7400");
@@ -51,7 +51,7 @@ test("the connection state shows the control plane's host name, not its resolved
 
 test("a DNS failure is reported, and the last known address is used if there is one", async () => {
   const resolver = new TestResolver({});
-  const { clock, opened, loop } = startedLoop(["weir.example:7400"], longest, resolver);
+  const { clock, opened, loop } = startedLoop(["weir.example:7400"], maxJitter, resolver);
   await heard();
   expect(loop.state.problem).toBe("weir.example: getaddrinfo ENOTFOUND");
   resolver.table.set("weir.example", ["10.0.0.1"]);
@@ -75,7 +75,7 @@ test("an unresponsive DNS resolver times out after the same delay as an unrespon
 
 test("a DNS response that arrives after stop opens no connection", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1"] });
-  const { opened, loop } = startedLoop(["weir.example:7400"], longest, resolver);
+  const { opened, loop } = startedLoop(["weir.example:7400"], maxJitter, resolver);
   loop.stop();
   await heard();
   expect(opened).toEqual([]);
@@ -95,11 +95,11 @@ test("the client fails over to a replica that the first replica listed", () => {
 test("a rejection by one replica does not stop the agent from trying another", () => {
   const { clock, opened, last, log } = startedLoop(["one:1", "two:2"]);
   last().events.ended(streamEnd(16));
-  expect(log.saying("error:")).toEqual([]);
+  expect(log.linesWith("error:")).toEqual([]);
   clock.advance(200);
   expect(opened).toHaveLength(2);
   last().events.ended(streamEnd(16));
-  expect(log.saying("error:")).toHaveLength(1);
+  expect(log.linesWith("error:")).toHaveLength(1);
   clock.advance(REFUSED_RETRY_MS - 1);
   expect(opened).toHaveLength(2);
 });

@@ -76,22 +76,25 @@ test.each([1, 2, 8, 13, 14])("a stream that ends with status %i is reopened prom
   last().events.ended(streamEnd(code));
   clock.advance(200);
   expect(opened).toHaveLength(2);
-  expect(log.saying("error:")).toEqual([]);
+  expect(log.linesWith("error:")).toEqual([]);
 });
 
-test.each([3, 5, 7, 16])("a stream rejected with status %i is retried indefinitely, with a long delay and an error log", (code) => {
-  const { clock, opened, last, log } = startedLoop();
-  for (let attempt = 1; attempt <= 3; attempt++) {
-    last().events.ended(streamEnd(code));
-    clock.advance(REFUSED_RETRY_MS - 1);
-    expect(opened).toHaveLength(attempt);
-    for (let waitedMs = 0; opened.length === attempt && waitedMs <= 10_000; waitedMs += 100) {
-      clock.advance(100);
+test.each([3, 5, 7, 16])(
+  "a stream rejected with status %i is retried indefinitely, with a long delay and an error log",
+  (code) => {
+    const { clock, opened, last, log } = startedLoop();
+    for (let attempt = 1; attempt <= 3; attempt++) {
+      last().events.ended(streamEnd(code));
+      clock.advance(REFUSED_RETRY_MS - 1);
+      expect(opened).toHaveLength(attempt);
+      for (let waitedMs = 0; opened.length === attempt && waitedMs <= 10_000; waitedMs += 100) {
+        clock.advance(100);
+      }
+      expect(opened).toHaveLength(attempt + 1);
+      expect(log.linesWith("error:")).toHaveLength(attempt);
     }
-    expect(opened).toHaveLength(attempt + 1);
-    expect(log.saying("error:")).toHaveLength(attempt);
-  }
-});
+  },
+);
 
 test("an open connection that ends as UNAUTHENTICATED is retried promptly once, to allow for a new token", () => {
   const { clock, opened, last, log } = startedLoop();
@@ -99,7 +102,7 @@ test("an open connection that ends as UNAUTHENTICATED is retried promptly once, 
   last().events.ended(streamEnd(16));
   clock.advance(200);
   expect(opened).toHaveLength(2);
-  expect(log.saying("error:")).toEqual([]);
+  expect(log.linesWith("error:")).toEqual([]);
   last().events.ended(streamEnd(16));
   clock.advance(REFUSED_RETRY_MS - 1);
   expect(opened).toHaveLength(2);
@@ -150,9 +153,9 @@ test("a lost server is logged once a minute, not at each attempt", () => {
   last().events.ended(streamEnd(14, { message: "refused" }));
   clock.advance(59_000);
   expect(opened.length).toBeGreaterThan(4);
-  expect(log.saying("warn:")).toHaveLength(1);
+  expect(log.linesWith("warn:")).toHaveLength(1);
   clock.advance(60_000);
-  expect(log.saying("warn:")).toHaveLength(2);
+  expect(log.linesWith("warn:")).toHaveLength(2);
 });
 
 test("agents choose their first replica at random", () => {

@@ -8,7 +8,7 @@ import type { Destination, ReplicaAddress } from "../ports/destination.ts";
 import type { Log } from "../ports/log.ts";
 import type { NameResolver } from "../ports/name-resolver.ts";
 import type { StreamEnd } from "../ports/stream-end.ts";
-import { hostToResolve, placeOf, type ReplicaList } from "./replica-list.ts";
+import { formatDestination, hostToResolve, type ReplicaList } from "./replica-list.ts";
 
 /** The connect timeout, for frozen servers that accept connections but never respond. */
 export const CONNECT_WATCHDOG_MS = 5_000;
@@ -74,7 +74,7 @@ export interface ConnectionLoopOptions extends LoopDependencies {
   /** Called when the connection is lost, before the next attempt. */
   readonly lost: () => void;
   /** Called after each successful connect and each failure. */
-  readonly onNews?: ((news: ConnectionNews) => void) | undefined;
+  readonly onNews?: ((news: ConnectionChange) => void) | undefined;
 }
 
 /** State of a connection, for display. */
@@ -88,7 +88,7 @@ export interface ConnectionState {
 }
 
 /** An event for a connection that was opened, was lost, or could not be opened. */
-export interface ConnectionNews extends ConnectionState {
+export interface ConnectionChange extends ConnectionState {
   /** Retries will not help, as with a wrong token or address. */
   readonly isRefused: boolean;
   /** `ErrorInfo.reason` of the failure, or `""` if it has none. */
@@ -247,7 +247,7 @@ export class ConnectionLoop {
     this.#lifeTimeoutMs = lifeEveryMs * silenceFactor;
     this.#alive();
     replicas.welcomed(this.#destination, replicaId);
-    const address = placeOf(this.#destination);
+    const address = formatDestination(this.#destination);
     log.info({ purpose, address, replica: replicaId }, "connected to the control plane");
     const passedOver = replicas.told(told);
     if (passedOver.length > 0) log.info({ replicas: passedOver }, PASSED_OVER);
@@ -263,7 +263,7 @@ export class ConnectionLoop {
 
   #drained(retryAfterMs: number, reason: string, told: readonly ReplicaAddress[]): void {
     const { log, purpose, random, replicas } = this.#options;
-    const fields = { purpose, address: placeOf(this.#destination), retryAfterMs, reason };
+    const fields = { purpose, address: formatDestination(this.#destination), retryAfterMs, reason };
     log.info(fields, "the control plane sends this agent to another replica");
     replicas.told(told);
     const isAlone = replicas.size === 1;
@@ -306,7 +306,7 @@ export class ConnectionLoop {
     const leastMs = Math.max(askedMs, isRefused ? REFUSED_RETRY_MS : 0);
     const waitMs = Math.round(leastMs + this.#backoff.nextMs());
     this.#problem = problem;
-    const fields = { address: placeOf(destination), problem, retryInMs: waitMs };
+    const fields = { address: formatDestination(destination), problem, retryInMs: waitMs };
     this.#report(fields, isRefused, heldMs > 0);
     this.#wait(waitMs);
     const { name: address } = destination;

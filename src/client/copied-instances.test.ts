@@ -3,7 +3,7 @@ import { FakeControlPlaneApi } from "../../test/support/cli/fake-control-plane-a
 import { MeshError } from "../core/model/mesh-error.ts";
 import type { LeaseName } from "../ports/attach-source.ts";
 import type { Log } from "../ports/log.ts";
-import { renewCopies } from "./copied-instances.ts";
+import { renewImportedLeases } from "./copied-instances.ts";
 
 const LOG = { debug: () => undefined } as unknown as Log;
 
@@ -31,7 +31,7 @@ function stage() {
 test("an instance with a different owner does not block the renewal of other leases", async () => {
   const { api, batches } = stage();
   const leases = leasesOf(["a", "foreign", "b", "c", "d"]);
-  expect(await renewCopies(api, leases, () => undefined, LOG)).toBe(true);
+  expect(await renewImportedLeases(api, leases, () => undefined, LOG)).toBe(true);
   expect(batches.flat()).toEqual(["a", "b", "c", "d"]);
 });
 
@@ -43,7 +43,7 @@ test("lost instances are re-registered, and a failed registration does not stop 
     restored.push(instanceId);
     if (instanceId === "lost-1") throw new MeshError("LIMIT_REACHED", "it is full");
   };
-  expect(await renewCopies(api, leasesOf(ids), restore, LOG)).toBe(false);
+  expect(await renewImportedLeases(api, leasesOf(ids), restore, LOG)).toBe(false);
   expect(batches.map(({ length }) => length)).toEqual([1_000, 2]);
   expect(restored).toEqual(["lost-1", "lost-2"]);
 });

@@ -16,12 +16,12 @@ export function leaseOf(key: ServiceKey, { id, registrationId }: Endpoint): Leas
 }
 
 /** Registers an instance imported from an external registry. Processes that register it share its lease. */
-export function registerCopy({ registry }: ControlPlaneApi, instance: Instance) {
+export function registerImportedInstance({ registry }: ControlPlaneApi, instance: Instance) {
   return registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
 }
 
 /** Rethrows any error except NOT_FOUND, which means that another process removed the instance first. */
-export function unlessGone(error: unknown): void {
+export function rethrowUnlessNotFound(error: unknown): void {
   if (!(error instanceof MeshError) || !error.code.endsWith("_NOT_FOUND")) throw error;
 }
 
@@ -30,7 +30,7 @@ export function unlessGone(error: unknown): void {
  * @param restore re-registers an instance that the control plane does not know
  * @returns whether all renewals succeeded
  */
-export async function renewCopies(
+export async function renewImportedLeases(
   api: ControlPlaneApi,
   leases: readonly LeaseName[],
   restore: (lease: LeaseName) => Promise<void> | undefined,

@@ -20,7 +20,7 @@ const RECONNECT_MS = 3_000;
 const RECONNECT_CHECK_MS = 100;
 
 /** The part of the data plane that a drain uses. */
-export interface DrainedPlane {
+export interface DrainDataPlaneView {
   readonly connection: ConnectionState;
   /** The addresses of all known replicas. */
   readonly replicas: readonly string[];
@@ -36,7 +36,7 @@ export type DrainDependencies = Pick<ClientDependencies, "clock" | "openApi">;
  * @returns the last report; `undefined` when the instance is not registered or no control plane is reachable.
  */
 export async function drainInstance(
-  plane: DrainedPlane,
+  plane: DrainDataPlaneView,
   local: LocalInstance,
   { clock, openApi }: DrainDependencies,
   budgetMs: number,
@@ -64,11 +64,11 @@ export async function drainInstance(
  * drain, and the other replicas' agents would keep sending requests meanwhile.
  */
 class OtherReplicas {
-  readonly #plane: DrainedPlane;
+  readonly #plane: DrainDataPlaneView;
   readonly #openApi: DrainDependencies["openApi"];
   #told: ControlPlaneApi[] | undefined;
 
-  constructor(plane: DrainedPlane, openApi: DrainDependencies["openApi"]) {
+  constructor(plane: DrainDataPlaneView, openApi: DrainDependencies["openApi"]) {
     this.#plane = plane;
     this.#openApi = openApi;
   }
@@ -106,7 +106,10 @@ async function ask(
 }
 
 /** @returns `undefined` when no server has this process's registration. */
-function leaseOf(plane: DrainedPlane, { key, instance }: LocalInstance): LeaseName | undefined {
+function leaseOf(
+  plane: DrainDataPlaneView,
+  { key, instance }: LocalInstance,
+): LeaseName | undefined {
   const view = plane.instances().find((one) => one.key === key);
   // An `away` instance has a generation and can still be drained: it is moving to another replica.
   if (view === undefined) return undefined;
@@ -116,7 +119,11 @@ function leaseOf(plane: DrainedPlane, { key, instance }: LocalInstance): LeaseNa
   return { namespace, service, instanceId, registrationId: view.registrationId };
 }
 
-async function isConnected(plane: DrainedPlane, clock: Clock, leftMs: number): Promise<boolean> {
+async function isConnected(
+  plane: DrainDataPlaneView,
+  clock: Clock,
+  leftMs: number,
+): Promise<boolean> {
   const endMs = clock.nowMs() + Math.min(leftMs, RECONNECT_MS);
   while (!plane.connection.isConnected && clock.nowMs() < endMs) {
     await pause(clock, RECONNECT_CHECK_MS);

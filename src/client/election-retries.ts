@@ -5,7 +5,7 @@ import { pause } from "../timing/pause.ts";
 import { interceptCalls } from "./failover.ts";
 
 /** How long to retry. NATS elects a new leader within 9 s after the previous leader becomes unreachable. */
-const PATIENCE_MS = 10_000;
+const ELECTION_RETRY_TIMEOUT_MS = 10_000;
 
 const RETRY_INTERVAL_MS = 500;
 
@@ -13,7 +13,7 @@ const RETRY_INTERVAL_MS = 500;
 export function withElectionRetries(api: ControlPlaneApi, clock: Clock): ControlPlaneApi {
   const services = interceptCalls(async (call, isRepeatable, request) => {
     const { requestId = "" } = (request ?? {}) as { readonly requestId?: string };
-    const deadlineMs = clock.nowMs() + PATIENCE_MS;
+    const deadlineMs = clock.nowMs() + ELECTION_RETRY_TIMEOUT_MS;
     for (;;) {
       try {
         return await call(api);

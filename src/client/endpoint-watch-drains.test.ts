@@ -3,17 +3,17 @@ import {
   A,
   A_DRAINING,
   B,
-  BASE,
   C,
   delta,
+  EMPTY_SNAPSHOT,
   snapshot,
 } from "../../test/support/client/endpoint-updates.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
-import { upstreamOf, watching } from "../../test/support/client/watching.ts";
+import { startOrdersWatch, upstreamOf } from "../../test/support/client/watching.ts";
 import { ACK_DELAY_MS } from "./acknowledger.ts";
 
 test("the watch applies a drain, then reports the in-flight count, then sends the ACK", () => {
-  const { source, table, clock } = watching();
+  const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A, B]));
   const upstream = upstreamOf(table);
@@ -36,7 +36,7 @@ test("the watch applies a drain, then reports the in-flight count, then sends th
 });
 
 test("a new request to a draining endpoint that was reported idle is reported with the next update", () => {
-  const { source, table, clock } = watching();
+  const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A_DRAINING]));
   const upstream = upstreamOf(table);
@@ -51,7 +51,7 @@ test("a new request to a draining endpoint that was reported idle is reported wi
 });
 
 test("an endpoint removed with a request in flight is reported before the ACK, and again when it is idle", () => {
-  const { source, table, clock } = watching();
+  const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A_DRAINING, B]));
   const undrained = { ...A, operatorRevision: 2 };
@@ -69,21 +69,21 @@ test("an endpoint removed with a request in flight is reported before the ACK, a
 });
 
 test("an idle draining endpoint is reported idle at once, and again to each new server", () => {
-  const { source, clock } = watching();
+  const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A_DRAINING, B]));
   expect(source.last.reports.map(({ count }) => count)).toEqual([0]);
   source.last.listener.end(streamEnd(1));
   clock.advance(1_000);
   source.last.welcome();
-  source.last.listener.update({ ...BASE, kind: "resumed", version: 1 });
+  source.last.listener.update({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 1 });
   expect(source.last.reports.map(({ instanceId, count }) => [instanceId, count])).toEqual([
     ["a", 0],
   ]);
 });
 
 test("a drain applied before a reconnect is reported to the next server with its first change", () => {
-  const { source, clock } = watching();
+  const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A_DRAINING, B]));
   source.last.listener.end(streamEnd(1));

@@ -10,7 +10,7 @@ import {
   snapshot,
 } from "../../test/support/client/endpoint-updates.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
-import { watching } from "../../test/support/client/watching.ts";
+import { startOrdersWatch } from "../../test/support/client/watching.ts";
 import { serviceKey } from "../core/model/names.ts";
 import { ACK_DELAY_MS } from "./acknowledger.ts";
 import { MISMATCH_RETRY_MS } from "./endpoint-watch.ts";
@@ -20,15 +20,18 @@ const KEY = serviceKey("default", "orders");
 test.each([
   { subscribed: "single services", wantsAll: false, told: ["late"] },
   { subscribed: "all services", wantsAll: true, told: [] },
-])("with a watch of $subscribed, dropping a service sends unsubscribes for $told", ({ wantsAll, told }) => {
-  const { source, watch } = watching({ wantsAll });
-  source.last.welcome();
-  watch.unsubscribe("default", "late");
-  expect(source.last.unsubscribed).toEqual(told);
-});
+])(
+  "with a watch of $subscribed, dropping a service sends unsubscribes for $told",
+  ({ wantsAll, told }) => {
+    const { source, watch } = startOrdersWatch({ wantsAll });
+    source.last.welcome();
+    watch.unsubscribe("default", "late");
+    expect(source.last.unsubscribed).toEqual(told);
+  },
+);
 
 test("the watch subscribes only after the server's welcome, with its resume tokens", () => {
-  const { source } = watching();
+  const { source } = startOrdersWatch();
   expect(source.last.written).toEqual([]);
   source.last.welcome();
   expect(source.last.subscribed).toEqual([
@@ -37,7 +40,7 @@ test("the watch subscribes only after the server's welcome, with its resume toke
 });
 
 test("a reconnect resumes at the last applied version", () => {
-  const { source, clock } = watching();
+  const { source, clock } = startOrdersWatch();
   source.last.welcome(5);
   source.last.listener.update(snapshot([A, B], { version: 9 }));
   source.last.listener.end(streamEnd(14));
@@ -50,14 +53,14 @@ test("a reconnect resumes at the last applied version", () => {
 
 test("2,500 services are subscribed to in three messages", () => {
   const services = Array.from({ length: 2_500 }, (_, i) => `s${i}`);
-  const { source } = watching({ services });
+  const { source } = startOrdersWatch({ services });
   source.last.welcome();
   expect(source.last.written).toEqual(["subscribe", "subscribe", "subscribe"]);
   expect(source.last.subscribed).toHaveLength(2_500);
 });
 
 test("the watch subscribes to `*` after the known services, and then receives unknown services", () => {
-  const { source, table } = watching({ wantsAll: true });
+  const { source, table } = startOrdersWatch({ wantsAll: true });
   source.last.welcome();
   expect(source.last.subscribed.at(-1)).toBe("all");
   source.last.listener.update({ ...snapshot([A]), service: "surprise" });
@@ -65,7 +68,7 @@ test("the watch subscribes to `*` after the known services, and then receives un
 });
 
 test("the watch acknowledges updates cumulatively after 100 ms", () => {
-  const { source, clock } = watching();
+  const { source, clock } = startOrdersWatch();
   const { last } = source;
   last.welcome();
   last.listener.update(snapshot([A]));
@@ -84,7 +87,7 @@ test.each([
   { name: "a drain", update: delta(1, [A_DRAINING, B], { upserts: [A_DRAINING] }) },
   { name: "a rejection", update: delta(1, [badA(), B], { upserts: [badA()] }) },
 ])("the watch acknowledges $name immediately", ({ update }) => {
-  const { source } = watching();
+  const { source } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A, B]));
   source.last.listener.update(update);
@@ -100,7 +103,7 @@ function removalOf({ id, registrationId }: typeof A) {
 }
 
 test("an ACK names rejected endpoints, and reports endpoints that an unsettled server omits as held", () => {
-  const { source, clock } = watching();
+  const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A, B]));
   source.last.listener.update(delta(1, [badA(), B], { upserts: [badA()] }));
@@ -112,7 +115,7 @@ test("an ACK names rejected endpoints, and reports endpoints that an unsettled s
 });
 
 test("a version gap causes a resubscription with the resume token, repeated every 60 s", () => {
-  const { source, clock } = watching();
+  const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A]));
   source.last.listener.update(delta(4, [A, B], { upserts: [B] }));
@@ -133,7 +136,7 @@ test("a version gap causes a resubscription with the resume token, repeated ever
 });
 
 test("a digest mismatch is reported, and causes a resubscription at most every 60 s", () => {
-  const { source, clock } = watching();
+  const { source, clock } = startOrdersWatch();
   source.last.welcome();
   const wrong = (version: number) => snapshot([A], { version, digest: digestOf([C]) });
   for (const version of [1, 2, 3, 4]) source.last.listener.update(wrong(version));
@@ -155,7 +158,7 @@ test("a digest mismatch is reported, and causes a resubscription at most every 6
 });
 
 test("the watch sends heartbeats at the server's interval, and closes the stream gracefully", async () => {
-  const { source, clock, watch } = watching();
+  const { source, clock, watch } = startOrdersWatch();
   source.last.welcome();
   for (let i = 0; i < 2; i++) {
     clock.advance(10_000);
@@ -170,7 +173,7 @@ test("the watch sends heartbeats at the server's interval, and closes the stream
 });
 
 test("updates of unwatched services are acknowledged, so that they do not block others", () => {
-  const { source, table, clock } = watching();
+  const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update({ ...snapshot([A]), service: "stranger" });
   clock.advance(ACK_DELAY_MS);
@@ -180,7 +183,7 @@ test("updates of unwatched services are acknowledged, so that they do not block 
 });
 
 test("the hello after a reconnect contains the replica positions from earlier updates", () => {
-  const { clock, source } = watching();
+  const { clock, source } = startOrdersWatch();
   expect(source.hellos).toMatchObject([{ agentId: "a1", seen: [] }]);
   source.last.welcome();
   const positions = [{ replicaId: "r2", epoch: 5, sequence: 9 }];

@@ -24,9 +24,9 @@ import type {
 import { repeat } from "../timing/repeat.ts";
 import { Acknowledger } from "./acknowledger.ts";
 import {
+  type ConnectionChange,
   type ConnectionEvents,
   ConnectionLoop,
-  type ConnectionNews,
   type ConnectionState,
   type LoopDependencies,
 } from "./connection-loop.ts";
@@ -66,7 +66,7 @@ export interface WatchedServices {
 }
 
 /** Exposes a program's requests in flight, which the watch reports for drains. */
-export interface Requests {
+export interface InFlightRequestSource {
   inFlightOf(key: ServiceKey, endpoint: Endpoint): number;
   /** Endpoints that left a service and still have requests in flight. Default: none. */
   retiredOf?(key: ServiceKey): readonly Endpoint[];
@@ -79,14 +79,14 @@ export interface EndpointWatchOptions extends LoopDependencies {
   readonly hello: AgentHello;
   readonly services: WatchedServices;
   /** Omitted if the program sends no requests. */
-  readonly requests?: Requests;
+  readonly requests?: InFlightRequestSource;
   /** The replica positions of the endpoints that the client already has. Default: none. */
   readonly seen?: VersionVector;
   readonly onLimits?: (limits: LimitShares) => void;
   /** Handles a traffic tap request. The returned promise must not reject. */
   readonly onTap?: ((question: TapQuestion) => Promise<TapAnswer>) | undefined;
   /** Called after each successful connect and each failure. */
-  readonly onConnection?: ((news: ConnectionNews) => void) | undefined;
+  readonly onConnection?: ((news: ConnectionChange) => void) | undefined;
 }
 
 /** Keeps the watched services up to date, from any reachable replica of the control plane. */

@@ -1,5 +1,5 @@
 import { MeshError } from "../core/model/mesh-error.ts";
-import { allFailed, isTransient } from "../core/model/transient-error.ts";
+import { combineReplicaFailures, isTransient } from "../core/model/transient-error.ts";
 import type { ControlPlaneApi, ServiceApis } from "../ports/control-plane-api.ts";
 
 /** Whether repeating a method is harmless. A change may have been applied although its response was lost. */
@@ -121,7 +121,7 @@ class Failover {
       if (!("failure" in outcome)) return outcome.response;
       failures.push(outcome.failure);
     }
-    throw allFailed(failures);
+    throw combineReplicaFailures(failures);
   }
 }
 
@@ -133,7 +133,7 @@ async function attempt(
   hasResponded: boolean,
 ): Promise<{ readonly response: unknown } | { readonly failure: MeshError }> {
   // Probe first, so that a dead replica is never sent a change, and a frozen replica cannot use up a drain's deadline.
-  const failure = hasResponded && isRepeatable ? undefined : await whyAway(api);
+  const failure = hasResponded && isRepeatable ? undefined : await probeReplicaFailure(api);
   if (failure !== undefined) return { failure };
   try {
     return { response: await call(api) };
@@ -148,7 +148,7 @@ async function attempt(
  * Probes a replica.
  * @returns the transient error, or `undefined` if the replica responds, even with a rejection
  */
-export async function whyAway(api: ControlPlaneApi): Promise<MeshError | undefined> {
+export async function probeReplicaFailure(api: ControlPlaneApi): Promise<MeshError | undefined> {
   try {
     // This call needs no permission, so it adds no denial to the audit log.
     await api.rights.getCaller({});

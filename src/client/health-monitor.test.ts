@@ -131,17 +131,20 @@ test.each([
   { draw: 0, earliestMs: 900 },
   { draw: 0.5, earliestMs: 1_000 },
   { draw: 0.999, earliestMs: 1_100 },
-])("the next probe starts about $earliestMs ms after the start of the previous probe", async ({ draw, earliestMs }) => {
-  const { clock, prober, monitor } = newFixture(draw);
-  monitor.add("a", PLAN);
-  // The answer takes 300 ms; the interval counts from the start of the probe.
-  clock.advance(300);
-  await prober.answer(true);
-  clock.advance(earliestMs - 301);
-  expect(prober.asked.length).toBe(1);
-  clock.advance(2);
-  expect(prober.asked.length).toBe(2);
-});
+])(
+  "the next probe starts about $earliestMs ms after the start of the previous probe",
+  async ({ draw, earliestMs }) => {
+    const { clock, prober, monitor } = newFixture(draw);
+    monitor.add("a", PLAN);
+    // The answer takes 300 ms; the interval counts from the start of the probe.
+    clock.advance(300);
+    await prober.answer(true);
+    clock.advance(earliestMs - 301);
+    expect(prober.asked.length).toBe(1);
+    clock.advance(2);
+    expect(prober.asked.length).toBe(2);
+  },
+);
 
 test("the health monitor never runs two probes of one instance concurrently", async () => {
   const { clock, prober, monitor } = newFixture();

@@ -2,7 +2,7 @@ import {
   afterProbe,
   type ProbeState,
   type ProbeThresholds,
-  UNPROVEN,
+  UNPROVEN_PROBE_STATE,
 } from "../core/health/probe-state.ts";
 import type { Health } from "../core/model/instance.ts";
 import type { Random } from "../core/model/random.ts";
@@ -71,7 +71,7 @@ export class HealthMonitor {
    * Starts probing immediately. An instance that is already being probed starts over.
    * @param state `PROVEN` for an instance that already gets requests, so that refused connections count as failures
    */
-  add(instanceKey: string, plan: ProbePlan, state = UNPROVEN): void {
+  add(instanceKey: string, plan: ProbePlan, state = UNPROVEN_PROBE_STATE): void {
     this.remove(instanceKey);
     const watched: Watched = {
       plan,
@@ -97,7 +97,7 @@ export class HealthMonitor {
 
   /** `unhealthy` for an instance that is not probed, or has not passed a probe yet. */
   healthOf(instanceKey: string): Health {
-    return healthIn(this.#watched.get(instanceKey)?.state ?? UNPROVEN);
+    return healthIn(this.#watched.get(instanceKey)?.state ?? UNPROVEN_PROBE_STATE);
   }
 
   /** Stops all probes. */

@@ -6,19 +6,22 @@ import type { NameResolver } from "../ports/name-resolver.ts";
 const LOOK_UP_EVERY_MS = 30_000;
 
 /** Selects which addresses of a DNS result to use. Resolvers return addresses in any order. */
-export type Selection = (found: readonly string[], former: readonly string[]) => readonly string[];
+export type AddressSelection = (
+  found: readonly string[],
+  former: readonly string[],
+) => readonly string[];
 
-export const ALL_ADDRESSES: Selection = (found) => found.toSorted();
+export const ALL_ADDRESSES: AddressSelection = (found) => found.toSorted();
 
 /** Selects a single address, and keeps it for as long as DNS returns it. */
-export const ONE_ADDRESS: Selection = (found, former) =>
+export const ONE_ADDRESS: AddressSelection = (found, former) =>
   former.some((address) => found.includes(address)) ? former : found.slice(0, 1);
 
 /** Periodically resolves instances' host names for consumers that need IPs. A failed lookup keeps the last result. */
 export class HostAddresses {
   readonly #clock: Clock;
   readonly #resolver: NameResolver | undefined;
-  readonly #select: Selection;
+  readonly #select: AddressSelection;
   readonly #changed: (service: ServiceKey) => void;
   /** The addresses of each host name that was looked up; `undefined` if it did not resolve. */
   readonly #addresses = new Map<string, readonly string[] | undefined>();
@@ -30,7 +33,7 @@ export class HostAddresses {
   constructor(
     clock: Clock,
     resolver: NameResolver | undefined,
-    select: Selection,
+    select: AddressSelection,
     changed: (service: ServiceKey) => void,
   ) {
     this.#clock = clock;

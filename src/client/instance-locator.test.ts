@@ -55,24 +55,30 @@ test.each([
   ["cp:7400", "auto", "10.0.0.7"],
   ["cp:7400", "127.0.0.1", "127.0.0.1"],
   ["gone:7400", "web-1", "web-1"],
-])("with control planes %s, the configured instance address %s resolves to %s", async (planes, address, place) => {
-  expect((await located(planes.split(","), address)).places()).toEqual([place]);
-});
+])(
+  "with control planes %s, the configured instance address %s resolves to %s",
+  async (planes, address, place) => {
+    expect((await located(planes.split(","), address)).places()).toEqual([place]);
+  },
+);
 
 test.each([
   [false, ["10.0.0.7"]],
   [true, []],
-])("an instance without a route to the control plane is located later, unless it was removed (removed: %s)", async (isRemoved, expected) => {
-  let name = "gone:7400";
-  const network = { ...fakeNetwork, routeTo: () => fakeNetwork.routeTo(name) };
-  const { clock, locator, places } = await located(["cp:7400"], undefined, { network });
-  expect(places()).toEqual([]);
-  if (isRemoved) locator.stop();
-  name = "cp:7400";
-  clock.advance(1_000);
-  await settled();
-  expect(places()).toEqual(expected);
-});
+])(
+  "an instance without a route to the control plane is located later, unless it was removed (removed: %s)",
+  async (isRemoved, expected) => {
+    let name = "gone:7400";
+    const network = { ...fakeNetwork, routeTo: () => fakeNetwork.routeTo(name) };
+    const { clock, locator, places } = await located(["cp:7400"], undefined, { network });
+    expect(places()).toEqual([]);
+    if (isRemoved) locator.stop();
+    name = "cp:7400";
+    clock.advance(1_000);
+    await settled();
+    expect(places()).toEqual(expected);
+  },
+);
 
 test("an instance's address changes to ::1 if its program listens there", async () => {
   const { probe, places } = await located(["127.0.0.1:7400"], undefined, { listening: ["::1"] });

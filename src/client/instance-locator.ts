@@ -4,7 +4,7 @@ import type { LocalNetwork } from "../ports/local-network.ts";
 import type { Log } from "../ports/log.ts";
 import type { ProbeResult, Prober } from "../ports/prober.ts";
 import type { LocalInstance } from "./local-instance.ts";
-import { type AddressChoice, LOOPBACK, ownAddress } from "./own-address.ts";
+import { type AddressChoice, chooseOwnAddress, LOOPBACK } from "./own-address.ts";
 import { searchingProber } from "./searching-prober.ts";
 
 /** The retry interval for route lookups. The network or DNS may become available after this process starts. */
@@ -62,7 +62,7 @@ export class InstanceLocator {
     const { controlPlanes, network, clock, log } = this.#options;
     const { signal } = search;
     const instance = local.key;
-    ownAddress(choice, controlPlanes, network).then(
+    chooseOwnAddress(choice, controlPlanes, network).then(
       (address) => {
         if (signal.aborted) return;
         log.info({ instance, address }, "chose the address of the instance");

@@ -78,7 +78,7 @@ export function newLocalRegistration(
   };
 }
 
-export function viewOf({
+export function toRegistrationView({
   local,
   registrationId,
   generation,
@@ -131,7 +131,7 @@ export function registrationOf(registration: LocalRegistration, nowMs: number): 
 }
 
 /** Log messages for registrations that ended: what happened, and what to do. */
-export const END_ADVICE = {
+export const REGISTRATION_END_MESSAGES = {
   superseded:
     "another process registered this instance's id and holds it now; this one gets no requests until that one is gone: if both should run, give one of them another id",
   evicted:

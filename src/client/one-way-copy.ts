@@ -1,4 +1,10 @@
-import type { Listing, OneWayMirror, Scope, Steps, Wanted } from "../core/mirroring/one-way.ts";
+import type {
+  DesiredEntries,
+  Listing,
+  MirrorSteps,
+  OneWayMirror,
+  Scope,
+} from "../core/mirroring/one-way.ts";
 import { errorMessage } from "../core/model/mesh-error.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Log } from "../ports/log.ts";
@@ -36,7 +42,7 @@ export class OneWayCopy {
     this.#log = log;
   }
 
-  list(wanted: Wanted, isGapless: boolean): void {
+  list(wanted: DesiredEntries, isGapless: boolean): void {
     this.#mirror.list(wanted, isGapless);
   }
 
@@ -75,7 +81,7 @@ export class OneWayCopy {
   }
 
   /** @returns `undefined` when there is nothing to do */
-  #due(): Steps | undefined {
+  #due(): MirrorSteps | undefined {
     const present = this.#target.present();
     if (present === undefined) return undefined;
     const steps = this.#mirror.steps(present, this.#clock.nowMs(), MAX_CALLS, this.#scope);

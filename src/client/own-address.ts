@@ -17,7 +17,7 @@ export type AddressChoice = "auto" | "default";
  * Chooses this machine's address from its route to the control plane.
  * @throws MeshError INVALID_ARGUMENT if there is no route
  */
-export async function ownAddress(
+export async function chooseOwnAddress(
   choice: AddressChoice,
   controlPlanes: readonly string[],
   network: LocalNetwork,
@@ -48,6 +48,6 @@ export async function machineAddress(
   controlPlanes: readonly string[],
   network: LocalNetwork,
 ): Promise<string> {
-  const address = await ownAddress("auto", controlPlanes, network).catch(() => LOOPBACK);
+  const address = await chooseOwnAddress("auto", controlPlanes, network).catch(() => LOOPBACK);
   return isThisMachine(address) ? (network.firstAddress?.() ?? LOOPBACK) : address;
 }

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import {
+  aLocalInstance,
   aRegisteredClient,
   aRegistrationClient,
-  local,
-  registered,
+  sentRegistrations,
 } from "../../test/support/client/registration-client.ts";
 import { DEREGISTER_WAIT_MS, MAX_ATTEMPTS } from "./pending-deregistrations.ts";
 
@@ -34,7 +34,7 @@ test("if the session breaks during a stop, the client deregisters with the next 
   await stopped;
   expect(source.sessions).toHaveLength(2);
   expect(source.last.deregistered).toMatchObject([{ registrationId: "p1" }]);
-  expect(registered(source)).toEqual([]);
+  expect(sentRegistrations(source)).toEqual([]);
 });
 
 test("stopping without a reachable server does not hang, and opens no connection afterwards", async () => {
@@ -49,20 +49,20 @@ test("stopping without a reachable server does not hang, and opens no connection
 });
 
 test("removing one instance deregisters it and keeps the others", async () => {
-  const { clock, source, client } = aRegisteredClient([local("a"), local("b")]);
+  const { clock, source, client } = aRegisteredClient([aLocalInstance("a"), aLocalInstance("b")]);
   await client.remove("default/orders/a");
   expect(source.last.deregistered.map(({ instanceId }) => instanceId)).toEqual(["a"]);
   source.last.listener.end(streamEnd(14));
   clock.advance(1_000);
   source.last.welcome();
-  expect(registered(source).map(({ id }) => id)).toEqual(["b"]);
+  expect(sentRegistrations(source).map(({ id }) => id)).toEqual(["b"]);
 });
 
 test("an instance removed between two sessions is deregistered in the next one, before its successor registers", async () => {
-  const { clock, source, client } = aRegisteredClient([local("a"), local("b")]);
+  const { clock, source, client } = aRegisteredClient([aLocalInstance("a"), aLocalInstance("b")]);
   source.last.listener.end(streamEnd(14));
   const removed = client.remove("default/orders/a");
-  client.add(local("a"));
+  client.add(aLocalInstance("a"));
   clock.advance(1_000);
   source.last.welcome();
   await removed;
@@ -70,7 +70,7 @@ test("an instance removed between two sessions is deregistered in the next one, 
 });
 
 test("an unconfirmed deregistration is sent again in each session until it is confirmed", async () => {
-  const { clock, source, client } = aRegisteredClient([local("a"), local("b")]);
+  const { clock, source, client } = aRegisteredClient([aLocalInstance("a"), aLocalInstance("b")]);
   source.last.answersGoodbye = false;
   void client.remove("default/orders/a");
   const said: number[] = [];
@@ -85,14 +85,14 @@ test("an unconfirmed deregistration is sent again in each session until it is co
 });
 
 test("an instance that was never registered is not deregistered", async () => {
-  const { source, client } = aRegistrationClient([local("a", true), local("b")]);
+  const { source, client } = aRegistrationClient([aLocalInstance("a", true), aLocalInstance("b")]);
   source.last.welcome();
   await client.remove("default/orders/a");
   expect(source.last.deregistered).toEqual([]);
 });
 
 test("an instance whose first registration was rejected is not deregistered", async () => {
-  const { source, client } = aRegistrationClient([local("a"), local("b")]);
+  const { source, client } = aRegistrationClient([aLocalInstance("a"), aLocalInstance("b")]);
   source.last.welcome();
   const wrong = { kind: "refused", code: 3, reason: "INVALID_ARGUMENT", message: "no" } as const;
   source.last.listener.registered(1, [wrong, wrong]);
@@ -101,7 +101,7 @@ test("an instance whose first registration was rejected is not deregistered", as
 });
 
 test("a deregistration is dropped after it has broken the maximum number of sessions", () => {
-  const { clock, source, client } = aRegisteredClient([local("a"), local("b")]);
+  const { clock, source, client } = aRegisteredClient([aLocalInstance("a"), aLocalInstance("b")]);
   source.last.answersGoodbye = false;
   void client.remove("default/orders/a");
   for (let session = 0; session < MAX_ATTEMPTS + 2; session++) {

@@ -6,7 +6,7 @@ export const MAX_REDIRECTS = 10;
 const REDIRECTS = [301, 302, 303, 307, 308];
 
 /** Returns the probe target that a redirect points to, or `undefined` if the response is not a redirect. */
-export function redirected(
+export function probeRedirectTarget(
   from: HttpProbeTarget,
   status: number,
   location: string | undefined,

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import {
+  aLocalInstance,
   aRegistrationClient,
-  local,
-  registered,
+  sentRegistrations,
 } from "../../test/support/client/registration-client.ts";
 
 const KEY = "default/orders/orders-1";
@@ -12,7 +12,7 @@ test("the client registers after the server's welcome, and sends heartbeats at t
   const { clock, source, client } = aRegistrationClient();
   expect(source.last.batches).toEqual([]);
   source.last.welcome();
-  expect(registered(source)).toEqual([
+  expect(sentRegistrations(source)).toEqual([
     { id: "orders-1", process: "p1", generation: 1, health: "healthy", token: "" },
   ]);
   source.last.accept();
@@ -39,7 +39,9 @@ test("after a broken session the client re-registers the same process, with its 
   clock.advance(1_000);
   expect(source.sessions).toHaveLength(2);
   source.last.welcome();
-  expect(registered(source)).toMatchObject([{ process: "p1", generation: 2, token: "proof" }]);
+  expect(sentRegistrations(source)).toMatchObject([
+    { process: "p1", generation: 2, token: "proof" },
+  ]);
 });
 
 test("the client abandons a server that sends no heartbeats before the lease expires", () => {
@@ -55,11 +57,11 @@ test("the client abandons a server that sends no heartbeats before the lease exp
 });
 
 test("the client registers a probed instance after its first result, and reports later health changes", () => {
-  const { source, client } = aRegistrationClient([local("orders-1", true)]);
+  const { source, client } = aRegistrationClient([aLocalInstance("orders-1", true)]);
   source.last.welcome();
   expect(source.last.batches).toEqual([]);
   client.healthChanged(KEY, "unhealthy", "connection refused");
-  expect(registered(source)).toMatchObject([{ health: "unhealthy", generation: 1 }]);
+  expect(sentRegistrations(source)).toMatchObject([{ health: "unhealthy", generation: 1 }]);
   client.healthChanged(KEY, "healthy", "");
   expect(source.last.healths).toEqual([
     {
@@ -74,30 +76,33 @@ test("the client registers a probed instance after its first result, and reports
   ]);
 });
 
-test.each(["superseded", "evicted"] as const)("an instance that is %s is not re-registered when a new session opens", (kind) => {
-  const { clock, log, source, client } = aRegistrationClient([
-    local("orders-1"),
-    local("orders-2"),
-  ]);
-  source.last.welcome();
-  source.last.accept();
-  const lease = {
-    namespace: "default",
-    service: "orders",
-    instanceId: "orders-1",
-    registrationId: "p1",
-  };
-  source.last.listener.notice({ lease, kind, detail: "p9 at 10.0.0.9 holds it" });
-  expect(client.views()).toMatchObject([
-    { status: kind, detail: "p9 at 10.0.0.9 holds it" },
-    { status: "registered" },
-  ]);
-  expect(log.saying("error:")).toHaveLength(1);
-  source.last.listener.end(streamEnd(14));
-  clock.advance(1_000);
-  source.last.welcome();
-  expect(registered(source).map(({ id }) => id)).toEqual(["orders-2"]);
-});
+test.each(["superseded", "evicted"] as const)(
+  "an instance that is %s is not re-registered when a new session opens",
+  (kind) => {
+    const { clock, log, source, client } = aRegistrationClient([
+      aLocalInstance("orders-1"),
+      aLocalInstance("orders-2"),
+    ]);
+    source.last.welcome();
+    source.last.accept();
+    const lease = {
+      namespace: "default",
+      service: "orders",
+      instanceId: "orders-1",
+      registrationId: "p1",
+    };
+    source.last.listener.notice({ lease, kind, detail: "p9 at 10.0.0.9 holds it" });
+    expect(client.views()).toMatchObject([
+      { status: kind, detail: "p9 at 10.0.0.9 holds it" },
+      { status: "registered" },
+    ]);
+    expect(log.linesWith("error:")).toHaveLength(1);
+    source.last.listener.end(streamEnd(14));
+    clock.advance(1_000);
+    source.last.welcome();
+    expect(sentRegistrations(source).map(({ id }) => id)).toEqual(["orders-2"]);
+  },
+);
 
 test("a reattach notice makes the client re-register with the next generation", () => {
   const { source } = aRegistrationClient();
@@ -110,7 +115,7 @@ test("a reattach notice makes the client re-register with the next generation", 
     registrationId: "p1",
   };
   source.last.listener.notice({ lease, kind: "reattach", detail: "the lease ran out" });
-  expect(registered(source).map(({ generation }) => generation)).toEqual([1, 2]);
+  expect(sentRegistrations(source).map(({ generation }) => generation)).toEqual([1, 2]);
 });
 
 test.each([
@@ -125,14 +130,14 @@ test.each([
     source.last.welcome();
     source.last.listener.registered(1, [{ kind: "refused", code, reason, message: "no" }]);
     expect(client.views()).toMatchObject([{ status, detail: "no" }]);
-    expect(log.saying("error:")).toHaveLength(1);
+    expect(log.linesWith("error:")).toHaveLength(1);
     for (let elapsedMs = 0; elapsedMs < (retryMs ?? 120_000) - 1_000; elapsedMs += 1_000) {
       clock.advance(1_000);
       source.last.listener.beat();
     }
-    expect(registered(source)).toHaveLength(1);
+    expect(sentRegistrations(source)).toHaveLength(1);
     clock.advance(1_000);
-    expect(registered(source)).toHaveLength(retryMs === undefined ? 1 : 2);
+    expect(sentRegistrations(source)).toHaveLength(retryMs === undefined ? 1 : 2);
   },
 );
 
@@ -147,7 +152,7 @@ test("a superseded instance re-registers with the id that the server assigns, an
   source.last.listener.registered(2, [
     { kind: "refused", code: 10, reason: "SUPERSEDED", message },
   ]);
-  expect(log.saying("error:")).toHaveLength(1);
+  expect(log.linesWith("error:")).toHaveLength(1);
   clock.advance(5_000);
   const accepted = { registrationId: "next", generation: 3, leaseToken: new Uint8Array() };
   source.last.listener.registered(3, [{ kind: "accepted", ...accepted, renewIntervalMs: 5_000 }]);
@@ -170,7 +175,10 @@ test("a superseded instance that is removed during a retry is deregistered if th
 });
 
 test("the retry of a superseded instance is not postponed when another instance is superseded", () => {
-  const { clock, source } = aRegistrationClient([local("orders-1"), local("orders-2")]);
+  const { clock, source } = aRegistrationClient([
+    aLocalInstance("orders-1"),
+    aLocalInstance("orders-2"),
+  ]);
   source.last.welcome();
   source.last.accept();
   const supersede = (instanceId: string, registrationId: string): void => {
@@ -181,7 +189,10 @@ test("the retry of a superseded instance is not postponed when another instance 
   clock.advance(3_000);
   supersede("orders-2", "p2");
   clock.advance(2_000);
-  expect(registered(source).slice(2)).toMatchObject([{ id: "orders-1" }, { id: "orders-2" }]);
+  expect(sentRegistrations(source).slice(2)).toMatchObject([
+    { id: "orders-1" },
+    { id: "orders-2" },
+  ]);
 });
 
 test("the registration client opens no session while it has no instances", () => {
@@ -190,24 +201,24 @@ test("the registration client opens no session while it has no instances", () =>
 
 test("2,500 instances are registered in three batches, with one id each", () => {
   const { source } = aRegistrationClient(
-    Array.from({ length: 2_500 }, (_, i) => local(`orders-${i}`)),
+    Array.from({ length: 2_500 }, (_, i) => aLocalInstance(`orders-${i}`)),
   );
   source.last.welcome();
   expect(source.last.batches.map(({ registrations }) => registrations.length)).toEqual([
     1_000, 1_000, 500,
   ]);
-  expect(new Set(registered(source).map(({ process }) => process)).size).toBe(2_500);
+  expect(new Set(sentRegistrations(source).map(({ process }) => process)).size).toBe(2_500);
 });
 
 test("an instance added later is registered in the open session", () => {
   const { source, client, changes } = aRegistrationClient([]);
   expect(source.sessions).toHaveLength(0);
-  client.add(local("late"));
+  client.add(aLocalInstance("late"));
   source.last.welcome();
   source.last.accept();
-  client.add(local("later"));
+  client.add(aLocalInstance("later"));
   source.last.accept();
-  expect(registered(source).map(({ id }) => id)).toEqual(["late", "later"]);
+  expect(sentRegistrations(source).map(({ id }) => id)).toEqual(["late", "later"]);
   expect(changes).toEqual(["late sent", "late registered", "later sent", "later registered"]);
 });
 
@@ -230,7 +241,7 @@ test("an instance becomes announced when the server confirms it, and stays annou
 });
 
 test("a response to a heartbeat sent before an instance became healthy does not mark it as announced", () => {
-  const { clock, source, client } = aRegistrationClient([local("orders-1", true)]);
+  const { clock, source, client } = aRegistrationClient([aLocalInstance("orders-1", true)]);
   source.last.welcome();
   client.healthChanged(KEY, "unhealthy", "starting");
   source.last.accept();
@@ -258,7 +269,7 @@ test("removing an instance whose new process has not registered yet deregisters 
   source.last.accept();
   const target = { kind: "tcp", host: "127.0.0.1", port: 1 } as const;
   const probe = { target, intervalMs: 1_000, timeoutMs: 1_000, thresholds: { rise: 1, fall: 1 } };
-  client.add({ ...local("orders-1"), probe });
+  client.add({ ...aLocalInstance("orders-1"), probe });
   void client.remove(KEY);
   expect(source.last.deregistered).toMatchObject([{ registrationId: "p1" }]);
 });

@@ -10,27 +10,27 @@ import type {
 } from "../ports/attach-source.ts";
 import type { Destination } from "../ports/destination.ts";
 import { repeat } from "../timing/repeat.ts";
-import { Announcements } from "./announcements.ts";
+import { AnnouncementTracker } from "./announcements.ts";
 import {
+  type ConnectionChange,
   type ConnectionEvents,
   ConnectionLoop,
-  type ConnectionNews,
   type LoopDependencies,
 } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import { type InstanceLabels, withLabelsOf } from "./local-instance.ts";
 import {
-  END_ADVICE,
   isInSession,
   isKnownToServers,
   type LocalRegistration,
   leaseOf,
   MAX_BATCH,
   newLocalRegistration,
+  REGISTRATION_END_MESSAGES,
   type RegistrationStatus,
   type RegistrationView,
   registrationOf,
-  viewOf,
+  toRegistrationView,
 } from "./local-registration.ts";
 import { PendingDeregistrations } from "./pending-deregistrations.ts";
 
@@ -48,7 +48,7 @@ const REFUSED_RETRY_MS = 60_000;
 const MIN_BEAT_MS = 500;
 
 /** INVALID_ARGUMENT, PERMISSION_DENIED, UNAUTHENTICATED: only an operator can fix these. */
-const WRONG: ReadonlySet<number> = new Set([3, 7, 16]);
+const PERMANENT_REJECTION_CODES: ReadonlySet<number> = new Set([3, 7, 16]);
 
 type Accepted = Extract<RegistrationResult, { kind: "accepted" }>;
 type Refused = Extract<RegistrationResult, { kind: "refused" }>;
@@ -62,7 +62,7 @@ export interface RegistrationClientOptions extends LoopDependencies {
   /** Called after every change of an instance's status. */
   readonly onChange?: ((instance: RegistrationView) => void) | undefined;
   /** Called after each successful connect and each failure. */
-  readonly onConnection?: (news: ConnectionNews) => void;
+  readonly onConnection?: (news: ConnectionChange) => void;
 }
 
 /** Keeps the local instances registered with any reachable replica of the control plane. */
@@ -82,7 +82,7 @@ export class RegistrationClient {
   #cancelRetry: (() => void) | undefined;
   #cancelAsking: (() => void) | undefined;
   readonly #pending: PendingDeregistrations;
-  readonly #announcements: Announcements;
+  readonly #announcements: AnnouncementTracker;
   readonly #busyBackoff: Backoff;
   #isConnecting = false;
   #isStopping = false;
@@ -91,7 +91,7 @@ export class RegistrationClient {
     this.#options = options;
     this.#busyBackoff = new Backoff(options.random, BUSY_BACKOFF);
     this.#pending = new PendingDeregistrations(options.clock);
-    this.#announcements = new Announcements({
+    this.#announcements = new AnnouncementTracker({
       clock: options.clock,
       beat: () => this.#beat(),
       onAnnounced: (entry) => {
@@ -110,7 +110,7 @@ export class RegistrationClient {
   }
 
   views(): RegistrationView[] {
-    return Array.from(this.#entries.values(), viewOf);
+    return Array.from(this.#entries.values(), toRegistrationView);
   }
 
   /** Returns the previous registration, which gets the instance's traffic until the new process has registered. */
@@ -375,7 +375,7 @@ export class RegistrationClient {
       return;
     }
     this.#announcements.forget(entry);
-    const isWrong = WRONG.has(code);
+    const isWrong = PERMANENT_REJECTION_CODES.has(code);
     entry.detail = message;
     entry.reason = reason;
     this.#become(entry, isWrong ? "refused" : "away");
@@ -419,12 +419,13 @@ export class RegistrationClient {
     entry.reason = status === "superseded" ? "SUPERSEDED" : "EVICTED";
     this.#become(entry, status);
     const fields = { instance: entry.local.key, process: entry.registrationId, detail };
-    this.#options.log.error(fields, END_ADVICE[status]);
+    this.#options.log.error(fields, REGISTRATION_END_MESSAGES[status]);
   }
 
   #become(entry: LocalRegistration, status: RegistrationStatus): void {
     entry.status = status;
     // Removed instances are not reported.
-    if (this.#entries.get(entry.local.key) === entry) this.#options.onChange?.(viewOf(entry));
+    if (this.#entries.get(entry.local.key) === entry)
+      this.#options.onChange?.(toRegistrationView(entry));
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../test/support/determinism/seeded-random.ts";
-import { hostToResolve, placeOf, ReplicaList } from "./replica-list.ts";
+import { formatDestination, hostToResolve, ReplicaList } from "./replica-list.ts";
 
 /** Builds a list that tries the addresses in the given order. */
 function listOf(...names: string[]): ReplicaList {
@@ -12,7 +12,7 @@ function tried(list: ReplicaList, times: number): string[] {
   return Array.from({ length: times }, () => {
     const destination = list.next();
     list.failed(destination);
-    return placeOf(destination);
+    return formatDestination(destination);
   });
 }
 

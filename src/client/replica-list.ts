@@ -3,7 +3,7 @@ import type { Random } from "../core/model/random.ts";
 import type { Destination, ReplicaAddress } from "../ports/destination.ts";
 
 /** Limits the replicas that servers may list; far more than any cluster has. */
-const MAX_TOLD = 64;
+const MAX_DISCOVERED_REPLICAS = 64;
 
 /** Limits the addresses of one name; more indicate a mistake in DNS. */
 const MAX_ADDRESSES_A_NAME = 64;
@@ -103,7 +103,7 @@ export class ReplicaList {
   told(replicas: readonly ReplicaAddress[]): readonly string[] {
     const valid = replicas
       .filter(({ address }) => parseHostPort(address) !== undefined)
-      .slice(0, MAX_TOLD);
+      .slice(0, MAX_DISCOVERED_REPLICAS);
     const mayUse = (address: string) => this.#usesListed || this.#names.has(address);
     this.#take(valid.filter(({ address }) => mayUse(address)));
     const others = valid.flatMap(({ address }) => (mayUse(address) ? [] : [address]));
@@ -164,7 +164,7 @@ export function hostToResolve(name: string): string | undefined {
 }
 
 /** Formats a destination for display, as its name and the address in use. */
-export function placeOf({ name, address }: Destination): string {
+export function formatDestination({ name, address }: Destination): string {
   return name === address ? name : `${name} (${address})`;
 }
 

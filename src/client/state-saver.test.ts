@@ -86,7 +86,7 @@ test("a disk that stays full is logged once, and the agent continues", async () 
     clock.advance(SAVE_RETRY_MS);
     await settled();
   }
-  expect(log.saying("warn:")).toHaveLength(1);
+  expect(log.linesWith("warn:")).toHaveLength(1);
 });
 
 test("a failed state write is retried without a further change", async () => {

@@ -1,5 +1,5 @@
 import type { Clock } from "../ports/clock.ts";
-import type { Knowledge, LastKnownGood } from "../ports/last-known-good.ts";
+import type { AgentKnownState, LastKnownGood } from "../ports/last-known-good.ts";
 import type { Log } from "../ports/log.ts";
 import { RetriedSave } from "../timing/retried-save.ts";
 
@@ -11,7 +11,7 @@ export function endpointSaver(options: {
   readonly store: LastKnownGood;
   readonly clock: Clock;
   readonly log: Log;
-  readonly content: () => Knowledge;
+  readonly content: () => AgentKnownState;
 }): RetriedSave {
   const { store, clock, log, content } = options;
   const onFailure = (error: Error): void => log.warn({ error: String(error) }, SAVE_FAILED);

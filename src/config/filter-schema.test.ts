@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decide } from "../core/routing/decide.ts";
+import { decideRoute } from "../core/routing/decide.ts";
 import { hasFilterFields, withoutFilterFields } from "../core/routing/guarded-route.ts";
 import type { RouteSpec } from "../core/routing/route-spec.ts";
 import type { ServiceRules } from "../core/routing/service-rules.ts";
@@ -47,7 +47,7 @@ function decided(documents: Record<string, object>, path: string, appliesFilters
     spec: JSON.stringify(spec),
   }));
   const rules = readRules("default/edge" as never, resources) as ServiceRules;
-  return decide(
+  return decideRoute(
     rules,
     { method: "GET", host: "", header: () => "" },
     { path, strippedPrefix: "" },

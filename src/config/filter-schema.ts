@@ -8,8 +8,8 @@ import {
   changedName,
   changeFault,
   headerValue,
-  named,
   portName,
+  recordWithCheckedKeys,
   TOKEN,
   text,
 } from "./rule-parts.ts";
@@ -123,10 +123,10 @@ const issuer = z.strictObject({
     error:
       "must be a URL with https, or with http for localhost or a service (http://SERVICE.weir/PATH), and without a password",
   }),
-  requiredClaims: named(claimRequirement, (name) =>
+  requiredClaims: recordWithCheckedKeys(claimRequirement, (name) =>
     name === "" ? "is not the name of a claim" : "",
   ).optional(),
-  claimHeaders: named(word("sub"), vouchedFault).optional(),
+  claimHeaders: recordWithCheckedKeys(word("sub"), vouchedFault).optional(),
 });
 
 const jwt = z

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { parseHostPort } from "../core/model/host-port.ts";
 import type { FieldViolation } from "../core/model/mesh-error.ts";
-import { inPrecedence, prefixMatch } from "../core/routing/request-match.ts";
+import { prefixMatch, sortByPrecedence } from "../core/routing/request-match.ts";
 import { clusterName, parseResourceName } from "../core/xds/resource-name.ts";
 import { type DocumentKind, parseDocuments } from "./yaml-documents.ts";
 
@@ -76,7 +76,9 @@ function clusterOf(service: string, field: string, violations: FieldViolation[])
 
 /** Sorts routes by precedence. In a gateway file, the path takes precedence over the host. */
 function byPath(routes: readonly GatewayRoute[]): GatewayRoute[] {
-  return inPrecedence(routes.map((one) => prefixMatch(one, one.path))).map(({ target }) => target);
+  return sortByPrecedence(routes.map((one) => prefixMatch(one, one.path))).map(
+    ({ target }) => target,
+  );
 }
 
 /**

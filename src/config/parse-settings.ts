@@ -4,15 +4,15 @@ import { conditionDetail } from "../core/model/error-condition.ts";
 import { type FieldViolation, MeshError } from "../core/model/mesh-error.ts";
 import { shortened } from "../core/model/text.ts";
 import { closest } from "./closest.ts";
-import { keysAt, type Leaf, leavesOf } from "./schema-shape.ts";
-import { isDuration, namesOf } from "./setting.ts";
+import { keysAt, leavesOf, type SettingLeaf } from "./schema-shape.ts";
+import { flagAndVariableNames, isDuration } from "./setting.ts";
 import {
+  type LoadedSettingsFile,
   type RawValues,
-  type ReadFile,
   readSettingsFile,
   type SettingsFile,
 } from "./settings-file.ts";
-import { fromText } from "./typed-values.ts";
+import { parseNumberOrBoolean } from "./typed-values.ts";
 import { textWithoutSecrets, withoutSecrets } from "./without-secrets.ts";
 
 /** The sources of settings, in order of precedence; defaults come from the schema. */
@@ -22,7 +22,7 @@ export interface RawSettings {
   /** `WEIR_STATE_DIR` sets `stateDir`, `WEIR_TIMEOUTS_CONNECT` sets `timeouts.connect`. */
   readonly env: Readonly<Record<string, string | undefined>>;
   /** A file's text, or settings passed by a program. */
-  readonly file?: SettingsFile | ReadFile | undefined;
+  readonly file?: SettingsFile | LoadedSettingsFile | undefined;
 }
 
 /** One effective setting, for `weir config`. Contains no secret. */
@@ -44,7 +44,9 @@ export interface ParsedSettings<T> {
 }
 
 /** CLI variables that override a setting's default. The value still counts as a default, so a join token's address wins. */
-const STAND_INS: Readonly<Record<string, string>> = { controlPlane: "WEIR_SERVER" };
+const DEFAULT_OVERRIDE_VARIABLES: Readonly<Record<string, string>> = {
+  controlPlane: "WEIR_SERVER",
+};
 
 /** The value of a flag or variable, and its name. */
 interface Given {
@@ -67,10 +69,10 @@ export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): Parsed
   for (const leaf of leaves) {
     const given = givenOf(leaf, raw);
     if (given === undefined) {
-      const name = STAND_INS[leaf.path.join(".")] ?? "";
+      const name = DEFAULT_OVERRIDE_VARIABLES[leaf.path.join(".")] ?? "";
       if (!raw.env[name] || valueAt(merged, leaf.path) !== undefined) continue;
       standIns.set(leaf.path.join("."), name);
-      put(merged, leaf.path, typed(raw.env[name], leaf));
+      put(merged, leaf.path, convertSettingText(raw.env[name], leaf));
       continue;
     }
     places.set(leaf.path.join("."), given.source);
@@ -104,7 +106,7 @@ const MIN_GUESSED_LENGTH = 12;
 
 /** Returns warnings for variables that look like misspelt settings. They may belong to another program. */
 export function misspeltVariables(env: RawSettings["env"], settings: readonly string[]): string[] {
-  const known = settings.map((name) => namesOf(name.split(".")).variable);
+  const known = settings.map((name) => flagAndVariableNames(name.split(".")).variable);
   return Object.keys(env).flatMap((name) => {
     const isOwn = name.startsWith("WEIR_") && name.length >= MIN_GUESSED_LENGTH;
     const guess = isOwn ? closest(name, known) : undefined;
@@ -148,21 +150,21 @@ export function settingsError(
   });
 }
 
-function givenOf(leaf: Leaf, { flags, env }: RawSettings): Given | undefined {
-  const { flag, variable } = namesOf(leaf.path);
+function givenOf(leaf: SettingLeaf, { flags, env }: RawSettings): Given | undefined {
+  const { flag, variable } = flagAndVariableNames(leaf.path);
   const given = flags[flag.slice(2).replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())];
-  if (given !== undefined) return { value: typed(given, leaf), source: flag };
+  if (given !== undefined) return { value: convertSettingText(given, leaf), source: flag };
   if (leaf.kind === "whole") return undefined;
   const text = env[variable];
   // Shells and compose files use an empty variable to mean "not set".
   if (text === undefined || text === "") return undefined;
-  return { value: typed(text, leaf), source: variable };
+  return { value: convertSettingText(text, leaf), source: variable };
 }
 
 /** Converts a flag's or variable's text to the setting's type. Invalid text is left for the schema to reject. */
-function typed(given: unknown, { kind }: Leaf): unknown {
+function convertSettingText(given: unknown, { kind }: SettingLeaf): unknown {
   if (typeof given !== "string") return given;
-  if (kind === "number" || kind === "switch") return fromText(given, kind);
+  if (kind === "number" || kind === "switch") return parseNumberOrBoolean(given, kind);
   if (kind !== "list") return given;
   const parts = given.split(",").map((part) => part.trim());
   return parts.filter((part) => part !== "");

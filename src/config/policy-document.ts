@@ -38,7 +38,7 @@ const POLICY: DocumentKind<z.infer<typeof schema>> = {
 };
 
 /** A policy to apply, and the etag from its document; `""` if the document has no etag. */
-export interface WantedPolicy {
+export interface PolicyToApply {
   readonly policy: ServicePolicy;
   readonly etag: string;
 }
@@ -49,7 +49,7 @@ export interface WantedPolicy {
  * @param namespace the default for policies without a namespace
  * @throws MeshError INVALID_ARGUMENT that lists every invalid field with its location.
  */
-export function parsePolicies(path: string, text: string, namespace: string): WantedPolicy[] {
+export function parsePolicies(path: string, text: string, namespace: string): PolicyToApply[] {
   return parseDocuments(path, text, POLICY, ({ service, balancing, etag, ...more }) => {
     const policy = { namespace: more.namespace ?? namespace, service, balancing };
     return { result: { policy, etag }, violations: policyViolations(policy, "") ?? [] };

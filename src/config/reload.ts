@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 /** The result of a reload: the names of changed settings that were applied, and of those that need a restart. */
-export interface Reloaded {
+export interface SettingsReloadResult {
   readonly applied: readonly string[];
   readonly needRestart: readonly string[];
   /** The components that failed to apply their new settings, each with the cause. */
@@ -18,7 +18,7 @@ export function planReload<Settings extends object>(
   running: Settings,
   wanted: Settings,
   live: readonly (keyof Settings)[],
-): Reloaded & { readonly settings: Settings } {
+): SettingsReloadResult & { readonly settings: Settings } {
   const names = [...new Set([...Object.keys(running), ...Object.keys(wanted)])] as (keyof Settings &
     string)[];
   const changed = names.filter((name) => !isDeepStrictEqual(running[name], wanted[name]));

@@ -3,7 +3,7 @@ import { durationText } from "../core/model/duration-text.ts";
 import { duration } from "./fields.ts";
 import { labelsField, stickyField } from "./route-schema.ts";
 
-export function between(min: number, max: number, unit = ""): z.ZodNumber {
+export function numberBetween(min: number, max: number, unit = ""): z.ZodNumber {
   const error = `must be from ${min} to ${max}${unit}`;
   return z.number({ error }).min(min, { error }).max(max, { error });
 }
@@ -12,15 +12,15 @@ export const STEP_TIME = { minMs: 1_000, maxMs: 86_400_000 };
 export const STEP_TIMEOUT = { minMs: 1_000, maxMs: 604_800_000 };
 
 export const stepsField = z
-  .array(between(0.01, 100, " percent"))
+  .array(numberBetween(0.01, 100, " percent"))
   .max(20, { error: "has more than the limit of 20 steps" })
   .refine((all) => all.every((percent, i) => percent > (all[i - 1] ?? 0)), { error: "must rise" })
   .refine((all) => all.length > 1 && all.at(-1) === 100, {
     error: "must end with 100, after a step in which the old version can be measured",
   });
 
-export const errorIncreaseField = between(0.01, 50, " percentage points");
-export const latencyRatioField = between(1.1, 100);
+export const errorIncreaseField = numberBetween(0.01, 50, " percentage points");
+export const latencyRatioField = numberBetween(1.1, 100);
 
 const label = z.string().superRefine((key, context) => {
   for (const { message } of labelsField.safeParse({ [key]: "" }).error?.issues ?? [])

@@ -2,8 +2,8 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { newFastRandom } from "../core/model/fast-random.ts";
 import type { ServiceKey } from "../core/model/names.ts";
-import { decide, mirrorBackend } from "../core/routing/decide.ts";
-import { drawFault, LATE } from "../core/routing/fault.ts";
+import { decideRoute, mirrorBackend } from "../core/routing/decide.ts";
+import { drawFault, FAULT_TIMED_OUT } from "../core/routing/fault.ts";
 import { isInSubset } from "../core/routing/label-subset.ts";
 import { coversHost, fieldOf, hostName, readField } from "../core/routing/request-match.ts";
 import type { ServiceRules } from "../core/routing/service-rules.ts";
@@ -39,7 +39,7 @@ function ask(rules: ServiceRules, path: string, asked: Asked = {}) {
     versions = ["v1", "v2", "v3"],
   } = asked;
   const request = { method, host, header: (name: string) => headers[name] ?? "" };
-  return decide(
+  return decideRoute(
     rules,
     request,
     { path, strippedPrefix: "" },
@@ -329,7 +329,7 @@ test("a backend's port carries through its service's rules, unless they name ano
 test("an injected delay that exceeds the attempt timeout ends the attempt as a timeout", () => {
   const fault = { delayMs: 50, delayShare: 1, abortStatus: 503, abortShare: 1 };
   expect(drawFault(fault, 100, random)).toEqual({ delayMs: 50, status: 503 });
-  expect(drawFault(fault, 20, random)).toEqual({ delayMs: 20, status: LATE });
+  expect(drawFault(fault, 20, random)).toEqual({ delayMs: 20, status: FAULT_TIMED_OUT });
 });
 
 test("a regex that is prone to catastrophic backtracking runs in linear time", () => {

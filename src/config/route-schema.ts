@@ -2,8 +2,8 @@ import { z } from "zod";
 import { isHashOn } from "../core/balancing/balancing.ts";
 import { durationText } from "../core/model/duration-text.ts";
 import { checkMetadata } from "../core/model/validate-metadata.ts";
-import { foreignSyntax } from "../core/routing/foreign-syntax.ts";
-import { FILTER_FIELDS, guardsOf } from "../core/routing/route-fields.ts";
+import { findForeignRegexSyntax } from "../core/routing/foreign-syntax.ts";
+import { FILTER_FIELDS, mandatoryFiltersOf } from "../core/routing/route-fields.ts";
 import {
   DEFAULT_RULE,
   guardName,
@@ -21,7 +21,15 @@ import {
   responseBody,
 } from "./filter-schema.ts";
 import { linearRegExp } from "./linear-regexp.ts";
-import { headers, headerValue, label, named, nameFault, portName, text } from "./rule-parts.ts";
+import {
+  headers,
+  headerValue,
+  label,
+  nameFault,
+  portName,
+  recordWithCheckedKeys,
+  text,
+} from "./rule-parts.ts";
 import { serviceField, wholeNumber } from "./word-fields.ts";
 
 /** The schema of a `Route`. It fills in no defaults, so that a thousand rules fit into one resource. */
@@ -110,8 +118,10 @@ const match = z
     ...locationShape,
     grpc: z.strictObject({ service: grpcName, method: grpcName.optional() }),
     method: text.regex(/^[A-Z][A-Z-]*$/, { error: "must be a method in capitals, like GET" }),
-    headers: named(valueMatch, nameFault),
-    query: named(valueMatch, (name) => (name === "" ? "is not the name of a parameter" : "")),
+    headers: recordWithCheckedKeys(valueMatch, nameFault),
+    query: recordWithCheckedKeys(valueMatch, (name) =>
+      name === "" ? "is not the name of a parameter" : "",
+    ),
     caller: serviceField,
   })
   .partial()
@@ -212,7 +222,8 @@ function* conflictsOf(spec: RuleSpec): Generator<[field: string, message: string
   if (mirror !== undefined && (mirror.service ?? mirror.subset) === undefined)
     yield ["mirror", "needs a service or a subset"];
   // Only guarded rules fail here. Other rules get a warning, because such documents may already be stored.
-  for (const why of guardsOf(spec).length > 0 ? foreignSyntax(matches) : []) yield ["matches", why];
+  for (const why of mandatoryFiltersOf(spec).length > 0 ? findForeignRegexSyntax(matches) : [])
+    yield ["matches", why];
 }
 
 function* conflictsOfAnswer(spec: RuleSpec): Generator<[field: string, message: string]> {
@@ -241,7 +252,7 @@ const location = z
   .partial()
   .superRefine((spec, context) => {
     if ((spec.host ?? spec.path) === undefined) context.addIssue("needs a host or a path");
-    for (const why of foreignSyntax([spec])) context.addIssue(why);
+    for (const why of findForeignRegexSyntax([spec])) context.addIssue(why);
   });
 
 const NOT_EMPTY = { error: "is empty; add an entry, or leave the field out" };
@@ -251,7 +262,9 @@ const locations = listOf(location).min(1, NOT_EMPTY);
 const guard = z
   .strictObject({ name: label, matches: locations, except: locations, ...accessFilterShape })
   .partial()
-  .refine((spec) => guardsOf(spec).length > 0, { error: "needs networks, jwt or externalAuth" });
+  .refine((spec) => mandatoryFiltersOf(spec).length > 0, {
+    error: "needs networks, jwt or externalAuth",
+  });
 
 const errorPage = z.strictObject({
   statuses: listOf(status).min(1, NOT_EMPTY).optional(),

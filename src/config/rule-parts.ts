@@ -8,7 +8,10 @@ export const text = z.string({ error: "must be text: put it in quotes" });
 
 export const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]{1,256}$/;
 
-export function named<Value extends z.ZodType>(values: Value, faultOf: (name: string) => string) {
+export function recordWithCheckedKeys<Value extends z.ZodType>(
+  values: Value,
+  faultOf: (name: string) => string,
+) {
   return z.record(z.string(), values).superRefine((record, context) => {
     const names = Object.keys(record);
     if (names.length > MAX_CONDITIONS) context.addIssue(`has more than ${MAX_CONDITIONS} entries`);
@@ -41,8 +44,8 @@ export const changedName = text.refine((name) => !changeFault(name), {
 
 export const headers = z
   .strictObject({
-    set: named(headerValue, changeFault),
-    add: named(headerValue, changeFault),
+    set: recordWithCheckedKeys(headerValue, changeFault),
+    add: recordWithCheckedKeys(headerValue, changeFault),
     remove: z.array(changedName),
   })
   .partial();

@@ -1,7 +1,7 @@
 import { z } from "zod";
 
 /** One setting of a schema, and how text from a flag or variable is converted for it. */
-export interface Leaf {
+export interface SettingLeaf {
   readonly path: readonly string[];
   /** `whole` is a list of mappings, or a mapping with arbitrary keys. Only a settings file can set it. */
   readonly kind: "text" | "number" | "switch" | "list" | "whole";
@@ -14,25 +14,25 @@ export function leavesOf(
   schema: z.ZodType,
   path: readonly string[] = [],
   fields: readonly z.ZodType[] = [],
-): Leaf[] {
-  const inner = unwrapped(schema);
+): SettingLeaf[] {
+  const inner = unwrapSchema(schema);
   if (!(inner instanceof z.ZodObject)) return [{ path, kind: kindOf(inner), fields }];
   return Object.entries(inner.shape).flatMap(([key, value]) =>
     leavesOf(value as z.ZodType, [...path, key], [...fields, value as z.ZodType]),
   );
 }
 
-function kindOf(schema: z.ZodType): Leaf["kind"] {
+function kindOf(schema: z.ZodType): SettingLeaf["kind"] {
   if (schema instanceof z.ZodNumber) return "number";
   if (schema instanceof z.ZodBoolean) return "switch";
   if (schema instanceof z.ZodRecord) return "whole";
   if (!(schema instanceof z.ZodArray)) return "text";
-  return unwrapped(schema.element as z.ZodType) instanceof z.ZodObject ? "whole" : "list";
+  return unwrapSchema(schema.element as z.ZodType) instanceof z.ZodObject ? "whole" : "list";
 }
 
 /** The valid keys of the object at `path`; empty when there is no object. */
 export function keysAt(schema: z.ZodType, path: readonly PropertyKey[]): string[] {
-  const inner = unwrapped(schema);
+  const inner = unwrapSchema(schema);
   const [step, ...rest] = path;
   if (step === undefined) return inner instanceof z.ZodObject ? Object.keys(inner.shape) : [];
   if (inner instanceof z.ZodArray) return keysAt(inner.element as z.ZodType, rest);
@@ -42,7 +42,7 @@ export function keysAt(schema: z.ZodType, path: readonly PropertyKey[]): string[
 }
 
 /** Strips default, optional and transform wrappers from a schema. */
-export function unwrapped(schema: z.ZodType): z.ZodType {
+export function unwrapSchema(schema: z.ZodType): z.ZodType {
   if (
     schema instanceof z.ZodDefault ||
     schema instanceof z.ZodPrefault ||
@@ -50,10 +50,10 @@ export function unwrapped(schema: z.ZodType): z.ZodType {
     schema instanceof z.ZodNullable ||
     schema instanceof z.ZodReadonly
   ) {
-    return unwrapped(schema.unwrap() as z.ZodType);
+    return unwrapSchema(schema.unwrap() as z.ZodType);
   }
   if (!(schema instanceof z.ZodPipe)) return schema;
   const input = schema.in as z.ZodType;
   // A preprocessing step has no type, so use the schema that follows it.
-  return unwrapped(input instanceof z.ZodTransform ? (schema.out as z.ZodType) : input);
+  return unwrapSchema(input instanceof z.ZodTransform ? (schema.out as z.ZodType) : input);
 }

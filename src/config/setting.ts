@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import { durationText } from "../core/model/duration-text.ts";
-import { type Leaf, leavesOf } from "./schema-shape.ts";
+import { leavesOf, type SettingLeaf } from "./schema-shape.ts";
 
 /** A setting's metadata: the text for its help and reference page, and its reload and flag behaviour. */
 export interface SettingFacts {
@@ -36,7 +36,7 @@ export function setting<Field extends z.ZodType>(
 export const LIVE = { isLive: true } as const;
 
 /** A declared setting, with its dotted name, flag and environment variable. */
-export interface DeclaredSetting extends SettingFacts, Pick<Leaf, "kind"> {
+export interface DeclaredSetting extends SettingFacts, Pick<SettingLeaf, "kind"> {
   /** The dotted name, for example `timeouts.connect`. */
   readonly name: string;
   /** For example `--timeouts-connect`; `""` for a file-only setting. */
@@ -53,7 +53,7 @@ export function settingsOf(schema: z.ZodType): DeclaredSetting[] {
     const facts = FACTS.get(field);
     if (facts === undefined) throw new Error(`${name} is not declared by setting()`);
     const isLive = fields.some((one) => FACTS.get(one)?.isLive);
-    const names = kind === "whole" ? { flag: "", variable: "" } : namesOf(path);
+    const names = kind === "whole" ? { flag: "", variable: "" } : flagAndVariableNames(path);
     const shown = facts.default ?? defaultOf(field, facts);
     return { ...facts, ...names, name, kind, default: shown, ...(isLive && LIVE) };
   });
@@ -64,11 +64,11 @@ export function liveKeysOf<Shape extends z.ZodRawShape>(shape: Shape): (keyof Sh
   return Object.keys(shape).filter((key) => FACTS.get(shape[key] as z.ZodType)?.isLive);
 }
 
-export function isDuration({ fields }: Leaf): boolean {
+export function isDuration({ fields }: SettingLeaf): boolean {
   return FACTS.get(fields.at(-1) as z.ZodType)?.value === "<duration>";
 }
 
-export function namesOf(path: readonly string[]): { flag: string; variable: string } {
+export function flagAndVariableNames(path: readonly string[]): { flag: string; variable: string } {
   const words = path.flatMap((key) => key.split(/(?=[A-Z])/)).map((word) => word.toLowerCase());
   return { flag: `--${words.join("-")}`, variable: `WEIR_${words.join("_").toUpperCase()}` };
 }

@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import { typedValues } from "./typed-values.ts";
-import { readYaml, unreadable } from "./yaml-reader.ts";
+import { readYaml, unreadableFileError } from "./yaml-reader.ts";
 
 /** The text of a settings file. */
 export interface SettingsFile {
@@ -12,20 +12,23 @@ export interface SettingsFile {
 /** Settings by key, not validated yet. */
 export type RawValues = Readonly<Record<string, unknown>>;
 
-export interface ReadFile {
+export interface LoadedSettingsFile {
   readonly values: RawValues;
   /** Returns `FILE:LINE` of a setting, or of its nearest enclosing mapping. */
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
 
 /** @throws MeshError INVALID_ARGUMENT when the text is not one YAML mapping. */
-export function readSettingsFile({ path, text }: SettingsFile, schema: z.ZodType): ReadFile {
+export function readSettingsFile(
+  { path, text }: SettingsFile,
+  schema: z.ZodType,
+): LoadedSettingsFile {
   const [document, second] = readYaml(path, text);
   if (second !== undefined)
-    throw unreadable(`${path} has several documents; remove the line "---" between them`);
+    throw unreadableFileError(`${path} has several documents; remove the line "---" between them`);
   const values = typedValues(document?.content, schema) ?? {};
   if (typeof values !== "object" || Array.isArray(values)) {
-    throw unreadable(`${path} must contain settings, one "name: value" per line`);
+    throw unreadableFileError(`${path} must contain settings, one "name: value" per line`);
   }
   return { values: values as RawValues, placeOf: (at) => `${path}:${document?.lineOf(at) ?? 1}` };
 }

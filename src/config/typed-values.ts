@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { unwrapped } from "./schema-shape.ts";
+import { unwrapSchema } from "./schema-shape.ts";
 
 /** An unquoted YAML number or boolean, which the user may have meant as a string: `1.10`, `1234e56`, `true`. */
-export class Unquoted {
+export class UnquotedScalar {
   readonly text: string;
   readonly value: unknown;
 
@@ -20,7 +20,7 @@ export class Unquoted {
  */
 export function typedValues(content: unknown, schema?: z.ZodType): unknown {
   const wanted = schema && optionsOf(schema);
-  if (typeof content === "string" || content instanceof Unquoted)
+  if (typeof content === "string" || content instanceof UnquotedScalar)
     return typedScalar(content, wanted ?? []);
   if (content === null || typeof content !== "object") return content;
   if (Array.isArray(content)) {
@@ -40,25 +40,25 @@ export function typedValues(content: unknown, schema?: z.ZodType): unknown {
  * Converts text from a file, flag or variable to a number or boolean.
  * @returns the input if it is not convertible
  */
-export function fromText(given: string, kind: "number" | "switch"): unknown {
+export function parseNumberOrBoolean(given: string, kind: "number" | "switch"): unknown {
   const text = given.trim();
   if (kind === "number") return /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : given;
   if (/^(true|1|yes|on)$/i.test(text)) return true;
   return /^(false|0|no|off)$/i.test(text) ? false : given;
 }
 
-function typedScalar(scalar: string | Unquoted, wanted: readonly z.ZodType[]): unknown {
+function typedScalar(scalar: string | UnquotedScalar, wanted: readonly z.ZodType[]): unknown {
   const { text, value } = typeof scalar === "string" ? { text: scalar, value: scalar } : scalar;
   if (wanted.some((one) => one.def.type === "string")) return text;
   if (wanted.some((one) => one.def.type === "number"))
-    return typeof value === "string" ? fromText(text, "number") : value;
-  if (wanted.some((one) => one.def.type === "boolean")) return fromText(text, "switch");
+    return typeof value === "string" ? parseNumberOrBoolean(text, "number") : value;
+  if (wanted.some((one) => one.def.type === "boolean")) return parseNumberOrBoolean(text, "switch");
   // Some lists may be written as a comma-separated string.
   return wanted.some((one) => one.def.type === "array") ? text : value;
 }
 
 function optionsOf(schema: z.ZodType): z.ZodType[] {
-  const inner = unwrapped(schema);
+  const inner = unwrapSchema(schema);
   return inner instanceof z.ZodUnion ? (inner.options as z.ZodType[]).flatMap(optionsOf) : [inner];
 }
 

@@ -1,7 +1,7 @@
 import { unescape as percentDecoded } from "node:querystring";
 
 /** Returns a URL's credentials as an Authorization header, and the secret strings to mask in output. */
-export function loginOf({
+export function basicAuthFromUrl({
   username,
   password,
 }: URL): { authorization: string; secrets: string[] } | undefined {

@@ -3,7 +3,7 @@ import type { FieldViolation } from "../core/model/mesh-error.ts";
 import { invalidArgument } from "../core/model/violations.ts";
 import { closest } from "./closest.ts";
 import { typedValues } from "./typed-values.ts";
-import { readYaml, unreadable, type YamlDocument } from "./yaml-reader.ts";
+import { readYaml, unreadableFileError, type YamlDocument } from "./yaml-reader.ts";
 
 /** Describes a kind of YAML document: its schema, and the texts for error messages. */
 export interface DocumentKind<Content> {
@@ -77,7 +77,7 @@ function documentsOf(
   );
   const present = all.filter(({ content }) => content !== null);
   if (present.length > 0) return present;
-  throw unreadable(`${path} holds no ${name.replace(/^an? /, "")}; write ${example}`);
+  throw unreadableFileError(`${path} holds no ${name.replace(/^an? /, "")}; write ${example}`);
 }
 
 function violationsOf(

@@ -13,7 +13,7 @@ import {
 } from "yaml";
 import { MeshError } from "../core/model/mesh-error.ts";
 import { echo, printableAscii, utf8Length } from "../core/model/text.ts";
-import { Unquoted } from "./typed-values.ts";
+import { UnquotedScalar } from "./typed-values.ts";
 
 /** The deepest setting has six levels. The parser recurses, and would run out of stack. */
 const MAX_DEPTH = 32;
@@ -40,7 +40,8 @@ export interface YamlDocument {
  * @throws MeshError INVALID_ARGUMENT that names the line, or the limit.
  */
 export function* readYaml(path: string, text: string, maxMib = 1): Generator<YamlDocument> {
-  if (utf8Length(text) > maxMib * 2 ** 20) throw unreadable(`${path} is larger than ${maxMib} MiB`);
+  if (utf8Length(text) > maxMib * 2 ** 20)
+    throw unreadableFileError(`${path} is larger than ${maxMib} MiB`);
   const source = new YamlSource(path, maxMib * MAX_VALUES_A_MIB);
   // YAML counts a lone CR as a line break; the parser does not, so a first comment would hide the whole file.
   for (const document of source.documents(text.replace(/\r\n?/g, "\n"))) {
@@ -131,7 +132,7 @@ class YamlSource {
     if (isMap(node)) value = this.#mappingOf(node, depth + 1);
     else if (isSeq(node)) value = node.items.map((item) => this.#valueOf(item, depth + 1));
     else if (node.value === null || typeof node.value === "string") value = node.value;
-    else value = new Unquoted(node.source ?? "", node.value);
+    else value = new UnquotedScalar(node.source ?? "", node.value);
     const size = { count: this.#valueCount - countBefore, depth: this.#deepest - depth };
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, { value, ...size });
     this.#deepest = Math.max(this.#deepest, deepestBefore);
@@ -179,7 +180,7 @@ class YamlSource {
   /** Always throws the first failure, because the composer catches it and reports it as a new error. */
   #fail(offset: number | undefined, why: string): never {
     const { line, col } = this.lines.linePos(offset ?? 0);
-    this.#failure ??= unreadable(
+    this.#failure ??= unreadableFileError(
       `${this.#path}:${line}:${col} ${printableAscii(why.slice(0, 200))}`,
     );
     throw this.#failure;
@@ -200,6 +201,6 @@ function offsetOf(root: unknown, path: readonly PropertyKey[]): number {
   return offset;
 }
 
-export function unreadable(message: string): MeshError {
+export function unreadableFileError(message: string): MeshError {
   return new MeshError("INVALID_ARGUMENT", message);
 }

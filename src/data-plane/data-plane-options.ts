@@ -1,4 +1,4 @@
-import type { ConnectionNews } from "../client/connection-loop.ts";
+import type { ConnectionChange } from "../client/connection-loop.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { PathRoute } from "../core/routing/match.ts";
@@ -45,5 +45,5 @@ export interface DataPlaneOptions {
   /** Called after every change of a local instance's registration. */
   readonly onRegistration?: (instance: RegistrationView) => void;
   /** Called when the Watch stream was opened or lost, or could not be opened. */
-  readonly onConnection?: (news: ConnectionNews) => void;
+  readonly onConnection?: (news: ConnectionChange) => void;
 }

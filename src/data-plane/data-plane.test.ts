@@ -9,7 +9,7 @@ import {
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { dataPlaneConfig } from "../../test/support/mesh/data-plane-config.ts";
 import { NO_LOCALITY } from "../core/model/instance.ts";
-import type { Knowledge, SavedKnowledge } from "../ports/last-known-good.ts";
+import type { AgentKnownState, SavedAgentKnownState } from "../ports/last-known-good.ts";
 import { SAVE_RETRY_MS } from "../timing/retried-save.ts";
 import { DataPlane } from "./data-plane.ts";
 import { localInstances } from "./local-instances.ts";
@@ -19,7 +19,7 @@ const EARLIER = { replicaId: "r1", epoch: 1, sequence: 10 };
 const LATER = { replicaId: "r2", epoch: 1, sequence: 20 };
 
 /** Starts a data plane that watches `orders` and saves its state to a fake disk. */
-function started(disk: { saved: SavedKnowledge | undefined }) {
+function started(disk: { saved: SavedAgentKnownState | undefined }) {
   const clock = new FakeClock();
   const watchSource = new FakeWatchSource();
   const log = new FakeLog();
@@ -40,7 +40,7 @@ function started(disk: { saved: SavedKnowledge | undefined }) {
       prober: { probe: async () => ({ ok: true, detail: "" }) },
       lastKnownGood: {
         load: () => disk.saved,
-        save: async (known: Knowledge) => {
+        save: async (known: AgentKnownState) => {
           disk.saved = { ...known, savedAtWallMs: 0 };
         },
       },
@@ -53,7 +53,7 @@ function started(disk: { saved: SavedKnowledge | undefined }) {
 }
 
 test("the positions that an agent has seen are saved with its endpoints, and sent to the next server", async () => {
-  const disk: { saved: SavedKnowledge | undefined } = { saved: undefined };
+  const disk: { saved: SavedAgentKnownState | undefined } = { saved: undefined };
   const { clock, watchSource } = started(disk);
   expect(watchSource.hellos).toMatchObject([{ seen: [] }]);
   watchSource.last.welcome();
@@ -75,7 +75,7 @@ test("a unix socket endpoint is skipped with one warning until this process regi
   }
   const service = plane.table.lookup("default", "orders");
   expect(service?.candidates).toEqual([]);
-  expect(log.saying("unixSockets")).toHaveLength(1);
+  expect(log.linesWith("unixSockets")).toHaveLength(1);
   const settings = instanceSchema.parse({
     service: "orders",
     id: "a",

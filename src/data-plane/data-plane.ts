@@ -9,7 +9,11 @@ import type { RegistrationView } from "../client/local-registration.ts";
 import { machineAddress } from "../client/own-address.ts";
 import type { RegistrationClient } from "../client/registration-client.ts";
 import { endpointSaver } from "../client/state-saver.ts";
-import { PROVEN, type ProbeState, UNPROVEN } from "../core/health/probe-state.ts";
+import {
+  HEALTHY_PROBE_STATE,
+  type ProbeState,
+  UNPROVEN_PROBE_STATE,
+} from "../core/health/probe-state.ts";
 import { parseSpiffeId } from "../core/identity/spiffe-id.ts";
 import type { Address, Health } from "../core/model/instance.ts";
 import { type ServiceKey, serviceKey } from "../core/model/names.ts";
@@ -32,7 +36,7 @@ import { TrustedProxies } from "./request/client-address.ts";
 import { OutsideHosts } from "./request/outside-hosts.ts";
 import { RequestPath, SERVICE_WAIT_MS } from "./request/request-path.ts";
 import { Sessions, type Signer } from "./request/sessions.ts";
-import { servicesIn, UndeclaredNames } from "./request/undeclared-names.ts";
+import { serviceLookupsFor, UndeclaredNames } from "./request/undeclared-names.ts";
 import { settingsFor } from "./settings.ts";
 import { AccessLog } from "./telemetry/access-log.ts";
 import { TrafficReporter, withoutOperations } from "./telemetry/traffic-reporter.ts";
@@ -211,7 +215,7 @@ export class DataPlane {
     this.security?.start();
     this.#watch.start();
     this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
-      // // Drain the counts even while disconnected: later, they could not be matched with the callers' reports.
+      // Drain the counts even while disconnected: later, they could not be matched with the callers' reports.
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
       const sent = () =>
@@ -237,7 +241,7 @@ export class DataPlane {
       this.#located.set(local.key, local);
       this.allowSocket(local.instance.address);
       this.#registrations?.add(withLabelsOf(local, this.#labels.get(local.key) ?? local));
-      this.#startProbe(local, UNPROVEN);
+      this.#startProbe(local, UNPROVEN_PROBE_STATE);
     };
     this.#forgetInstance(given.key);
     if (this.#locator === undefined) register(given);
@@ -254,7 +258,10 @@ export class DataPlane {
     this.#probes.set(key, probe);
     const local = this.#located.get(key);
     if (local !== undefined)
-      this.#startProbe(local, this.#monitor.healthOf(key) === "healthy" ? PROVEN : UNPROVEN);
+      this.#startProbe(
+        local,
+        this.#monitor.healthOf(key) === "healthy" ? HEALTHY_PROBE_STATE : UNPROVEN_PROBE_STATE,
+      );
   }
 
   /** Notifies the control plane if the agent's admin ports or the services of its inbound listeners have changed. */
@@ -361,7 +368,7 @@ export class DataPlane {
     if (probe === undefined) this.#monitor.remove(key);
     else if (changed === undefined) this.#monitor.add(key, probe, state);
     else {
-      // // Keep the host at which the application was located.
+      // Keep the host at which the application was located.
       const target = { ...changed.target, host: probe.target.host };
       this.#monitor.add(key, { ...probe, ...changed, target }, state);
     }
@@ -439,6 +446,6 @@ function undeclaredNames(
   { config: { namespace }, isInPod = false }: DataPlaneOptions,
   { clock, log, nameResolver: resolver }: DataPlaneDependencies,
 ): UndeclaredNames | undefined {
-  const services = servicesIn(table, SERVICE_WAIT_MS);
+  const services = serviceLookupsFor(table, SERVICE_WAIT_MS);
   return resolver && new UndeclaredNames({ ...services, clock, log, resolver, namespace, isInPod });
 }

@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import type { LocalInstance } from "../client/local-instance.ts";
-import { AUTO, LOOPBACK, ownAddress } from "../client/own-address.ts";
+import { AUTO, chooseOwnAddress, LOOPBACK } from "../client/own-address.ts";
 import {
   FROM_LOOPBACK,
   PORTS_LABEL,
@@ -29,7 +29,7 @@ export interface InboundInstance extends LocalInstance {
   readonly isPortClosed?: boolean;
 }
 
-export interface InboundSurroundings {
+export interface InboundAddressContext {
   readonly controlPlanes: readonly string[];
   readonly network: LocalNetwork;
   /** Whether this program has an identity. */
@@ -43,15 +43,15 @@ export interface InboundSurroundings {
  */
 export async function withInboundAddress(
   local: InboundInstance,
-  context: InboundSurroundings,
+  context: InboundAddressContext,
 ): Promise<InboundInstance> {
   const { inbound, isDirect, instance } = local;
-  // // An application whose own metadata has the mesh TLS mark terminates mutual TLS itself.
+  // An application whose own metadata has the mesh TLS mark terminates mutual TLS itself.
   const staysDirect = isDirect || instance.address.kind === "unix" || speaksMeshTls(instance);
   let placed = local;
   if (inbound === AUTO) placed = await atOwnAddress(local, context);
   else if (inbound === undefined && context.isJoined && !staysDirect)
-    placed = await byDefault(local, context);
+    placed = await withDefaultInbound(local, context);
   checkSourceAddress(placed, context.network);
   if (placed.inbound === undefined) return placed;
   const marked = context.isJoined ? withMeshTlsMark(instance.metadata) : instance.metadata;
@@ -97,9 +97,9 @@ function checkSourceAddress(
 }
 
 /** Adds the default inbound listener. The application keeps its configured address, which may be on another host. */
-async function byDefault(
+async function withDefaultInbound(
   local: InboundInstance,
-  context: InboundSurroundings,
+  context: InboundAddressContext,
 ): Promise<InboundInstance> {
   const { address } = local.instance;
   const isElsewhere = local.addressChoice === undefined && !isOwn(address, context.network);
@@ -108,7 +108,7 @@ async function byDefault(
     programHost: local.addressChoice === undefined ? address.value : LOOPBACK,
     ...(isElsewhere && { addressChoice: "default" }),
   };
-  // // Without a route to the control plane, the address is chosen later, as for instances without a listener.
+  // Without a route to the control plane, the address is chosen later, as for instances without a listener.
   return atOwnAddress(behind, context).catch(() => ({
     ...behind,
     inbound: "0.0.0.0:0",
@@ -121,12 +121,15 @@ async function byDefault(
  */
 async function atOwnAddress(
   local: InboundInstance,
-  { controlPlanes, network }: InboundSurroundings,
+  { controlPlanes, network }: InboundAddressContext,
 ): Promise<InboundInstance> {
   const { addressChoice, ...given } = local;
   if (addressChoice === undefined)
     return { ...local, inbound: `${listenHost(local.instance.address, network)}:0` };
-  const address = { kind: "ip", value: await ownAddress("auto", controlPlanes, network) } as const;
+  const address = {
+    kind: "ip",
+    value: await chooseOwnAddress("auto", controlPlanes, network),
+  } as const;
   return {
     ...given,
     instance: { ...local.instance, address },

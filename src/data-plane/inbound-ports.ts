@@ -45,7 +45,7 @@ export class InboundPorts {
   }
 
   /** Returns the instance with its listeners' ports. @param addresses the bound addresses, in the order of `listeners` */
-  registered(addresses: readonly string[]): LocalInstance {
+  instanceToRegister(addresses: readonly string[]): LocalInstance {
     const { instance } = this.#local;
     const ports = instance.ports.map((port, i) => {
       const bound = addresses[i];
@@ -55,10 +55,10 @@ export class InboundPorts {
   }
 
   /** Points the listeners at the host on which the application was located. */
-  located({ programHost = LOOPBACK }: LocalInstance): void {
+  setProgramHost({ programHost = LOOPBACK }: LocalInstance): void {
     if (this.listeners.length === 0) return;
     this.#security?.watchPorts({ ...this.#local, programHost });
-    for (const { handler } of this.listeners) handler.programIsAt(programHost);
+    for (const { handler } of this.listeners) handler.setProgramHost(programHost);
   }
 
   /** Returns the traffic that the instance served since the last call. */

@@ -24,7 +24,7 @@ export const sourceAddressField = z
 
 /** An entry of an agent's `instances`. */
 export const inboundInstanceSchema = instanceSchema.extend({
-  // // The address at which the agent receives the instance's requests, so that it can report the load.
+  // The address at which the agent receives the instance's requests, so that it can report the load.
   inbound: inboundField.optional(),
   sourceAddress: sourceAddressField.optional(),
 });
@@ -32,7 +32,7 @@ export const inboundInstanceSchema = instanceSchema.extend({
 export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
 
 /** Sets the instance's advertised address to that of its inbound listener, unless the settings name another address. */
-export function advertised(entry: InboundInstanceSettings): InboundInstanceSettings {
+export function withAdvertisedAddress(entry: InboundInstanceSettings): InboundInstanceSettings {
   const { inbound, address = LOOPBACK } = entry;
   if (inbound === undefined || inbound === AUTO || inbound === NO_INBOUND) return entry;
   const isOpen = address === LOOPBACK || (address === AUTO && !isAnyAddress(inbound));

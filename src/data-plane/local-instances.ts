@@ -102,7 +102,7 @@ function probeOf(
   meshHost: string,
 ): ProbePlan | undefined {
   if (probe?.none === true || address.kind === "unix") return undefined;
-  // // Many frameworks reject unknown hosts, so the probe's Host header is the service name, not the address.
+  // Many frameworks reject unknown hosts, so the probe's Host header is the service name, not the address.
   return probePlan({ host: meshHost, ...(probe ?? DEFAULT_PROBE) }, address.value, port);
 }
 

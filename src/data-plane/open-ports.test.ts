@@ -13,12 +13,18 @@ test.each([
   [["127.0.0.1", "::1"], "127.0.0.1", []],
   [["0.0.0.0", "::"], "127.0.0.1", ["o at 0.0.0.0:80", "o at [::]:80"]],
   [[], "app", ["o at app:80"]],
-])("the exposed ports are found for the listen addresses %j of an application at %s", async (addresses, host, open) => {
-  const network = { ...systemNetwork, listeningAt: async () => addresses };
-  expect(await openPortsOf(at(80, host), network)).toEqual(open);
-});
+])(
+  "the exposed ports are found for the listen addresses %j of an application at %s",
+  async (addresses, host, open) => {
+    const network = { ...systemNetwork, listeningAt: async () => addresses };
+    expect(await openPortsOf(at(80, host), network)).toEqual(open);
+  },
+);
 
-test.runIf(process.platform === "linux")("the system network reports the address on which a server listens", async () => {
-  const { port } = await aServer(() => {});
-  expect(await systemNetwork.listeningAt?.(port)).toContain("127.0.0.1");
-});
+test.runIf(process.platform === "linux")(
+  "the system network reports the address on which a server listens",
+  async () => {
+    const { port } = await aServer(() => {});
+    expect(await systemNetwork.listeningAt?.(port)).toContain("127.0.0.1");
+  },
+);

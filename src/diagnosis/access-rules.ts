@@ -1,6 +1,6 @@
-import { counted } from "../core/model/counted.ts";
+import { formatCountOf } from "../core/model/counted.ts";
 import { openPortsByKind } from "./pods.ts";
-import { onlyIf, type Rule, someOf } from "./rule.ts";
+import { abbreviateList, findingIf, type Rule } from "./rule.ts";
 
 export const ACCESS_RULES: readonly Rule[] = [
   {
@@ -14,9 +14,9 @@ export const ACCESS_RULES: readonly Rule[] = [
         const { ofPods, ofMachines } = openPortsByKind(openPorts, listed?.instances);
         // Every pod listens on its own address for the kubelet, so an open pod port matters only with access rules.
         const open = [...ofMachines, ...(hasRules ? ofPods : [])];
-        return onlyIf(open.length > 0, () => ({
+        return findingIf(open.length > 0, () => ({
           subject: `${namespace}/${service}`,
-          what: `Other machines can connect to ${someOf(open)}, unless a firewall blocks the connection.`,
+          what: `Other machines can connect to ${abbreviateList(open)}, unless a firewall blocks the connection.`,
           fix:
             ofMachines.length > 0
               ? "weir agent --capture ...    # or make the application listen on 127.0.0.1 only"
@@ -31,9 +31,9 @@ export const ACCESS_RULES: readonly Rule[] = [
     why: "Instances without mutual TLS accept every caller, because only an agent or library that has joined the cluster enforces access rules.",
     find: ({ callers }) =>
       callers?.flatMap(({ namespace, service, hasRules, mode, unguardedCount }) =>
-        onlyIf((hasRules || mode === "strict") && unguardedCount > 0, () => ({
+        findingIf((hasRules || mode === "strict") && unguardedCount > 0, () => ({
           subject: `${namespace}/${service}`,
-          what: `The service has ${counted(unguardedCount, "instance")} without mutual TLS.`,
+          what: `The service has ${formatCountOf(unguardedCount, "instance")} without mutual TLS.`,
           fix: `weir token create --service ${namespace}/${service}    # then register the instances with weir agent --join TOKEN`,
         })),
       ),
@@ -45,9 +45,9 @@ export const ACCESS_RULES: readonly Rule[] = [
     why: "Agents and gateways skip the plaintext instances, and respond with 503 if the service has no other instances.",
     find: ({ callers }) =>
       callers?.flatMap(({ namespace, service, isStrict, plaintextCount, plaintextInstances }) =>
-        onlyIf(isStrict && plaintextCount > 0, () => ({
+        findingIf(isStrict && plaintextCount > 0, () => ({
           subject: `${namespace}/${service}`,
-          what: `The service has ${counted(plaintextCount, "instance")} in plaintext: ${someOf(plaintextInstances)}.`,
+          what: `The service has ${formatCountOf(plaintextCount, "instance")} in plaintext: ${abbreviateList(plaintextInstances)}.`,
           fix: `weir apply -f FILE    # set mode: permissive in the Access resource ${namespace}/${service}, or add an agent to the instances with weir agent --join or weir inject`,
         })),
       ),

@@ -9,7 +9,7 @@ import { OWN_NATS_RULES, withOwnNatsAdvice } from "./own-nats-rules.ts";
 import { POLICY_STORE_RULES } from "./policy-store-rules.ts";
 import { REGISTRY_RULES } from "./registry-rules.ts";
 import { ROLLOUT_RULES } from "./rollout-rules.ts";
-import { type Rule, sentence } from "./rule.ts";
+import { type Rule, toSentence } from "./rule.ts";
 import { SERVER_RULES } from "./server-rules.ts";
 import { SERVICE_RULES } from "./service-rules.ts";
 import { TCP_RULES } from "./tcp-rules.ts";
@@ -40,7 +40,7 @@ const OF_SHARED_FACTS: readonly Rule[] = [
         .filter(({ problem }) => problem !== "" && alarms.isSending)
         .map(({ name, problem }) => ({
           subject: `channel ${name}`,
-          what: sentence(`the last delivery attempt failed: ${problem}`),
+          what: toSentence(`the last delivery attempt failed: ${problem}`),
           fix: "weir alarms test ALARMS_FILE    # on the machine of this replica",
         })),
   },

@@ -1,12 +1,12 @@
 import { CONTROL_PLANE_NAME } from "../core/identity/trust.ts";
 import { formatDuration } from "../core/model/duration-text.ts";
 import type { MeshFacts } from "./facts.ts";
-import { onlyIf, type Rule, thisServer } from "./rule.ts";
+import { findingIf, type Rule, replicaSubject } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
 /** Formats Unix milliseconds as `2026-01-31 12:00`, in UTC. */
-export const day = (ms: number): string =>
+export const formatUtcMinute = (ms: number): string =>
   new Date(ms).toISOString().slice(0, 16).replace("T", " ");
 
 /** The advice for an expiring certificate. Operators issue certificates with their own tools; Weir only reloads. */
@@ -18,7 +18,9 @@ const COMPARE_CLOCKS =
 
 /** Names the finding's subject. Uses the address if a rejected certificate left the replica's id unknown. */
 function subjectOf(facts: MeshFacts): string {
-  return facts.server === undefined ? `certificate of ${facts.target.address}` : thisServer(facts);
+  return facts.server === undefined
+    ? `certificate of ${facts.target.address}`
+    : replicaSubject(facts);
 }
 
 export const CERTIFICATE_RULES: readonly Rule[] = [
@@ -31,9 +33,9 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
     find: (facts) => {
       if (facts.target.certificate === undefined) return undefined;
       const { subject, validUntilMs, names } = facts.target.certificate;
-      return onlyIf(validUntilMs <= facts.wallMs, () => ({
+      return findingIf(validUntilMs <= facts.wallMs, () => ({
         subject: subjectOf(facts),
-        what: `The certificate of ${subject} expired ${formatDuration(facts.wallMs - validUntilMs)} ago, at ${day(validUntilMs)} UTC.`,
+        what: `The certificate of ${subject} expired ${formatDuration(facts.wallMs - validUntilMs)} ago, at ${formatUtcMinute(validUntilMs)} UTC.`,
         fix: names.includes(CONTROL_PLANE_NAME) ? COMPARE_CLOCKS : RENEW,
       }));
     },
@@ -50,11 +52,11 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
       const { subject, validUntilMs, names } = facts.target.certificate;
       const leftMs = validUntilMs - facts.wallMs;
       // Skip certificates from the cluster's CA, which replicas renew themselves: see certificate-not-renewed.
-      return onlyIf(
+      return findingIf(
         !names.includes(CONTROL_PLANE_NAME) && leftMs > 0 && leftMs < days * DAY_MS,
         () => ({
           subject: subjectOf(facts),
-          what: `The certificate of ${subject} expires in ${formatDuration(leftMs)}, at ${day(validUntilMs)} UTC.`,
+          what: `The certificate of ${subject} expires in ${formatDuration(leftMs)}, at ${formatUtcMinute(validUntilMs)} UTC.`,
           fix: RENEW,
         }),
       );

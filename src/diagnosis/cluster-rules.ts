@@ -3,7 +3,14 @@ import { formatDuration } from "../core/model/duration-text.ts";
 import { withoutPort } from "../core/model/host-port.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
 import type { MeshFacts } from "./facts.ts";
-import { type Found, isWithoutNats, onlyIf, type Rule, someOf, weir } from "./rule.ts";
+import {
+  abbreviateList,
+  findingIf,
+  isWithoutNats,
+  type Rule,
+  type RuleViolation,
+  weirCommand,
+} from "./rule.ts";
 
 /** Above this clock skew, the replicas' logs show events in the wrong order. */
 const CLOCK_WARNING_MS = 1_000;
@@ -14,7 +21,7 @@ const CLOCK_ERROR_MS = 5_000;
 /** The replication lag, in changes, that triggers a warning. It exceeds the changes of one busy second. */
 const FAR_BEHIND = 1_000;
 
-type ClusterCheck = (cluster: ClusterSummary, facts: MeshFacts) => Found[];
+type ClusterCheck = (cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
 /** Builds a check of the replicas. The check finds nothing for a standalone server. */
 function ofCluster(find: ClusterCheck): Rule["find"] {
@@ -24,7 +31,7 @@ function ofCluster(find: ClusterCheck): Rule["find"] {
 
 /** Builds a check that runs for each of the other replicas. */
 function ofOthers(
-  find: (member: ClusterMember, facts: MeshFacts) => Omit<Found, "subject"> | undefined,
+  find: (member: ClusterMember, facts: MeshFacts) => Omit<RuleViolation, "subject"> | undefined,
 ): Rule["find"] {
   return ofCluster(({ members }, facts) =>
     members.flatMap((member) => {
@@ -44,7 +51,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     why: "Each process mistakes the other's changes for its own. The older process stops, and the newer process keeps the id.",
     find: ofCluster(({ identity, members }) => {
       const id = members.find(({ isSelf }) => isSelf)?.id ?? "";
-      return onlyIf(identity !== "sole", () => ({
+      return findingIf(identity !== "sole", () => ({
         subject: `replica ${id}`,
         what: `Another process uses the replica id ${id} and is ${identity === "fenced" ? "newer" : "older"}.`,
         fix: `weir server --replica-id ${id}-2    # give each process its own id; the default is the host name`,
@@ -98,7 +105,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     title: "The control plane uses NATS, but has only one replica",
     why: "If the only replica fails, no instance can register, drain or deregister until the replica is back.",
     find: ofCluster(({ members, name, bus }) =>
-      onlyIf(bus?.isConnected === true && members.filter(isLive).length === 1, () => ({
+      findingIf(bus?.isConnected === true && members.filter(isLive).length === 1, () => ({
         subject: `cluster ${name}`,
         what: "No other replica is running or reachable.",
         fix: `weir server --cluster ${name} --nats ${bus?.server ?? ""} --replica-id ID --advertise HOST:PORT    # on two more machines; with the Helm chart, set server.replicas=3`,
@@ -133,7 +140,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
         ? undefined
         : {
             what: `The replica's last heartbeat arrived ${formatDuration(silentMs)} ago.`,
-            fix: `${weir(facts, "check --wait 60s")}    # waits for a short pause to pass. If the problem persists, run: weir check --server ${address || "HOST:PORT"}`,
+            fix: `${weirCommand(facts, "check --wait 60s")}    # waits for a short pause to pass. If the problem persists, run: weir check --server ${address || "HOST:PORT"}`,
           },
     ),
   },
@@ -147,7 +154,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
         ? undefined
         : {
             what: `The checked replica is missing ${member.lag} changes from this peer.`,
-            fix: `${weir(facts, "members")}    # the LAG column should decrease. Otherwise look for the findings nats-slow, nats-overload and event-loop-lag`,
+            fix: `${weirCommand(facts, "members")}    # the LAG column should decrease. Otherwise look for the findings nats-slow, nats-overload and event-loop-lag`,
           },
     ),
   },
@@ -167,7 +174,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
         -slow.clockOffsetMs > fast.clockOffsetMs
           ? ([slow, "behind", fast] as const)
           : ([fast, "ahead of", slow] as const);
-      return onlyIf(apartMs > CLOCK_WARNING_MS, () => ({
+      return findingIf(apartMs > CLOCK_WARNING_MS, () => ({
         subject: "clocks",
         severity: apartMs > CLOCK_ERROR_MS ? "error" : "warning",
         what: `The clock of server ${odd.id} is ${formatDuration(apartMs)} ${side} the clock of ${other.id}.`,
@@ -252,7 +259,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
         .filter(([, ids]) => ids.length > 1)
         .map(([address, ids]) => ({
           subject: address,
-          what: `Replicas ${someOf(ids)} advertise the same address, ${address}.`,
+          what: `Replicas ${abbreviateList(ids)} advertise the same address, ${address}.`,
           fix: "weir server --advertise HOST:PORT    # use a different address for each replica",
         }));
     }),

@@ -1,7 +1,7 @@
 import type { AlarmReport } from "../api/alarms.ts";
 import type { ServiceCallers } from "../api/callers.ts";
 import type { ClusterSummary } from "../api/cluster.ts";
-import type { CaFacts } from "../core/identity/trust.ts";
+import type { CaExpiryStatus } from "../core/identity/trust.ts";
 import type { CertificateState } from "../core/model/gateway-report.ts";
 import type { BrokenConnections } from "../core/telemetry/recent-connections.ts";
 import type { BadRequests } from "../core/telemetry/service-traffic-stats.ts";
@@ -22,7 +22,7 @@ export interface MeshFacts {
   readonly cliVersion: string;
   /** The evaluating program's wall clock, in Unix milliseconds. */
   readonly wallMs: number;
-  readonly target: Target;
+  readonly target: CheckedReplica;
   readonly server: ServerState | undefined;
   /** Has no members, or is `undefined`, when the server runs alone. */
   readonly cluster: ClusterSummary | undefined;
@@ -36,7 +36,7 @@ export interface MeshFacts {
   readonly clonedReplicaIds?: readonly string[] | undefined;
   readonly sharedHolders?: readonly string[] | undefined;
   /** This field and the following fields are available only to a replica's alarms. */
-  readonly ca?: CaFacts | undefined;
+  readonly ca?: CaExpiryStatus | undefined;
   readonly rollouts?: readonly RolloutFacts[];
   readonly gatewayCertificates?: readonly GatewayCertificateFacts[];
   /** Routes in which one rule captures requests that a guarded rule should handle. */
@@ -58,7 +58,7 @@ export interface MeshFacts {
 }
 
 /** The replica that is being checked. */
-export interface Target {
+export interface CheckedReplica {
   /** `host:port`. */
   readonly address: string;
   /** The CLI flags that address this replica, with a leading space; empty for the default address. */

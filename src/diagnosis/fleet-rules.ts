@@ -1,20 +1,27 @@
 import { formatDuration } from "../core/model/duration-text.ts";
 import type { AgentFacts, MeshFacts } from "./facts.ts";
 import { instancesOfPods, kubectlFor } from "./pods.ts";
-import { type Found, isWithoutNats, onlyIf, type Rule, someOf, weir } from "./rule.ts";
+import {
+  abbreviateList,
+  findingIf,
+  isWithoutNats,
+  type Rule,
+  type RuleViolation,
+  weirCommand,
+} from "./rule.ts";
 
 /** An ACK normally arrives within 100 ms. Only a hanging agent or a bad network exceeds this limit. */
 const STALE_AFTER_MS = 5_000;
 
 function ofAgents(
-  find: (agents: readonly AgentFacts[], facts: MeshFacts) => readonly Found[],
+  find: (agents: readonly AgentFacts[], facts: MeshFacts) => readonly RuleViolation[],
 ): Rule["find"] {
   return (facts) => facts.agents && find(facts.agents, facts);
 }
 
 const nameOf = ({ id }: Pick<AgentFacts, "id">): string => `agent ${id}`;
 
-function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): Found {
+function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): RuleViolation {
   return {
     subject: nameOf({ id }),
     what: `The agent's connection from ${peer} was lost ${formatDuration(lagMs)} ago, and the agent has not reconnected to this replica.`,
@@ -22,7 +29,7 @@ function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): F
   };
 }
 
-function stale(agents: readonly AgentFacts[], facts: MeshFacts): Found[] {
+function stale(agents: readonly AgentFacts[], facts: MeshFacts): RuleViolation[] {
   // Only data planes count: `weir watch` may read slowly, and no request or drain depends on it.
   const late = agents.filter(
     ({ isDataPlane, state, lagMs }) => isDataPlane && state === "stale" && lagMs > STALE_AFTER_MS,
@@ -54,7 +61,7 @@ export const FLEET_RULES: readonly Rule[] = [
         .map((agent) => ({
           subject: nameOf(agent),
           what: `The agent rejected an update: ${agent.lastRejection}.`,
-          fix: `${weir(facts, "evict SERVICE INSTANCE")}    # if the message names an instance with an invalid registration. Otherwise upgrade the agent on ${agent.peer}`,
+          fix: `${weirCommand(facts, "evict SERVICE INSTANCE")}    # if the message names an instance with an invalid registration. Otherwise upgrade the agent on ${agent.peer}`,
         })),
     ),
   },
@@ -110,7 +117,7 @@ export const FLEET_RULES: readonly Rule[] = [
         .filter(([, those]) => those.length > 1)
         .map(([id, those]) => ({
           subject: `agent ${id}`,
-          what: `${those.length} agents use the id ${id}, connecting from ${someOf(those)}.`,
+          what: `${those.length} agents use the id ${id}, connecting from ${abbreviateList(those)}.`,
           fix: `weir agent --id ${id}-2    # give each agent a unique id. The default id consists of the host name and port`,
         }));
     }),
@@ -132,7 +139,7 @@ export const FLEET_RULES: readonly Rule[] = [
       note(cliVersion, "this program");
       for (const { id, softwareVersion } of agents ?? []) note(softwareVersion, `agent ${id}`);
       return [...others].map(([version, programs]) => ({
-        subject: someOf(programs),
+        subject: abbreviateList(programs),
         what: `Version ${version} is in use, but the control plane runs ${mine}.`,
         fix: `npm install -g ./weir-mesh-${mine}.tgz    # on the affected machines, then restart replicas before agents. Build the file with npm pack in a clone of the repository`,
       }));
@@ -144,7 +151,7 @@ export const FLEET_RULES: readonly Rule[] = [
     title: "No agent or library is connected",
     why: "Registered instances receive no requests through the mesh.",
     find: ofAgents((agents, facts) =>
-      onlyIf(
+      findingIf(
         // Agents of other replicas are not listed here.
         agents.every(({ isDataPlane }) => !isDataPlane) && !hasOthers(facts),
         () => ({

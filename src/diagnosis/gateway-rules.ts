@@ -1,8 +1,8 @@
 import { isOverdue } from "../core/model/gateway-report.ts";
 import { NEEDS_FILE } from "../core/model/problem-phrases.ts";
-import { day } from "./certificate-rules.ts";
+import { formatUtcMinute } from "./certificate-rules.ts";
 import type { GatewayCertificateFacts } from "./facts.ts";
-import { type Found, type Rule, sentence, weir } from "./rule.ts";
+import { type Rule, type RuleViolation, toSentence, weirCommand } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -21,9 +21,9 @@ function bypassList(problems: readonly string[]): string {
 const isOrdered = ({ name }: GatewayCertificateFacts): boolean => name.startsWith("acme:");
 
 /** Describes a certificate's expiry in a sentence. @param expiresAtMs 0 for a missing certificate */
-export function endOf(expiresAtMs: number, wallMs: number): string {
+export function describeCertificateExpiry(expiresAtMs: number, wallMs: number): string {
   if (expiresAtMs === 0) return "The certificate is missing or unusable.";
-  return `The certificate ${expiresAtMs > wallMs ? "expires" : "expired"} at ${day(expiresAtMs)} UTC.`;
+  return `The certificate ${expiresAtMs > wallMs ? "expires" : "expired"} at ${formatUtcMinute(expiresAtMs)} UTC.`;
 }
 
 function fixOf(one: GatewayCertificateFacts): string {
@@ -35,7 +35,7 @@ function fixOf(one: GatewayCertificateFacts): string {
 }
 
 /** Returns one finding per certificate and gateway name, for the gateway process in the worst state. */
-function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): Found[] {
+function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): RuleViolation[] {
   const sorted = all.toSorted(
     (a, b) => a.expiresAtMs - b.expiresAtMs || b.problem.length - a.problem.length,
   );
@@ -43,10 +43,10 @@ function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): Found
   return [...bySubject].flatMap(([subject, [one]]) => {
     if (one === undefined) return [];
     const { expiresAtMs, problem } = one;
-    const state = endOf(expiresAtMs, wallMs);
+    const state = describeCertificateExpiry(expiresAtMs, wallMs);
     return {
       subject,
-      what: problem === "" ? state : `${state} ${sentence(problem)}`,
+      what: problem === "" ? state : `${state} ${toSentence(problem)}`,
       fix: fixOf(one),
     };
   });
@@ -90,7 +90,7 @@ export const GATEWAY_RULES: readonly Rule[] = [
       (facts.bypassedRoutes ?? []).map(({ name, problems }) => ({
         subject: name,
         what: `In the Route, ${bypassList(problems)}.`,
-        fix: `${weir(facts, `get route ${name}`)}    # move the filters to the Route's guards, and list public paths under except`,
+        fix: `${weirCommand(facts, `get route ${name}`)}    # move the filters to the Route's guards, and list public paths under except`,
       })),
   },
 ];

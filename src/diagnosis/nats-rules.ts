@@ -1,9 +1,16 @@
 import type { BusSummary, ClusterSummary } from "../api/cluster.ts";
-import { counted } from "../core/model/counted.ts";
+import { formatCountOf } from "../core/model/counted.ts";
 import { formatDuration } from "../core/model/duration-text.ts";
 import { natsDefectsOf, RECOMMENDED_NATS } from "../core/model/nats-versions.ts";
 import type { MeshFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule, sentence, someOf, thisServer } from "./rule.ts";
+import {
+  abbreviateList,
+  findingIf,
+  type Rule,
+  type RuleViolation,
+  replicaSubject,
+  toSentence,
+} from "./rule.ts";
 
 /** Pulls use chunks of up to 256 KiB; below this limit, even ordinary batches have to be split. */
 const SMALL_PAYLOAD_BYTES = 64 * 1024;
@@ -24,7 +31,7 @@ const A_MOMENT_MS = 5 * 60_000;
 /** How long a slow-consumer disconnect is reported. By then replicas have fetched the lost messages. */
 const OVERLOAD_KEPT_MS = 10 * 60_000;
 
-type BusCheck = (bus: BusSummary, cluster: ClusterSummary, facts: MeshFacts) => Found[];
+type BusCheck = (bus: BusSummary, cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
 /** Builds a check of the NATS connection. The check finds nothing for a standalone server. */
 function ofBus(find: BusCheck): Rule["find"] {
@@ -40,9 +47,9 @@ function lostBy(
   fix: (bus: BusSummary) => string,
 ): Rule["find"] {
   return ofBus((bus, _cluster, facts) =>
-    onlyIf(!bus.isConnected && kinds.includes(bus.lastProblemKind), () => ({
-      subject: thisServer(facts),
-      what: sentence(
+    findingIf(!bus.isConnected && kinds.includes(bus.lastProblemKind), () => ({
+      subject: replicaSubject(facts),
+      what: toSentence(
         `the replica has not been connected to ${bus.server || "NATS"} for ${formatDuration(bus.forMs)}: ${bus.lastProblem || "NATS has not responded yet"}`,
       ),
       fix: fix(bus),
@@ -57,7 +64,7 @@ function hostAndPort({ server }: BusSummary): string {
 }
 
 /** One finding per version, because a server can be known by both its client port and its monitoring port. */
-function outdatedServers({ cluster, natsServers = [] }: MeshFacts): Found[] | undefined {
+function outdatedServers({ cluster, natsServers = [] }: MeshFacts): RuleViolation[] | undefined {
   if (cluster?.bus === undefined) return cluster && [];
   const { server, serverVersion } = cluster.bus;
   const servers = [{ address: server, version: serverVersion }, ...natsServers].filter(
@@ -66,8 +73,8 @@ function outdatedServers({ cluster, natsServers = [] }: MeshFacts): Found[] | un
   if (servers.length === 0) return undefined;
   return [...Map.groupBy(servers, ({ version }) => version)].flatMap(([version, group]) => {
     const defects = natsDefectsOf(version);
-    return onlyIf(defects.length > 0, () => ({
-      subject: `NATS ${someOf(group.map(({ address }) => address))}`,
+    return findingIf(defects.length > 0, () => ({
+      subject: `NATS ${abbreviateList(group.map(({ address }) => address))}`,
       what: `Version ${version} has known defects. ${defects.join(" ")}`,
       fix: `nats-server -v    # upgrade the servers to ${RECOMMENDED_NATS} or newer, one at a time; see docs/reference/nats-versions.md`,
     }));
@@ -132,9 +139,9 @@ export const NATS_RULES: readonly Rule[] = [
     find: ofBus(({ denied }, { name }, facts) =>
       (["publish", "subscribe"] as const).flatMap((operation) => {
         const subjects = denied.filter((one) => one.operation === operation);
-        return onlyIf(subjects.length > 0, () => ({
-          subject: thisServer(facts),
-          what: `The replica lacks the ${operation} permission for ${counted(subjects.length, "subject")}: ${someOf(subjects.map(({ subject }) => subject))}.`,
+        return findingIf(subjects.length > 0, () => ({
+          subject: replicaSubject(facts),
+          what: `The replica lacks the ${operation} permission for ${formatCountOf(subjects.length, "subject")}: ${abbreviateList(subjects.map(({ subject }) => subject))}.`,
           fix: `permissions { publish: { allow: ["weir.${name}.>"] }, subscribe: { allow: ["weir.${name}.>"] } }    # for this user in nats-server.conf; then: nats-server --signal reload`,
         }));
       }),
@@ -146,7 +153,7 @@ export const NATS_RULES: readonly Rule[] = [
     title: "The NATS message size limit is below 64 KiB (error: below 16 KiB)",
     why: "Updates are split into many small messages. A registration that exceeds the message size limit never reaches the other replicas.",
     find: ofBus(({ maxPayloadBytes, server }) =>
-      onlyIf(maxPayloadBytes > 0 && maxPayloadBytes < SMALL_PAYLOAD_BYTES, () => ({
+      findingIf(maxPayloadBytes > 0 && maxPayloadBytes < SMALL_PAYLOAD_BYTES, () => ({
         subject: `NATS ${server}`,
         severity: maxPayloadBytes < TINY_PAYLOAD_BYTES ? "error" : "warning",
         what: `The NATS server's max_payload is ${maxPayloadBytes} bytes.`,
@@ -184,9 +191,9 @@ export const NATS_RULES: readonly Rule[] = [
     title: "The connection to NATS drops repeatedly",
     why: "Messages sent during a disconnection are lost, so the replicas must resynchronize each time.",
     find: ofBus(({ isConnected, reconnectCount, forMs, lastProblem, server }) =>
-      onlyIf(isConnected && reconnectCount >= FLAPS && forMs < A_MOMENT_MS, () => ({
+      findingIf(isConnected && reconnectCount >= FLAPS && forMs < A_MOMENT_MS, () => ({
         subject: `NATS ${server}`,
-        what: sentence(
+        what: toSentence(
           `the replica reconnected ${reconnectCount} times, most recently ${formatDuration(forMs)} ago: ${lastProblem}`,
         ),
         fix: "journalctl -u nats-server --since -1h | grep -iE 'slow consumer|stale|closed'    # shows why NATS closed the connections",
@@ -199,9 +206,9 @@ export const NATS_RULES: readonly Rule[] = [
     title: "NATS disconnected the control plane as a slow consumer",
     why: "Messages in transit are lost and have to be fetched again, which adds to the load.",
     find: ofBus(({ isConnected, lastProblemKind, lastProblem, forMs, server }) =>
-      onlyIf(isConnected && lastProblemKind === "overload" && forMs < OVERLOAD_KEPT_MS, () => ({
+      findingIf(isConnected && lastProblemKind === "overload" && forMs < OVERLOAD_KEPT_MS, () => ({
         subject: `NATS ${server}`,
-        what: sentence(
+        what: toSentence(
           `NATS disconnected the replica ${formatDuration(forMs)} ago: ${lastProblem}`,
         ),
         fix: 'write_deadline: "10s"    # set this in nats-server.conf, and give the control plane a dedicated CPU core',
@@ -214,9 +221,9 @@ export const NATS_RULES: readonly Rule[] = [
     title: "Replicas receive unreadable messages on the cluster's NATS subjects",
     why: "Another program publishes on Weir's NATS subjects, or a replica runs an incompatible version.",
     find: ofBus((_bus, { garbageCount, name }) =>
-      onlyIf(garbageCount > 0, () => ({
+      findingIf(garbageCount > 0, () => ({
         subject: `cluster ${name}`,
-        what: `${counted(garbageCount, "message")} could not be read since the replica started.`,
+        what: `${formatCountOf(garbageCount, "message")} could not be read since the replica started.`,
         fix: `nats sub 'weir.${name}.>' --headers-only    # shows the messages. Weir clusters that share NATS servers need different names: weir server --cluster NAME`,
       })),
     ),

@@ -1,6 +1,6 @@
 import type { MeshFacts } from "./facts.ts";
 import { NATS_RULES } from "./nats-rules.ts";
-import { onlyIf, type Rule, sentence, weir } from "./rule.ts";
+import { findingIf, type Rule, toSentence, weirCommand } from "./rule.ts";
 
 /** Rules whose default advice refers to NATS flags and files, which do not apply if replicas run NATS themselves. */
 const ABOUT_NATS = new Set([
@@ -18,11 +18,11 @@ function ownFix(id: string, facts: MeshFacts): string | undefined {
   if (fault !== undefined && (ABOUT_NATS.has(id) || id === "cluster-alone" || id === "member-dead"))
     return fault.fix;
   if (id === "cluster-alone")
-    return `${weir(facts, "token create --role replica --uses 2")}    # then, on two more machines: weir server --join TOKEN`;
+    return `${weirCommand(facts, "token create --role replica --uses 2")}    # then, on two more machines: weir server --join TOKEN`;
   if (id === "jetstream-storage-full")
     return "df -h STATE_DIR    # on each replica's machine. NATS needs up to 512 MB in the state directory";
   if (!ABOUT_NATS.has(id)) return undefined;
-  return `${weir(facts, "members")}    # names unreachable ports, and reports the errors of each replica's NATS server`;
+  return `${weirCommand(facts, "members")}    # names unreachable ports, and reports the errors of each replica's NATS server`;
 }
 
 /** Wraps a rule, replacing its advice if the replicas run NATS themselves. */
@@ -48,7 +48,7 @@ export const OWN_NATS_RULES: readonly Rule[] = [
       cluster &&
       (cluster.redundancy?.faults ?? []).map(({ replicaId, description, fix }) => ({
         subject: `replica ${replicaId}`,
-        what: sentence(description),
+        what: toSentence(description),
         fix,
       })),
   },
@@ -62,12 +62,12 @@ export const OWN_NATS_RULES: readonly Rule[] = [
       const { name, members, redundancy } = facts.cluster;
       const [fault] = redundancy?.faults ?? [];
       // `cluster-alone` reports a single replica.
-      return onlyIf(members.length > 1 && redundancy?.survivesLoss === false, () => ({
+      return findingIf(members.length > 1 && redundancy?.survivesLoss === false, () => ({
         subject: `cluster ${name}`,
-        what: sentence(fault?.description ?? redundancy?.reason ?? ""),
+        what: toSentence(fault?.description ?? redundancy?.reason ?? ""),
         fix:
           fault?.fix ??
-          `${weir(facts, "members")}    # reports whether the cluster would survive the loss of a machine`,
+          `${weirCommand(facts, "members")}    # reports whether the cluster would survive the loss of a machine`,
       }));
     },
   },

@@ -1,7 +1,7 @@
 import { formatDuration } from "../core/model/duration-text.ts";
 import type { PolicyProblemKind, PolicyStoreState } from "../ports/policy-store.ts";
 import type { MeshFacts } from "./facts.ts";
-import { type Found, isWithoutNats, onlyIf, type Rule, sentence } from "./rule.ts";
+import { findingIf, isWithoutNats, type Rule, type RuleViolation, toSentence } from "./rule.ts";
 
 /** Three copies keep a majority when one is lost. */
 const COPIES = 3;
@@ -14,7 +14,7 @@ const MORE_STORAGE =
 
 /** Builds a check of the NATS policy store. The check finds nothing for other stores. */
 function ofStore(
-  find: (store: PolicyStoreState, facts: MeshFacts) => Found[] | undefined,
+  find: (store: PolicyStoreState, facts: MeshFacts) => RuleViolation[] | undefined,
 ): Rule["find"] {
   return (facts) => {
     const store = facts.server?.policyStore;
@@ -26,9 +26,9 @@ function troubled(
   { problem, problemKind }: PolicyStoreState,
   kinds: readonly PolicyProblemKind[],
   fix: string,
-): Found[] {
+): RuleViolation[] {
   const isIt = problem !== "" && kinds.some((kind) => kind === problemKind);
-  return onlyIf(isIt, () => ({ subject: "policies", what: sentence(problem), fix }));
+  return findingIf(isIt, () => ({ subject: "policies", what: toSentence(problem), fix }));
 }
 
 function troubledBy(kind: PolicyProblemKind, fix: string): Rule["find"] {
@@ -129,7 +129,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     find: ofStore(({ copies, where }) => {
       if (copies === undefined) return undefined;
       const { wanted, serverCount } = copies;
-      return onlyIf(wanted < COPIES && serverCount >= COPIES, () => ({
+      return findingIf(wanted < COPIES && serverCount >= COPIES, () => ({
         subject: `policies in ${where}`,
         what: `${wanted} of ${serverCount} NATS servers ${wanted === 1 ? "keeps" : "keep"} a copy of the policies.`,
         fix: `nats stream edit KV_${where} --replicas=3    # and remove --policy-copies 1 from the control plane's flags`,
@@ -144,7 +144,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     find: ofStore(({ copies, where, problem }) => {
       if (copies === undefined) return undefined;
       const { wanted, current } = copies;
-      return onlyIf(problem === "" && current < wanted, () => ({
+      return findingIf(problem === "" && current < wanted, () => ({
         subject: `policies in ${where}`,
         what: `${current} of ${wanted} copies of the policy store are up to date.`,
         fix: `nats stream info KV_${where}    # shows which NATS server is behind. Start that server or read its log`,

@@ -2,8 +2,8 @@ import { formatDuration } from "../core/model/duration-text.ts";
 import { withoutPort } from "../core/model/host-port.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
 import type { InstanceFacts, MeshFacts } from "./facts.ts";
-import { onlyIf, type Rule, someOf, weir } from "./rule.ts";
-import { idsOf, isSilent, nameOf } from "./service-rules.ts";
+import { abbreviateList, findingIf, type Rule, weirCommand } from "./rule.ts";
+import { cliServiceName, idsOf, isLeaseOverdue } from "./service-rules.ts";
 
 /** The most commands in one fix, to keep the line readable. */
 const MAX_COMMANDS = 3;
@@ -36,10 +36,13 @@ export const REGISTRY_RULES: readonly Rule[] = [
       if (elsewhere.length === 0) return [];
       return facts.services.flatMap((service) => {
         const local = (service.instances ?? []).filter(isOnLoopback);
-        return onlyIf(local.length > 0, () => ({
-          subject: nameOf(service),
-          what: `The service lists ${someOf(idsOf(local))} at ${local[0]?.instance.address.value}, but agent ${elsewhere[0]?.id} connects from ${elsewhere[0]?.peer}.`,
-          fix: weir(facts, `register ${nameOf(service)} ADDRESS-OF-ITS-MACHINE:PORT`),
+        return findingIf(local.length > 0, () => ({
+          subject: cliServiceName(service),
+          what: `The service lists ${abbreviateList(idsOf(local))} at ${local[0]?.instance.address.value}, but agent ${elsewhere[0]?.id} connects from ${elsewhere[0]?.peer}.`,
+          fix: weirCommand(
+            facts,
+            `register ${cliServiceName(service)} ADDRESS-OF-ITS-MACHINE:PORT`,
+          ),
         }));
       });
     },
@@ -51,10 +54,10 @@ export const REGISTRY_RULES: readonly Rule[] = [
     why: "Agents respond to every request with 503 or 404.",
     find: (facts) =>
       facts.services &&
-      onlyIf(facts.services.length === 0, () => ({
+      findingIf(facts.services.length === 0, () => ({
         subject: "services",
         what: "No instance has registered.",
-        fix: weir(facts, "register orders 127.0.0.1:8081"),
+        fix: weirCommand(facts, "register orders 127.0.0.1:8081"),
       })),
   },
 ];
@@ -69,8 +72,12 @@ function evictions(facts: MeshFacts, scope: string): string {
   for (const service of facts.services ?? []) {
     if (silent.length >= MAX_COMMANDS) break;
     if (scope !== "fleet" && scope !== `${service.namespace}/${service.name}`) continue;
-    const first = (service.instances ?? []).filter(isSilent).slice(0, MAX_COMMANDS - silent.length);
-    silent.push(...idsOf(first).map((id) => weir(facts, `evict ${nameOf(service)} ${id}`)));
+    const first = (service.instances ?? [])
+      .filter(isLeaseOverdue)
+      .slice(0, MAX_COMMANDS - silent.length);
+    silent.push(
+      ...idsOf(first).map((id) => weirCommand(facts, `evict ${cliServiceName(service)} ${id}`)),
+    );
   }
-  return silent.join("; ") || weir(facts, "evict SERVICE INSTANCE");
+  return silent.join("; ") || weirCommand(facts, "evict SERVICE INSTANCE");
 }

@@ -10,7 +10,7 @@ export type Severity = (typeof SEVERITIES)[number];
 export const NEAR_LIMIT = 0.8;
 
 /** A problem that a rule found with one subject. */
-export interface Found {
+export interface RuleViolation {
   /** The thing that is wrong, for example `default/orders` or `agent web-1`. */
   readonly subject: string;
   /** One sentence that describes the problem, with figures. */
@@ -36,7 +36,7 @@ export interface Rule<Facts = MeshFacts> {
   /** The id of a more general rule whose alarm this rule raises. */
   readonly raises?: string;
   /** @param limit `alarm.limit`, or its override in the alarms file @returns `undefined` if required facts are missing. */
-  readonly find: (facts: Facts, limit: number) => readonly Found[] | undefined;
+  readonly find: (facts: Facts, limit: number) => readonly RuleViolation[] | undefined;
 }
 
 interface AlarmTerms {
@@ -52,7 +52,7 @@ interface AlarmTerms {
 }
 
 /** The results of all rules. */
-export interface Verdicts {
+export interface DiagnosisResults {
   /** Errors first, then by rule. */
   readonly findings: readonly Finding[];
   /** Ids of rules that had the facts they need. */
@@ -61,16 +61,19 @@ export interface Verdicts {
 }
 
 /** Evaluates one rule with its default threshold. */
-export function applyRule<Facts>(rule: Rule<Facts>, facts: Facts): readonly Found[] | undefined {
+export function applyRule<Facts>(
+  rule: Rule<Facts>,
+  facts: Facts,
+): readonly RuleViolation[] | undefined {
   return rule.find(facts, rule.alarm?.limit ?? 0);
 }
 
 /** Evaluates all rules against the facts. @param resultOf lets a caller supply precomputed results */
-export function judge<Facts extends MeshFacts>(
+export function evaluateDiagnosisRules<Facts extends MeshFacts>(
   rules: readonly Rule<Facts>[],
   facts: Facts,
   resultOf: typeof applyRule<Facts> = applyRule,
-): Verdicts {
+): DiagnosisResults {
   const findings: Finding[] = [];
   const checked: string[] = [];
   const notChecked: string[] = [];
@@ -94,7 +97,7 @@ export function judge<Facts extends MeshFacts>(
 }
 
 /** The subject for a fault of the replica itself. */
-export function thisServer({ server }: MeshFacts): string {
+export function replicaSubject({ server }: MeshFacts): string {
   return `server ${server?.replicaId}`;
 }
 
@@ -103,18 +106,18 @@ export function isWithoutNats({ cluster }: MeshFacts): boolean {
 }
 
 /** Builds a `weir` command that targets the checked control plane. @param command for example `agents` */
-export function weir({ target }: MeshFacts, command: string): string {
+export function weirCommand({ target }: MeshFacts, command: string): string {
   return `weir ${command}${target.flags}`;
 }
 
 /** Capitalizes a message and ensures that it ends with punctuation. */
-export function sentence(text: string): string {
+export function toSentence(text: string): string {
   const capital = `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
   return /[.!?]$/.test(capital) ? capital : `${capital}.`;
 }
 
 /** Returns one finding if `isWrong` is true, and none otherwise. */
-export function onlyIf(isWrong: boolean, found: () => Found): Found[] {
+export function findingIf(isWrong: boolean, found: () => RuleViolation): RuleViolation[] {
   return isWrong ? [found()] : [];
 }
 
@@ -122,7 +125,7 @@ export function onlyIf(isWrong: boolean, found: () => Found): Found[] {
 const MAX_NAMED = 3;
 
 /** Abbreviates a list of names, as in `a, b, c and 4 more`. */
-export function someOf(names: readonly string[]): string {
+export function abbreviateList(names: readonly string[]): string {
   const rest = names.length - MAX_NAMED;
   const named = names.slice(0, MAX_NAMED).join(", ");
   return rest > 0 ? `${named} and ${rest} more` : named;

@@ -5,7 +5,7 @@ import { isThisMachine } from "../core/model/loopback.ts";
 import { SET_ASIDE } from "../core/model/problem-phrases.ts";
 import type { ServerState } from "../ports/control-plane-api.ts";
 import type { MeshFacts } from "./facts.ts";
-import { type Found, NEAR_LIMIT, onlyIf, type Rule, weir } from "./rule.ts";
+import { findingIf, NEAR_LIMIT, type Rule, type RuleViolation, weirCommand } from "./rule.ts";
 
 const HEAP_ERROR = 0.95;
 
@@ -28,13 +28,15 @@ const DISK_ERROR_BYTES = 64 * MIB;
 /** A file limit that suffices for a medium fleet, at one or two streams per agent. Node raises the soft limit itself. */
 const LOW_OPEN_FILES = 8_192;
 
-type ServerCheck = (server: ServerState, facts: MeshFacts) => Found[] | undefined;
+type ServerCheck = (server: ServerState, facts: MeshFacts) => RuleViolation[] | undefined;
 
 function ofServer(find: ServerCheck): Rule["find"] {
   return (facts) => facts.server && find(facts.server, facts);
 }
 
-function ofProcess(find: (process: ProcessState, server: ServerState) => Found[]): Rule["find"] {
+function ofProcess(
+  find: (process: ProcessState, server: ServerState) => RuleViolation[],
+): Rule["find"] {
   return ofServer((server) => server.process && find(server.process, server));
 }
 
@@ -52,10 +54,10 @@ export const SERVER_RULES: readonly Rule[] = [
     why: "Until the replica has settled (has a complete registry), agents drop only explicitly removed endpoints, and drains cannot report SAFE.",
     alarm: { forMs: 300_000, isOwn: true },
     find: ofServer(({ isSettled, uptimeMs, replicaId }, facts) =>
-      onlyIf(!isSettled, () => ({
+      findingIf(!isSettled, () => ({
         subject: `server ${replicaId}`,
         what: `The replica has been up for ${formatDuration(uptimeMs)} and has not settled yet, so its registry may be incomplete.`,
-        fix: `${weir(facts, "check --wait 60s")}    # a replica settles automatically after --settle-after or its longest restored lease. Otherwise weir members shows which replica's records are missing`,
+        fix: `${weirCommand(facts, "check --wait 60s")}    # a replica settles automatically after --settle-after or its longest restored lease. Otherwise weir members shows which replica's records are missing`,
       })),
     ),
   },
@@ -65,7 +67,7 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "The control plane is shutting down",
     why: "The replica disconnects its agents and clients and refuses new connections. Without another replica, no instance can register.",
     find: ofServer(({ isDraining, replicaId }, { target }) =>
-      onlyIf(isDraining, () => ({
+      findingIf(isDraining, () => ({
         subject: `server ${replicaId}`,
         what: "The replica is shutting down.",
         fix: `weir server --listen ${target.address}    # start the replica again after it has stopped`,
@@ -105,7 +107,7 @@ export const SERVER_RULES: readonly Rule[] = [
           // A full fence table evicts its oldest entry and rejects nothing, so that is only a warning.
           severity: used >= limit && name !== "fences" ? "error" : "warning",
           what: `${used} of ${limit} ${name} are in use (${inPercent(used, limit)}).`,
-          fix: weir(facts, LIMIT_FIXES[name] ?? "health"),
+          fix: weirCommand(facts, LIMIT_FIXES[name] ?? "health"),
         }));
     }),
   },
@@ -116,7 +118,7 @@ export const SERVER_RULES: readonly Rule[] = [
     why: "After a restart, the registry is empty until the instances register again, and drains and evictions are lost.",
     find: ofServer(({ stateDirectory, replicaId }) => {
       if (stateDirectory === undefined) return undefined;
-      return onlyIf(stateDirectory.path === "", () => ({
+      return findingIf(stateDirectory.path === "", () => ({
         subject: `server ${replicaId}`,
         what: "The replica runs without a state directory.",
         fix: "weir server --state-dir /var/lib/weir",
@@ -131,7 +133,7 @@ export const SERVER_RULES: readonly Rule[] = [
     find: ofServer(({ stateDirectory }) => {
       if (stateDirectory === undefined || stateDirectory.path === "") return undefined;
       const { path, problem } = stateDirectory;
-      return onlyIf(problem !== "", () => ({
+      return findingIf(problem !== "", () => ({
         subject: path,
         what: `The state directory ${path} cannot be used: ${problem}.`,
         fix: `mkdir -p ${path} && chmod 700 ${path}    # make the server's user the owner of the directory, then restart the server`,
@@ -147,7 +149,7 @@ export const SERVER_RULES: readonly Rule[] = [
       if (stateDirectory === undefined || stateDirectory.totalBytes === 0) return undefined;
       const { path, freeBytes, totalBytes } = stateDirectory;
       const isLow = freeBytes < totalBytes * DISK_WARNING_SHARE && freeBytes < DISK_WARNING_BYTES;
-      return onlyIf(isLow || freeBytes < DISK_ERROR_BYTES, () => ({
+      return findingIf(isLow || freeBytes < DISK_ERROR_BYTES, () => ({
         subject: path,
         severity: freeBytes < DISK_ERROR_BYTES ? "error" : "warning",
         what: `${inMib(freeBytes)} of ${inMib(totalBytes)} are free on the disk of ${path}.`,
@@ -162,7 +164,7 @@ export const SERVER_RULES: readonly Rule[] = [
     why: "Each agent and client needs a socket. At the open file limit, connections are refused, typically when all agents reconnect after a restart.",
     find: ofProcess(({ openFiles, openFilesLimit }) => {
       const isNear = openFiles > openFilesLimit * NEAR_LIMIT;
-      return onlyIf(openFilesLimit > 0 && (isNear || openFilesLimit < LOW_OPEN_FILES), () => ({
+      return findingIf(openFilesLimit > 0 && (isNear || openFilesLimit < LOW_OPEN_FILES), () => ({
         subject: "open files",
         severity: isNear ? "error" : "warning",
         what: `${openFiles} of at most ${openFilesLimit} files and sockets are open.`,
@@ -176,7 +178,7 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "The control plane's event loop was blocked for more than 200 ms (error: 1 s)",
     why: "A blocked event loop delays updates to agents and the heartbeats that renew leases.",
     find: ofProcess(({ eventLoopLagMs }, { replicaId }) =>
-      onlyIf(eventLoopLagMs > LAG_WARNING_MS, () => ({
+      findingIf(eventLoopLagMs > LAG_WARNING_MS, () => ({
         subject: `server ${replicaId}`,
         severity: eventLoopLagMs > LAG_ERROR_MS ? "error" : "warning",
         what: `Within the last 20 s, the replica's event loop was blocked for ${formatDuration(eventLoopLagMs)}.`,
@@ -190,7 +192,7 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "A replica receives more work than its CPU can handle",
     why: "New connections and calls wait, and are rejected if they wait too long. Open streams and lease renewals go first.",
     find: ofProcess(({ isOverloaded }, { replicaId }) =>
-      onlyIf(isOverloaded, () => ({
+      findingIf(isOverloaded, () => ({
         subject: `server ${replicaId}`,
         what: "Within the last 20 s, connections or requests arrived faster than the replica could start them.",
         fix: "top -H    # on the replica's machine. Raise its CPU limit, or add a replica. The metric weir_grpc_server_handled_total shows the busiest method",
@@ -203,7 +205,7 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "The control plane's heap is nearly full (80 %, error: 95 %)",
     why: "When the heap is full, the replica crashes, and all its agents and clients reconnect at once.",
     find: ofProcess(({ heapUsedBytes, heapLimitBytes }, { replicaId }) =>
-      onlyIf(heapLimitBytes > 0 && heapUsedBytes > heapLimitBytes * NEAR_LIMIT, () => ({
+      findingIf(heapLimitBytes > 0 && heapUsedBytes > heapLimitBytes * NEAR_LIMIT, () => ({
         subject: `server ${replicaId}`,
         severity: heapUsedBytes > heapLimitBytes * HEAP_ERROR ? "error" : "warning",
         what: `The replica uses ${inMib(heapUsedBytes)} of ${inMib(heapLimitBytes)} of heap memory.`,

@@ -1,16 +1,16 @@
 import { closest } from "../config/closest.ts";
-import { isBalancing, policyOf } from "../core/balancing/balancing.ts";
+import { isValidBalancing, policyOf } from "../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../core/balancing/policy.ts";
-import { counted } from "../core/model/counted.ts";
+import { formatCountOf } from "../core/model/counted.ts";
 import type { ServiceDefaults } from "../core/model/instance.ts";
 import { POD_KEY } from "../core/model/kubernetes-metadata.ts";
 import { DEFAULT_NAMESPACE } from "../core/model/names.ts";
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
 import { kubectlFor } from "./pods.ts";
-import { type Found, type Rule, someOf, weir } from "./rule.ts";
+import { abbreviateList, type Rule, type RuleViolation, weirCommand } from "./rule.ts";
 
 /** Formats a service name as on the command line, omitting the default namespace. */
-export function nameOf({ namespace, name }: { namespace: string; name: string }): string {
+export function cliServiceName({ namespace, name }: { namespace: string; name: string }): string {
   return namespace === DEFAULT_NAMESPACE ? name : `${namespace}/${name}`;
 }
 
@@ -24,14 +24,14 @@ type OfService = (
   service: ServiceFacts,
   facts: MeshFacts,
   limit: number,
-) => readonly Omit<Found, "subject">[];
+) => readonly Omit<RuleViolation, "subject">[];
 
 /** Builds a check that runs for each service. */
-export function ofServices(find: OfService): Rule["find"] {
+export function perServiceCheck(find: OfService): Rule["find"] {
   return (facts, limit) =>
     facts.services?.flatMap((service) =>
       find(service, facts, limit).map((found) => ({
-        subject: nameOf(service),
+        subject: cliServiceName(service),
         ...found,
         ...(service.measured?.isMuted && { isMuted: true }),
       })),
@@ -42,14 +42,17 @@ type Listed = ServiceFacts & { readonly instances: readonly InstanceFacts[] };
 
 /** Builds a check of each service's instances. Skips services whose instances were not listed. */
 function ofInstances(
-  find: (service: Listed, facts: MeshFacts) => readonly Omit<Found, "subject">[],
+  find: (service: Listed, facts: MeshFacts) => readonly Omit<RuleViolation, "subject">[],
 ): Rule["find"] {
   const isListed = (service: ServiceFacts): service is Listed => service.instances !== undefined;
-  return ofServices((service, facts) => (isListed(service) ? find(service, facts) : []));
+  return perServiceCheck((service, facts) => (isListed(service) ? find(service, facts) : []));
 }
 
 /** Returns one finding without a subject if `isWrong` is true, and none otherwise. */
-function when(isWrong: boolean, found: () => Omit<Found, "subject">): Omit<Found, "subject">[] {
+function when(
+  isWrong: boolean,
+  found: () => Omit<RuleViolation, "subject">,
+): Omit<RuleViolation, "subject">[] {
   return isWrong ? [found()] : [];
 }
 
@@ -60,15 +63,15 @@ export const SERVICE_RULES: readonly Rule[] = [
     title: "A service has no usable instance",
     why: "Every request to the service fails immediately with 503.",
     alarm: { forMs: 30_000, isPaused: ({ server }) => server?.isSettled === false },
-    find: ofServices((service, facts) => {
+    find: perServiceCheck((service, facts) => {
       if (!isDown(service)) return [];
       const { instances = [] } = service;
-      const list = weir(facts, `endpoints ${nameOf(service)}`);
+      const list = weirCommand(facts, `endpoints ${cliServiceName(service)}`);
       if (instances.length === 0)
         return [
           { what: "The service has no instance left, but clients still send requests.", fix: list },
         ];
-      const what = `The service has ${counted(instances.length, "instance")} and none is healthy: ${someOf(idsOf(instances))}.`;
+      const what = `The service has ${formatCountOf(instances.length, "instance")} and none is healthy: ${abbreviateList(idsOf(instances))}.`;
       return [
         {
           what,
@@ -86,8 +89,8 @@ export const SERVICE_RULES: readonly Rule[] = [
       const { instances } = service;
       const sick = instances.filter((instance) => !isUsable(instance));
       return when(sick.length > 0 && sick.length < instances.length, () => ({
-        what: `The service has unhealthy instances (${sick.length} of ${instances.length}): ${someOf(idsOf(sick))}.`,
-        fix: probeAdvice(weir(facts, `endpoints ${nameOf(service)}`), sick[0]),
+        what: `The service has unhealthy instances (${sick.length} of ${instances.length}): ${abbreviateList(idsOf(sick))}.`,
+        fix: probeAdvice(weirCommand(facts, `endpoints ${cliServiceName(service)}`), sick[0]),
       }));
     }),
   },
@@ -96,10 +99,10 @@ export const SERVICE_RULES: readonly Rule[] = [
     severity: "warning",
     title: "A service has no instances left",
     why: "Requests to the service fail with 503. The service stays listed for a while in case an instance returns.",
-    find: ofServices((service, facts) =>
+    find: perServiceCheck((service, facts) =>
       when(service.instanceCount === 0, () => ({
         what: "All instances of the service have deregistered or expired.",
-        fix: weir(facts, `register ${nameOf(service)} HOST:PORT`),
+        fix: weirCommand(facts, `register ${cliServiceName(service)} HOST:PORT`),
       })),
     ),
   },
@@ -113,8 +116,8 @@ export const SERVICE_RULES: readonly Rule[] = [
       const usable = service.instances.filter(isUsable);
       const isWrong = usable.length > 0 && usable.every(({ state }) => state === "suspect");
       return when(isWrong, () => ({
-        what: `The service has ${counted(usable.length, "instance")} and none is sending heartbeats: ${someOf(idsOf(usable))}.`,
-        fix: `${weir(facts, `evict ${nameOf(service)} ${usable[0]?.instance.id}`)}    # for each instance that has really stopped. Otherwise fix the network between the instances and the control plane`,
+        what: `The service has ${formatCountOf(usable.length, "instance")} and none is sending heartbeats: ${abbreviateList(idsOf(usable))}.`,
+        fix: `${weirCommand(facts, `evict ${cliServiceName(service)} ${usable[0]?.instance.id}`)}    # for each instance that has really stopped. Otherwise fix the network between the instances and the control plane`,
       }));
     }),
   },
@@ -127,8 +130,8 @@ export const SERVICE_RULES: readonly Rule[] = [
       const usable = service.instances.filter(isUsable);
       const isWrong = usable.length > 0 && usable.every(({ isDraining }) => isDraining);
       return when(isWrong, () => ({
-        what: `Every usable instance is draining: ${someOf(idsOf(usable))}.`,
-        fix: `${weir(facts, `undrain ${nameOf(service)} ${usable[0]?.instance.id}`)}    # or start another instance first`,
+        what: `Every usable instance is draining: ${abbreviateList(idsOf(usable))}.`,
+        fix: `${weirCommand(facts, `undrain ${cliServiceName(service)} ${usable[0]?.instance.id}`)}    # or start another instance first`,
       }));
     }),
   },
@@ -138,10 +141,10 @@ export const SERVICE_RULES: readonly Rule[] = [
     title: "Instances have missed heartbeats, and less than a third of their lease remains",
     why: "The process that renews the lease has stopped, is hung or cannot reach the control plane. The instance is removed when its lease expires.",
     find: ofInstances((service, facts) => {
-      const silent = service.instances.filter(isSilent);
+      const silent = service.instances.filter(isLeaseOverdue);
       return when(silent.length > 0, () => ({
-        what: `Heartbeats are overdue for ${silent.length} of ${service.instances.length} instances: ${someOf(idsOf(silent))}.`,
-        fix: `${weir(facts, `evict ${nameOf(service)} ${silent[0]?.instance.id}`)}    # if the instance has stopped. Otherwise renew its lease with an agent or with weir register`,
+        what: `Heartbeats are overdue for ${silent.length} of ${service.instances.length} instances: ${abbreviateList(idsOf(silent))}.`,
+        fix: `${weirCommand(facts, `evict ${cliServiceName(service)} ${silent[0]?.instance.id}`)}    # if the instance has stopped. Otherwise renew its lease with an agent or with weir register`,
       }));
     }),
   },
@@ -150,7 +153,7 @@ export const SERVICE_RULES: readonly Rule[] = [
     severity: "warning",
     title: "Instances of a service register different default protocols or balancing policies",
     why: "The oldest instance sets the service's defaults. When the oldest instance leaves, the protocol or balancing policy can change for the whole service.",
-    find: ofServices((service) =>
+    find: perServiceCheck((service) =>
       when(service.hasConflictingDefaults, () => ({
         what: requestedDefaults(service),
         fix: `defaults: { protocol: ${service.protocol}, policy: ${service.policy || "adaptive"} }    # use the same defaults for every instance`,
@@ -162,8 +165,8 @@ export const SERVICE_RULES: readonly Rule[] = [
     severity: "warning",
     title: "A service requests a balancing policy that this version does not support",
     why: "Agents that do not support the requested policy use their default policy instead.",
-    find: ofServices(({ policy }) =>
-      when(policy !== "" && !isBalancing(policy), () => ({
+    find: perServiceCheck(({ policy }) =>
+      when(policy !== "" && !isValidBalancing(policy), () => ({
         what: `The service requests the policy ${policy}.`,
         fix: `defaults: { policy: ${closest(policyOf(policy), POLICY_NAMES) ?? "adaptive"} }    # one of ${POLICY_NAMES.join(", ")}`,
       })),
@@ -174,12 +177,12 @@ export const SERVICE_RULES: readonly Rule[] = [
     severity: "info",
     title: "A service has only one instance",
     why: "While the only instance is down or restarting, every request to the service fails.",
-    find: ofServices((service, facts) =>
+    find: perServiceCheck((service, facts) =>
       when(service.instanceCount === 1, () => ({
         what: "The service has only one instance.",
         fix: service.instances?.[0]?.instance.metadata.has(POD_KEY)
           ? `kubectl -n ${service.namespace} scale deployment/NAME --replicas=2`
-          : weir(facts, `register ${nameOf(service)} HOST:PORT`),
+          : weirCommand(facts, `register ${cliServiceName(service)} HOST:PORT`),
       })),
     ),
   },
@@ -192,8 +195,8 @@ export const SERVICE_RULES: readonly Rule[] = [
       const usable = service.instances.filter(isUsable);
       const lowest = Math.min(...usable.map(({ instance }) => instance.priority));
       return when(usable.length > 0 && lowest > 0, () => ({
-        what: `The lowest priority number among ${counted(usable.length, "instance")} is ${lowest}. Primary instances have priority 0.`,
-        fix: weir(facts, `register ${nameOf(service)} HOST:PORT --priority 0`),
+        what: `The lowest priority number among ${formatCountOf(usable.length, "instance")} is ${lowest}. Primary instances have priority 0.`,
+        fix: weirCommand(facts, `register ${cliServiceName(service)} HOST:PORT --priority 0`),
       }));
     }),
   },
@@ -207,8 +210,8 @@ export const SERVICE_RULES: readonly Rule[] = [
       const isWrong =
         usable.length > 0 && usable.every(({ effectiveWeight }) => effectiveWeight === 0);
       return when(isWrong, () => ({
-        what: `All usable instances have weight 0: ${someOf(idsOf(usable))}.`,
-        fix: weir(facts, `weight ${nameOf(service)} ${usable[0]?.instance.id} 100`),
+        what: `All usable instances have weight 0: ${abbreviateList(idsOf(usable))}.`,
+        fix: weirCommand(facts, `weight ${cliServiceName(service)} ${usable[0]?.instance.id} 100`),
       }));
     }),
   },
@@ -227,7 +230,7 @@ function isDown(service: ServiceFacts): boolean {
 }
 
 /** Whether an instance has missed two of its three lease renewals. */
-export function isSilent({ leaseRemainingMs, instance }: InstanceFacts): boolean {
+export function isLeaseOverdue({ leaseRemainingMs, instance }: InstanceFacts): boolean {
   return leaseRemainingMs < instance.leaseMs / 3;
 }
 
@@ -239,7 +242,7 @@ function requestedDefaults({ instances, protocol, policy }: ServiceFacts): strin
     const text = inWords(defaults);
     said.set(text, [...(said.get(text) ?? []), instance.id]);
   }
-  const parts = [...said].map(([text, ids]) => `${someOf(ids)}: ${text}`);
+  const parts = [...said].map(([text, ids]) => `${abbreviateList(ids)}: ${text}`);
   const inForce = inWords({ protocol, policy });
   return parts.length === 0
     ? `The defaults in effect are ${inForce}.`

@@ -2,8 +2,8 @@ import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../core/model/agent
 import { speaksMeshTls } from "../core/model/mesh-tls.ts";
 import { echo } from "../core/model/text.ts";
 import type { InstanceFacts } from "./facts.ts";
-import { type Rule, someOf } from "./rule.ts";
-import { idsOf, ofServices } from "./service-rules.ts";
+import { abbreviateList, type Rule } from "./rule.ts";
+import { idsOf, perServiceCheck } from "./service-rules.ts";
 
 /** Mistakes in the registration of databases, brokers and other TCP services. */
 export const TCP_RULES: readonly Rule[] = [
@@ -12,7 +12,7 @@ export const TCP_RULES: readonly Rule[] = [
     severity: "warning",
     title: "A TCP service without access rules sees every caller as local",
     why: "Many databases and brokers trust clients from 127.0.0.1, so every service in the mesh may be able to log in without a password.",
-    find: ofServices(({ namespace, name, instances = [] }, { callers }) => {
+    find: perServiceCheck(({ namespace, name, instances = [] }, { callers }) => {
       const exposed = instances.filter(seesLoopback);
       if (exposed.length === 0) return [];
       if (
@@ -24,7 +24,7 @@ export const TCP_RULES: readonly Rule[] = [
         return [];
       return [
         {
-          what: `All callers arrive from 127.0.0.1 at ${someOf(idsOf(exposed))}.`,
+          what: `All callers arrive from 127.0.0.1 at ${abbreviateList(idsOf(exposed))}.`,
           fix: "weir agent --source-address IP ...    # use the address of the instance's machine, or limit the callers with an Access resource",
         },
       ];
@@ -35,13 +35,13 @@ export const TCP_RULES: readonly Rule[] = [
     severity: "warning",
     title: "A TCP or TLS service is registered as HTTP",
     why: "Agents expect HTTP on the port, so the clients of the service hang or receive an HTTP error.",
-    find: ofServices(({ instances = [] }) => {
+    find: perServiceCheck(({ instances = [] }) => {
       const wrong = instances.filter(({ instance }) => instance.metadata.has(NOT_HTTP_LABEL));
       const evidence = wrong[0]?.instance.metadata.get(NOT_HTTP_LABEL);
       if (evidence === undefined) return [];
       return [
         {
-          what: `The agent of ${someOf(idsOf(wrong))} reports: ${echo(evidence)}.`,
+          what: `The agent of ${abbreviateList(idsOf(wrong))} reports: ${echo(evidence)}.`,
           fix: "weir agent --protocol tcp ...    # or set protocol: tcp in the instance's ports",
         },
       ];

@@ -1,8 +1,8 @@
 import { resultText } from "../core/model/request-outcome.ts";
 import type { BadRequests } from "../core/telemetry/service-traffic-stats.ts";
 import type { ServiceMeasures } from "./facts.ts";
-import { type Rule, someOf, weir } from "./rule.ts";
-import { nameOf, ofServices } from "./service-rules.ts";
+import { abbreviateList, type Rule, weirCommand } from "./rule.ts";
+import { cliServiceName, perServiceCheck } from "./service-rules.ts";
 
 /** Minimum failures for a meaningful rate. */
 const MIN_FAILED = 5;
@@ -13,9 +13,11 @@ const MIN_PER_SECOND = 0.5;
 function ofTraffic(
   find: (measured: ServiceMeasures, limit: number) => string | undefined,
 ): Rule["find"] {
-  return ofServices((service, facts, limit) => {
+  return perServiceCheck((service, facts, limit) => {
     const what = service.measured && find(service.measured, limit);
-    return what === undefined ? [] : [{ what, fix: weir(facts, `stat ${nameOf(service)}`) }];
+    return what === undefined
+      ? []
+      : [{ what, fix: weirCommand(facts, `stat ${cliServiceName(service)}`) }];
   });
 }
 
@@ -40,8 +42,8 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     find: (facts) =>
       (facts.failingRoutes ?? []).map(({ name, problems }) => ({
         subject: name,
-        what: `In the service's Route, ${someOf(problems)}.`,
-        fix: `${weir(facts, `get route ${name}`)}    # correct the Route, or start instances that match it`,
+        what: `In the service's Route, ${abbreviateList(problems)}.`,
+        fix: `${weirCommand(facts, `get route ${name}`)}    # correct the Route, or start instances that match it`,
       })),
   },
   {
@@ -55,7 +57,7 @@ export const TRAFFIC_RULES: readonly Rule[] = [
         tooMany(refused, percent, "were refused by the mesh");
       const routed = (facts.routedOnly ?? []).flatMap((one) => {
         const what = find(one);
-        return what ? { subject: one.name, what, fix: weir(facts, `stat ${one.name}`) } : [];
+        return what ? { subject: one.name, what, fix: weirCommand(facts, `stat ${one.name}`) } : [];
       });
       return ofTraffic(find)(facts, percent)?.concat(routed);
     },
@@ -95,7 +97,7 @@ export const TRAFFIC_RULES: readonly Rule[] = [
         .map(({ name, count, source }) => ({
           subject: name,
           what: `${count} calls failed within two minutes because no service has the name.${source && ` One caller is ${source}.`}`,
-          fix: `${weir(facts, "services")}    # correct the name at the caller, or start the service`,
+          fix: `${weirCommand(facts, "services")}    # correct the name at the caller, or start the service`,
         })),
   },
   {

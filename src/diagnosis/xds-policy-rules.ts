@@ -1,10 +1,10 @@
 import { serviceKey } from "../core/model/names.ts";
-import { departuresOf } from "../core/xds/client-balancing.ts";
+import { balancingDeviationsOf } from "../core/xds/client-balancing.ts";
 import { clientKindOf } from "../core/xds/client-kind.ts";
 import { parseResourceName } from "../core/xds/resource-name.ts";
 import type { AgentFacts, ServiceFacts } from "./facts.ts";
-import { type Found, type Rule, someOf } from "./rule.ts";
-import { nameOf } from "./service-rules.ts";
+import { abbreviateList, type Rule, type RuleViolation } from "./rule.ts";
+import { cliServiceName } from "./service-rules.ts";
 
 const policyOf = ({ operatorPolicy, policy }: ServiceFacts): string => operatorPolicy ?? policy;
 
@@ -24,12 +24,12 @@ function calls(agent: AgentFacts, { namespace, name }: ServiceFacts): boolean {
 }
 
 /** Returns one finding per deviation from the service's balancing policy, with the affected xDS clients. */
-function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): Found[] {
+function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): RuleViolation[] {
   const found = new Map<string, { isIgnored: boolean; clients: string[] }>();
   for (const agent of agents.filter((one) => calls(one, service))) {
     const kind = isProxy(agent) ? "envoy" : clientKindOf(agent.softwareVersion, false);
     const [, minor] = /^envoy v?1\.(\d+)/.exec(agent.softwareVersion) ?? [];
-    for (const { text, isIgnored } of departuresOf(
+    for (const { text, isIgnored } of balancingDeviationsOf(
       kind,
       policyOf(service),
       minor === undefined ? undefined : Number(minor),
@@ -40,9 +40,9 @@ function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): Fou
     }
   }
   return [...found].map(([text, { isIgnored, clients }]) => ({
-    subject: nameOf(service),
+    subject: cliServiceName(service),
     severity: isIgnored ? "warning" : "info",
-    what: `In ${someOf(clients)}, ${text}.`,
+    what: `In ${abbreviateList(clients)}, ${text}.`,
     fix: "weir agent -- COMMAND    # run a client with an agent if it needs the full balancing policy",
   }));
 }
@@ -71,12 +71,14 @@ export const XDS_POLICY_RULES: readonly Rule[] = [
     why: "Without session filters, Envoy sets no session cookie and may send each request to a different instance.",
     find: ({ agents, services }) => {
       if (agents === undefined || services === undefined) return undefined;
-      const names = services.filter((one) => /[?&]session=/.test(policyOf(one))).map(nameOf);
+      const names = services
+        .filter((one) => /[?&]session=/.test(policyOf(one)))
+        .map(cliServiceName);
       return agents
         .filter((agent) => names.length > 0 && isProxy(agent) && agent.hasSessionFilters !== true)
         .map((agent) => ({
           subject: clientName(agent),
-          what: `This Envoy does not keep sticky sessions for ${someOf(names)}.`,
+          what: `This Envoy does not keep sticky sessions for ${abbreviateList(names)}.`,
           fix: "weir xds listeners edge.yaml > new.json && mv new.json listeners.json",
         }));
     },

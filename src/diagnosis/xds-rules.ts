@@ -1,9 +1,9 @@
 import { serviceKey, splitServiceKey } from "../core/model/names.ts";
 import { parseResourceName } from "../core/xds/resource-name.ts";
 import type { AgentFacts, InstanceFacts, MeshFacts } from "./facts.ts";
-import type { Found, Rule } from "./rule.ts";
-import { someOf, weir } from "./rule.ts";
-import { idsOf, nameOf } from "./service-rules.ts";
+import type { Rule, RuleViolation } from "./rule.ts";
+import { abbreviateList, weirCommand } from "./rule.ts";
+import { cliServiceName, idsOf } from "./service-rules.ts";
 
 /** Maps each xDS cluster name to the names of the clients that request it. */
 function clientsOf(agents: readonly AgentFacts[]): Map<string, string[]> {
@@ -23,7 +23,7 @@ function ofCalled(
     instances: readonly InstanceFacts[],
     name: string,
     facts: MeshFacts,
-  ) => Omit<Found, "subject"> | undefined,
+  ) => Omit<RuleViolation, "subject"> | undefined,
 ): Rule["find"] {
   return (facts) => {
     const { agents, services } = facts;
@@ -33,8 +33,8 @@ function ofCalled(
     return services.flatMap((service) => {
       const { namespace, name, instances = [] } = service;
       if (!called.has(`${namespace}/${name}`)) return [];
-      const found = find(instances, nameOf(service), facts);
-      return found === undefined ? [] : [{ subject: nameOf(service), ...found }];
+      const found = find(instances, cliServiceName(service), facts);
+      return found === undefined ? [] : [{ subject: cliServiceName(service), ...found }];
     });
   };
 }
@@ -62,7 +62,7 @@ export const XDS_RULES: readonly Rule[] = [
       [...clientsOf(agents)]
         .filter(([cluster]) => typeof parseResourceName(cluster) === "string")
         .map(([cluster, clients]) => ({
-          subject: someOf(clients),
+          subject: abbreviateList(clients),
           what: `The client receives this error: ${cluster}.`,
           fix: "xds:///SERVICE    # use this form for the target in the application's code or settings",
         })),
@@ -79,11 +79,15 @@ export const XDS_RULES: readonly Rule[] = [
       return [...clientsOf(agents)].flatMap(([cluster, clients]) => {
         const parsed = parseResourceName(cluster);
         if (typeof parsed === "string" || known.has(parsed.key)) return [];
-        const what = `The service is requested by ${someOf(clients)}, but no instance is registered.`;
+        const what = `The service is requested by ${abbreviateList(clients)}, but no instance is registered.`;
         const { namespace, service: name } = splitServiceKey(parsed.key);
-        const subject = nameOf({ namespace, name });
+        const subject = cliServiceName({ namespace, name });
         return [
-          { subject, what, fix: weir(facts, `register ${subject} HOST:PORT --protocol grpc`) },
+          {
+            subject,
+            what,
+            fix: weirCommand(facts, `register ${subject} HOST:PORT --protocol grpc`),
+          },
         ];
       });
     },
@@ -97,8 +101,8 @@ export const XDS_RULES: readonly Rule[] = [
       const local = instances.filter(({ instance }) => instance.address.kind === "unix");
       if (local.length === 0) return undefined;
       return {
-        what: `These instances are not sent to gRPC clients: ${someOf(idsOf(local))}.`,
-        fix: weir(facts, `register ${name} HOST:PORT`),
+        what: `These instances are not sent to gRPC clients: ${abbreviateList(idsOf(local))}.`,
+        fix: weirCommand(facts, `register ${name} HOST:PORT`),
       };
     }),
   },
@@ -114,7 +118,7 @@ export const XDS_RULES: readonly Rule[] = [
       );
       if (old.length === 0) return undefined;
       return {
-        what: `These instances are registered as http1: ${someOf(idsOf(old))}.`,
+        what: `These instances are registered as http1: ${abbreviateList(idsOf(old))}.`,
         fix: `--protocol grpc    # add this flag to the weir agent or weir register command that registers ${name}`,
       };
     }),
@@ -129,8 +133,8 @@ export const XDS_RULES: readonly Rule[] = [
       const doubled = [...new Set(places.filter((place, i) => places.indexOf(place) !== i))];
       if (doubled.length === 0) return undefined;
       return {
-        what: `These addresses are registered more than once: ${someOf(doubled)}.`,
-        fix: weir(facts, `evict ${name} ${idAt(doubled[0], instances)}`),
+        what: `These addresses are registered more than once: ${abbreviateList(doubled)}.`,
+        fix: weirCommand(facts, `evict ${name} ${idAt(doubled[0], instances)}`),
       };
     }),
   },

@@ -127,10 +127,13 @@ describe("the access log", () => {
     { status: 500, flags: "", outcome: "failure" },
     { status: 503, flags: "UH", outcome: "failure" },
     { status: 0, flags: "DC,RX", outcome: "unknown" },
-  ])("a request with status $status and flags $flags has the event outcome $outcome", ({ outcome, ...end }) => {
-    const ended = lineOf((log) => log.request?.({ ...REQUEST, ...end }, "request"));
-    expect(ended["event.outcome"]).toBe(outcome);
-  });
+  ])(
+    "a request with status $status and flags $flags has the event outcome $outcome",
+    ({ outcome, ...end }) => {
+      const ended = lineOf((log) => log.request?.({ ...REQUEST, ...end }, "request"));
+      expect(ended["event.outcome"]).toBe(outcome);
+    },
+  );
 });
 
 test("a forwarded address that is not an IP address is omitted from client.ip", () => {

@@ -18,7 +18,7 @@ export function errorParts(error: unknown): { readonly code: string; readonly me
 }
 
 /** Classifies a connect error as a local socket shortage or a failure of the peer. */
-export function connectEnd(error: unknown): "connect-failed" | "no-socket" {
+export function classifyConnectError(error: unknown): "connect-failed" | "no-socket" {
   return socketShortage(error) === undefined ? "connect-failed" : "no-socket";
 }
 

@@ -102,21 +102,24 @@ test.each([
   { code: "ENOTFOUND", afterMs: 5_000, remains: false, because: "the name is gone" },
   { code: "EAI_AGAIN", afterMs: 5_000, remains: true, because: "the resolver failed" },
   { code: "EAI_AGAIN", afterMs: 60_001, remains: false, because: "that was too long ago" },
-])("after a lookup fails with $code at $afterMs ms, the cached address is kept: $remains ($because)", async (row) => {
-  await known("a");
-  nowMs = row.afterMs;
-  await lookup.addresses("a");
-  await settled();
-  about("a").fail(row.code);
-  await settled();
-  const answer = lookup.addresses("a").then(
-    (addresses) => addresses.length,
-    (error: NodeJS.ErrnoException) => error.code,
-  );
-  await settled();
-  if (!row.remains) about("a").fail(row.code);
-  expect(await answer).toBe(row.remains ? 1 : row.code);
-});
+])(
+  "after a lookup fails with $code at $afterMs ms, the cached address is kept: $remains ($because)",
+  async (row) => {
+    await known("a");
+    nowMs = row.afterMs;
+    await lookup.addresses("a");
+    await settled();
+    about("a").fail(row.code);
+    await settled();
+    const answer = lookup.addresses("a").then(
+      (addresses) => addresses.length,
+      (error: NodeJS.ErrnoException) => error.code,
+    );
+    await settled();
+    if (!row.remains) about("a").fail(row.code);
+    expect(await answer).toBe(row.remains ? 1 : row.code);
+  },
+);
 
 test("lookup() supports both callback forms of net.connect: one address and all addresses", async () => {
   await known("a");

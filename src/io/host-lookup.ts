@@ -7,7 +7,7 @@ import type { NameResolver } from "../ports/name-resolver.ts";
 const FRESH_MS = 5_000;
 
 /** How often a host name with open connections is resolved again, to detect an address change. */
-export const FOLLOW_MS = 10_000;
+export const HOST_RECHECK_MS = 10_000;
 
 /** How long a cached address is used while lookups fail. Later, it may belong to another machine. */
 const MAX_STALE_MS = 60_000;
@@ -77,7 +77,7 @@ export class HostLookup {
   /** Returns the cached addresses of a host, if any. Stale entries are refreshed in the background. */
   known(host: string): readonly LookupAddress[] {
     const name = this.#name(host);
-    if (this.#options.nowMs() - name.askedAtMs >= FOLLOW_MS) void this.#refresh(name);
+    if (this.#options.nowMs() - name.askedAtMs >= HOST_RECHECK_MS) void this.#refresh(name);
     return name.addresses;
   }
 
@@ -147,7 +147,7 @@ export const { lookup: lookupHost } = sharedLookup;
  * Whether any socket is connected to an address that `host` no longer resolves to. Returns false if the host has no
  * address, for example while the name server is down, because only the open connections still work then.
  */
-export function hasMoved(host: string, sockets: Iterable<Socket>): boolean {
+export function hasHostAddressChanged(host: string, sockets: Iterable<Socket>): boolean {
   const addresses = sharedLookup.known(host).map(({ address }) => withoutZone(address));
   if (addresses.length === 0) return false;
   for (const { remoteAddress, destroyed } of sockets) {

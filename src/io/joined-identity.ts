@@ -26,7 +26,7 @@ export interface JoinedIdentity extends OpenIdentity {
  * @param patienceMs how long a join waits for a control plane
  * @returns `undefined` for a program that has not joined. @throws MeshError
  */
-export async function joinedIdentity(
+export async function openJoinedIdentity(
   settings: IdentitySettings,
   log: Log,
   patienceMs: number,

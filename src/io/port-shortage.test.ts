@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { connectEnd, errorText } from "./error-text.ts";
+import { classifyConnectError, errorText } from "./error-text.ts";
 
 const failed = (syscall: string, code: string, more: object = {}) =>
   Object.assign(new Error(`${syscall} ${code}`), { syscall, code, address: "10.0.0.7", ...more });
@@ -15,6 +15,6 @@ test.each([
   [failed("bind", "EADDRNOTAVAIL"), "connect-failed"],
   [failed("connect", "ECONNREFUSED"), "connect-failed"],
 ])("the connect error %s ends an attempt as %s", (error, end) => {
-  expect(connectEnd(error)).toBe(end);
+  expect(classifyConnectError(error)).toBe(end);
   expect(errorText(error).includes("no free local port")).toBe(end === "no-socket");
 });

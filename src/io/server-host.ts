@@ -17,7 +17,7 @@ const LAG_WINDOW_MS = 10_000;
 const NO_DIRECTORY: StateDirectoryState = { path: "", freeBytes: 0, totalBytes: 0, problem: "" };
 
 /** Sources of the diagnostics that a server reports to operators. */
-export interface PortFacts {
+export interface ServerDiagnosticSources {
   readonly admission?: Admission;
   readonly finishedCalls?: () => readonly FinishedCallCount[];
   /** The number of DNS responses by response code. */
@@ -32,9 +32,9 @@ export class NodeServerHost implements ServerHost {
   readonly #stateDir: string | undefined;
   readonly #lag = new LagMeter();
   readonly #listeners: ListenerState[] = [];
-  readonly #ports: PortFacts;
+  readonly #ports: ServerDiagnosticSources;
 
-  constructor(stateDir: string | undefined, ports: PortFacts = {}) {
+  constructor(stateDir: string | undefined, ports: ServerDiagnosticSources = {}) {
     this.#stateDir = stateDir;
     this.#ports = ports;
   }

@@ -4,7 +4,7 @@ import { socketShortage } from "./error-text.ts";
 import { systemClock } from "./system-clock.ts";
 
 /** Callbacks that end a running probe. */
-export interface OpenProbe {
+export interface ProbeCallbacks {
   /** Ends the probe; later calls change nothing. */
   readonly settle: (ok: boolean, detail: string, more?: Omit<ProbeResult, "ok" | "detail">) => void;
   /** Ends the probe because the connection failed. */
@@ -19,12 +19,12 @@ export interface OpenProbe {
 export function settleProbe(
   timeoutMs: number,
   signal: AbortSignal,
-  start: (probe: OpenProbe) => () => void,
+  start: (probe: ProbeCallbacks) => () => void,
 ): Promise<ProbeResult> {
   return new Promise((resolve) => {
     let close: (() => void) | undefined;
     let isSettled = false;
-    const settle: OpenProbe["settle"] = (ok, detail, more) => {
+    const settle: ProbeCallbacks["settle"] = (ok, detail, more) => {
       if (isSettled) return;
       isSettled = true;
       cancelTimeout();

@@ -12,7 +12,7 @@ const PARENT_POLL_MS = 250;
  * Calls `ended` when the parent shell exits. npx forwards signals only to its shell, so `npx weir server & kill $!`
  * kills npx and the shell without signalling this process.
  */
-function untilShellOfNpxEnds(ended: () => void): void {
+function watchNpxShellExit(ended: () => void): void {
   const shell = process.ppid;
   const poll = setInterval(() => {
     if (process.ppid === shell) return;
@@ -30,7 +30,7 @@ export function stopSignal(
   isRunByNpx = false,
 ): Promise<StopSignal> {
   return new Promise((resolve) => {
-    if (isRunByNpx) untilShellOfNpxEnds(() => resolve("SIGTERM"));
+    if (isRunByNpx) watchNpxShellExit(() => resolve("SIGTERM"));
     let askedAtMs: number | undefined;
     for (const signal of signals) {
       process.on(signal, () => {

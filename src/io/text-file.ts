@@ -16,7 +16,7 @@ export function readTextFile(path: string | 0, maxMib = 1): string {
     for (let size = 0; size <= maxMib * 2 ** 20; ) {
       const piece = Buffer.allocUnsafe(PIECE_BYTES);
       const length = readWaiting(file, piece);
-      if (length === 0) return decoded(Buffer.concat(pieces));
+      if (length === 0) return decodeTextFile(Buffer.concat(pieces));
       pieces.push(Buffer.copyBytesFrom(piece, 0, length));
       size += length;
     }
@@ -30,7 +30,7 @@ export function readTextFile(path: string | 0, maxMib = 1): string {
  * Decodes UTF-8, or the UTF-16 that Windows PowerShell redirects. Without a byte order mark, a zero byte in the first
  * character indicates UTF-16. Source: YAML 1.2, 5.2.
  */
-function decoded(bytes: Buffer): string {
+function decodeTextFile(bytes: Buffer): string {
   const start = bytes.toString("hex", 0, 4);
   if (/^(0000(feff|00..)|(fffe|..00)0000)$/.test(start) && start !== "00000000")
     throw new Error("it is encoded as UTF-32; save it as UTF-8");

@@ -34,7 +34,7 @@ export interface AdminPages {
     Record<string, readonly (readonly [perSecond: number, failedShare: number])[]>
   >;
   readonly "traffic?": {
-    readonly endpoints: readonly (FiguresRow & { readonly id: string })[];
+    readonly endpoints: readonly (TrafficStatsRow & { readonly id: string })[];
     readonly callers: ServiceRow["callers"];
     /** Operations with failures come first. */
     readonly operations: readonly {
@@ -61,12 +61,12 @@ export interface AdminPages {
 }
 
 /** The type of a body after JSON serialisation, in which maps become objects. */
-export type Received<T> =
+export type JsonDecoded<T> =
   T extends ReadonlyMap<string, infer Value>
     ? Readonly<Record<string, Value>>
     : T extends string | number
       ? T
-      : { readonly [K in keyof T]: Received<T[K]> };
+      : { readonly [K in keyof T]: JsonDecoded<T[K]> };
 
 /** Statistics in JSON form. A latency is `null` if it is unknown or beyond the last histogram bucket. */
 export type Stats<Of = TrafficStats> = {
@@ -79,19 +79,21 @@ export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
 }
 
 /** The current statistics of a service, an instance or a caller. */
-export interface FiguresRow extends Stats {
+export interface TrafficStatsRow extends Stats {
   readonly connections?: ConnectionStats | undefined;
   readonly requests?: RequestsRow | undefined;
 }
 
 /** A service with its instance counts by state. Statistics are absent if it had no traffic in the last hour. */
-export interface ServiceRow extends Partial<FiguresRow>, Readonly<Record<EndpointState, number>> {
+export interface ServiceRow
+  extends Partial<TrafficStatsRow>,
+    Readonly<Record<EndpointState, number>> {
   readonly namespace: string;
   readonly name: string;
   readonly instances: number;
   /** The balancing policy that the service's instances request, or `""`. */
   readonly balancing: string;
-  readonly callers: readonly (FiguresRow & {
+  readonly callers: readonly (TrafficStatsRow & {
     readonly source: string;
     readonly isEncrypted?: boolean;
   })[];

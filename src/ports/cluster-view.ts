@@ -1,5 +1,5 @@
 import type { ClusterMember, ClusterSummary } from "../api/cluster.ts";
-import type { PullWant } from "../core/replication/messages.ts";
+import type { PullSelection } from "../core/replication/messages.ts";
 import type { BusState } from "./bus.ts";
 
 /** The cluster as seen by one replica, used only for display and metrics. */
@@ -31,7 +31,7 @@ export interface OrphanCounts {
 export type ReplicaIdentity = ClusterSummary["identity"];
 
 /** The number of pulls from one peer since startup. */
-export interface PullCounts extends Readonly<Record<PullWant["kind"], number>> {
+export interface PullCounts extends Readonly<Record<PullSelection["kind"], number>> {
   /** The number of state comparisons that made the initial load for an epoch of the peer. */
   readonly loadCount: number;
   /** The number of state comparisons after the initial load that found differing instances. */

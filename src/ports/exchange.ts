@@ -144,7 +144,7 @@ export type ReasonFlag =
   | "BR";
 
 /** `not-sent`: the endpoint received none of the request. `broken`: the connection failed before a response. */
-export type SeenFailure = "not-sent" | "broken";
+export type ForwardedFailureKind = "not-sent" | "broken";
 
 /** The path that is forwarded to an endpoint. */
 export interface RoutedPath {
@@ -252,7 +252,7 @@ export interface Exchange {
    * Responds with a mesh error; `message` gives the cause and the fix.
    * @param seenAs the failure to show a calling agent, so that it retries as it would on a direct connection.
    */
-  reject(status: number, reason: ReasonFlag, message: string, seenAs?: SeenFailure): void;
+  reject(status: number, reason: ReasonFlag, message: string, seenAs?: ForwardedFailureKind): void;
 
   /**
    * Limits the body size. A larger body ends the attempt as `body-too-large`, and never reaches the endpoint in full.

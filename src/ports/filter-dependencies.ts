@@ -2,7 +2,7 @@ import type { HeaderList } from "../core/routing/message-changes.ts";
 import type { Exchange } from "./exchange.ts";
 
 /** A GET request that a filter sends. */
-export interface OwnCall {
+export interface FilterHttpRequest {
   readonly host: string;
   /** Includes the query string. */
   readonly path: string;
@@ -41,14 +41,17 @@ export interface TokenTools {
   /** Parses a JSON Web Key Set. @returns `undefined` if the text is not a key set */
   keysOf(text: string): VerifyingKeys | undefined;
   /** Downloads from a server outside the mesh, without following redirects. */
-  download(uri: string, limits: Pick<OwnCall, "timeoutMs" | "maxBodyBytes">): Promise<CallResult>;
+  download(
+    uri: string,
+    limits: Pick<FilterHttpRequest, "timeoutMs" | "maxBodyBytes">,
+  ): Promise<CallResult>;
   load(uri: string): SavedKeySet | undefined;
   save(uri: string, keySet: SavedKeySet): Promise<void>;
 }
 
 export interface FilterDependencies {
   /** @param done is called once. @returns `undefined` for an invalid request, after calling `done` with the error */
-  exchangeFor(call: OwnCall, done: (result: CallResult) => void): Exchange | undefined;
+  exchangeFor(call: FilterHttpRequest, done: (result: CallResult) => void): Exchange | undefined;
   /** Loads the token tools on demand. */
   tokenTools(): Promise<TokenTools>;
 }

@@ -54,7 +54,7 @@ export interface AcmeSettings {
 }
 
 /** The ACME certificates and challenge responses that every process of a gateway serves. */
-export interface Issued {
+export interface AcmeIssuedState {
   /** In PEM. */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
   readonly challenges: readonly { readonly token: string; readonly answer: string }[];
@@ -62,7 +62,7 @@ export interface Issued {
 
 /** The certificates of open public ports. */
 export interface PublicCertificates {
-  useIssued(issued: Issued): void;
+  useIssued(issued: AcmeIssuedState): void;
   /** Whether the ACME port has a certificate file for this name or wildcard that is not about to expire. */
   hasFileFor(host: string, wallMs: number): boolean;
   /** Returns the states of the certificates that are loaded from files. */

@@ -16,13 +16,13 @@ export interface SavedService {
 }
 
 /** An agent's last known state of all services. */
-export interface Knowledge {
+export interface AgentKnownState {
   readonly services: readonly SavedService[];
   /** The replication positions that this state reflects. The agent's next replica must not be behind them. */
   readonly positions: readonly OriginPosition[];
 }
 
-export interface SavedKnowledge extends Knowledge {
+export interface SavedAgentKnownState extends AgentKnownState {
   /** Milliseconds since 1970. */
   readonly savedAtWallMs: number;
 }
@@ -30,7 +30,7 @@ export interface SavedKnowledge extends Knowledge {
 /** An agent's saved state, so that it can start while the control plane is unreachable. */
 export interface LastKnownGood {
   /** @returns `undefined` when nothing was saved, or the file is damaged. */
-  load(): SavedKnowledge | undefined;
+  load(): SavedAgentKnownState | undefined;
   /** @throws MeshError STORAGE_FAILED; the previously saved state is kept then. */
-  save(known: Knowledge): Promise<void>;
+  save(known: AgentKnownState): Promise<void>;
 }

@@ -24,7 +24,7 @@ export interface SnapshotRecord {
 }
 
 /** The tombstone of a process that ended or whose lease expired. Stored as JSON, so field names must not change. */
-export interface SavedEnd {
+export interface SavedTombstone {
   readonly serviceKey: ServiceKey;
   readonly instanceId: InstanceId;
   readonly registrationId: RegistrationId;
@@ -49,7 +49,7 @@ export interface SnapshotHeader {
   readonly hlc: number;
   /** Milliseconds since 1970. */
   readonly savedAtWallMs: number;
-  readonly tombstones: readonly SavedEnd[];
+  readonly tombstones: readonly SavedTombstone[];
   /** The other replicas; absent if the replica runs without NATS or does not know its peers. */
   readonly peers?: readonly { readonly replicaId: string; readonly address: string }[] | undefined;
 }
@@ -58,7 +58,7 @@ export interface SnapshotHeader {
 export type JournalEntry =
   /** Written for clients that register only once. Release 0.1 skips this entry, in which it finds no known instance. */
   | { readonly kind: "register"; readonly record: SnapshotRecord }
-  | { readonly kind: "deregister" | "evict" | "supersede"; readonly fence: SavedEnd }
+  | { readonly kind: "deregister" | "evict" | "supersede"; readonly fence: SavedTombstone }
   | {
       readonly kind: "drain" | "undrain";
       readonly serviceKey: ServiceKey;

@@ -1,5 +1,5 @@
 import type { ReplicationMessage } from "../core/replication/messages.ts";
-import type { Stray } from "../core/replication/strays.ts";
+import type { IncompatibleReplica } from "../core/replication/strays.ts";
 
 /** Encodes and decodes the messages between replicas. */
 export interface ReplicationCodec {
@@ -7,5 +7,5 @@ export interface ReplicationCodec {
   /** Keeps no reference to `bytes`. @returns `undefined` for a corrupt message or a message from another cluster. */
   decode(bytes: Uint8Array): ReplicationMessage | undefined;
   /** The sender, if `bytes` are a heartbeat of this cluster in another version of the protocol. */
-  strayOf(bytes: Uint8Array): Stray | undefined;
+  strayOf(bytes: Uint8Array): IncompatibleReplica | undefined;
 }

@@ -1,5 +1,5 @@
 /** Persists a small document across restarts. */
-export interface SavedBody {
+export interface PersistedDocument {
   /** @returns `undefined` if the document is missing or unreadable @throws LaterFormatError */
   load(): Uint8Array | undefined;
   /** Replaces the saved document. @throws MeshError STORAGE_FAILED */

@@ -1,6 +1,6 @@
 import type { Redundancy } from "../api/cluster.ts";
 import type { ListenerState, ProcessState, StateDirectoryState } from "../api/server.ts";
-import type { CaFacts } from "../core/identity/trust.ts";
+import type { CaExpiryStatus } from "../core/identity/trust.ts";
 
 /** The state of a server's machine and process, for operators; requests never depend on it. */
 export interface ServerHost {
@@ -16,7 +16,7 @@ export interface ServerHost {
   /** `undefined` in a cluster that was never initialised. */
   readonly ca?:
     | {
-        facts(): CaFacts;
+        facts(): CaExpiryStatus;
         readonly clonedIds: readonly string[];
         readonly sharedHolders: readonly string[];
       }

@@ -1,4 +1,4 @@
-import { runOf } from "../e2e/harness/scale.ts";
+import { buildRunOutcome } from "../e2e/harness/scale.ts";
 import { Stage } from "../e2e/harness/stage.ts";
 import type { Client } from "./client.ts";
 import { CONSUL_CLIENTS } from "./consul.ts";
@@ -20,12 +20,12 @@ export const CLIENTS: readonly Client[] = [
 ];
 
 /** Runs a client's test. @returns `ok`, or the error message */
-export async function resultOf(client: Client): Promise<string> {
+export async function runClientTest(client: Client): Promise<string> {
   const note = (line: string): void => void process.stderr.write(`${client.name}: ${line}\n`);
   try {
     await Stage.run(note, async (stage) => {
       await client.run(stage);
-      return runOf(client.name, {}, []);
+      return buildRunOutcome(client.name, {}, []);
     });
     return "ok";
   } catch (error) {

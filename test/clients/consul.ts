@@ -7,12 +7,12 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { goProgram } from "../../bench/go-program.ts";
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
-import { pythonWith } from "../e2e/harness/python-packages.ts";
+import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import type { Client } from "./client.ts";
-import { asService, springClient } from "./service-client.ts";
+import { serviceClientTest, springClient } from "./service-client.ts";
 
 const run = promisify(execFile);
 
@@ -46,7 +46,7 @@ function spring(cloud: string, boot: string): Client {
   return {
     name: `Spring Cloud Consul ${cloud}`,
     isSmall: false,
-    run: asService("consul", install),
+    run: serviceClientTest("consul", install),
   };
 }
 
@@ -59,7 +59,7 @@ async function startConsul(stage: Stage): Promise<number> {
 
 /** Runs a program to completion. @throws Error if it fails or times out */
 async function finish(stage: Stage, name: string, command: readonly string[]): Promise<void> {
-  const program = stage.foreign(name, command);
+  const program = stage.spawnCommand(name, command);
   let exit: number | string | undefined;
   void program.exited.then((code) => {
     exit = code;
@@ -75,7 +75,11 @@ function python(packageName: string, version: string): Client {
     isSmall: true,
     async run(stage) {
       const packages = [`${packageName}==${version}`, ...REQUESTS];
-      const start = await pythonWith(join(FOLDER, packageName), packages, "import consul");
+      const start = await ensurePythonPackages(
+        join(FOLDER, packageName),
+        packages,
+        "import consul",
+      );
       const port = await startConsul(stage);
       // Replace the program's fixed ports, which may be in use on this machine.
       const source = await readFile(join(SOURCES, "client.py"), "utf8");
@@ -122,7 +126,7 @@ async function runTemplate(stage: Stage): Promise<void> {
     "{{range services}}{{.Name}}: {{range service .Name}}{{.Address}}:{{.Port}} {{end}}{{end}}",
   );
   const args = ["-consul-addr", consul, "-template", `${template}:${output}`];
-  const program = stage.foreign("consul-template", [binary, ...args]);
+  const program = stage.spawnCommand("consul-template", [binary, ...args]);
   const tell = async (path: string, body = ""): Promise<void> => {
     const { ok } = await fetch(`http://${consul}/v1/agent/service/${path}`, {
       method: "PUT",

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import type { Client } from "./client.ts";
-import { aServer, changeOrders, ORDERS_PORT } from "./orders.ts";
+import { aServer, expectClientSeesChanges, ORDERS_PORT } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
 
 const run = promisify(execFile);
@@ -20,19 +20,23 @@ resolveSrv("_orders._tcp.weir").then(async (records) => {
 
 /** Programs that use the system resolver, which the tests point at Weir. */
 export const DNS_CLIENTS: readonly Client[] = [
-  { name: "dig", isSmall: false, run: asking("dig", "+short", "orders.weir") },
-  { name: "glibc getaddrinfo", isSmall: false, run: asking("getent", "ahosts", "orders.weir") },
-  { name: "Node dns", isSmall: false, run: asking(process.execPath, "-e", NODE) },
+  { name: "dig", isSmall: false, run: lookupCommandTest("dig", "+short", "orders.weir") },
+  {
+    name: "glibc getaddrinfo",
+    isSmall: false,
+    run: lookupCommandTest("getent", "ahosts", "orders.weir"),
+  },
+  { name: "Node dns", isSmall: false, run: lookupCommandTest(process.execPath, "-e", NODE) },
   { name: "Go net.Resolver", isSmall: false, run: goClient },
   { name: "Prometheus dns_sd_configs", isSmall: false, run: prometheus },
   { name: "HAProxy server-template", isSmall: false, run: haproxy },
 ];
 
 /** Returns a test for a command that prints addresses, with or without ports, and exits. */
-function asking(...command: readonly string[]): Client["run"] {
+function lookupCommandTest(...command: readonly string[]): Client["run"] {
   return async (stage) => {
-    const { api, within } = await aMachine(stage);
-    await changeOrders(stage, api, async () => {
+    const { api, within } = await startSystemResolver(stage);
+    await expectClientSeesChanges(stage, api, async () => {
       const [program = "", ...args] = [...within, ...command];
       const { stdout } = await run(program, args);
       const addresses = new Set(stdout.match(/\b127\.0\.0\.\d+(:\d+)?/g));
@@ -45,26 +49,26 @@ async function goClient(stage: Stage): Promise<void> {
   const program = join(tmpdir(), `weir-dns-client-${userInfo().uid}`);
   const source = fileURLToPath(new URL("dns/main.go", import.meta.url));
   await run("go", ["build", "-o", program, source]);
-  await asking(program)(stage);
+  await lookupCommandTest(program)(stage);
 }
 
 async function prometheus(stage: Stage): Promise<void> {
-  const { api, within } = await aMachine(stage);
+  const { api, within } = await startSystemResolver(stage);
   const discovery = "    dns_sd_configs: [{ names: [_orders._tcp.weir], refresh_interval: 1s }]\n";
   const targets = await startPrometheus(stage, discovery, within);
-  await changeOrders(stage, api, async () => {
+  await expectClientSeesChanges(stage, api, async () => {
     // Targets are host names, which Prometheus resolves only when it scrapes. Convert them to addresses.
     return (await targets()).map((target) => target.replace(/\.\d+\.addr\.weir:/, ":"));
   });
 }
 
 async function haproxy(stage: Stage): Promise<void> {
-  const { api, within } = await aMachine(stage);
+  const { api, within } = await startSystemResolver(stage);
   const admin = `127.0.0.1:${await freePort()}`;
   const file = join(stage.directory, "haproxy.cfg");
   await writeFile(file, haproxyConfig(admin));
-  stage.foreign("haproxy", [...within, "haproxy", "-db", "-f", file]);
-  await changeOrders(stage, api, async () => {
+  stage.spawnCommand("haproxy", [...within, "haproxy", "-db", "-f", file]);
+  await expectClientSeesChanges(stage, api, async () => {
     const table = await (await fetch(`http://${admin}/;csv`)).text();
     return table.match(/\b127\.0\.0\.\d+:5000/g) ?? [];
   });
@@ -93,7 +97,7 @@ frontend admin
  * Starts a DNS server on port 53, because /etc/resolv.conf cannot name a port. `within` is a command prefix that mounts
  * a resolv.conf pointing at this server.
  */
-async function aMachine(stage: Stage) {
+async function startSystemResolver(stage: Stage) {
   if (userInfo().uid !== 0) throw new Error("run it as root: it needs port 53 and a mount");
   // Each run gets its own loopback address.
   const address = `127.53.${(process.pid >> 8) & 255}.${process.pid & 255}`;

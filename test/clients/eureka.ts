@@ -3,14 +3,14 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { javaProgram } from "../e2e/harness/java-program.ts";
-import { pythonWith } from "../e2e/harness/python-packages.ts";
+import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { runIn } from "../support/programs/npm.ts";
 import type { Client } from "./client.ts";
-import { aServer, changeOrders } from "./orders.ts";
+import { aServer, expectClientSeesChanges } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
-import { asService, springClient } from "./service-client.ts";
+import { serviceClientTest, springClient } from "./service-client.ts";
 
 const SOURCES = fileURLToPath(new URL("eureka", import.meta.url));
 
@@ -25,17 +25,21 @@ const PYTHON_PACKAGES = [
 
 /** Netflix Eureka clients, each configured only with Weir's URL. */
 export const EUREKA_CLIENTS: readonly Client[] = [
-  { name: "py-eureka-client 0.13.3", isSmall: true, run: asService("eureka", pythonClient) },
-  { name: "eureka-js-client 4.5.0", isSmall: false, run: asService("eureka", nodeClient) },
+  {
+    name: "py-eureka-client 0.13.3",
+    isSmall: true,
+    run: serviceClientTest("eureka", pythonClient),
+  },
+  { name: "eureka-js-client 4.5.0", isSmall: false, run: serviceClientTest("eureka", nodeClient) },
   {
     name: "Netflix eureka-client 2.0.6",
     isSmall: false,
-    run: asService("eureka", () => javaProgram(join(SOURCES, "netflix"), FOLDER)),
+    run: serviceClientTest("eureka", () => javaProgram(join(SOURCES, "netflix"), FOLDER)),
   },
   {
     name: "Spring Cloud Netflix 5.0.4",
     isSmall: false,
-    run: asService(
+    run: serviceClientTest(
       "eureka",
       springClient(FOLDER, "netflix-eureka-client", { boot: "4.0.10", cloud: "5.0.4" }),
     ),
@@ -45,7 +49,11 @@ export const EUREKA_CLIENTS: readonly Client[] = [
 
 export async function pythonClient(): Promise<readonly string[]> {
   const folder = join(FOLDER, "py-eureka-client-0.13.3");
-  const python = await pythonWith(folder, PYTHON_PACKAGES, "import py_eureka_client.eureka_client");
+  const python = await ensurePythonPackages(
+    folder,
+    PYTHON_PACKAGES,
+    "import py_eureka_client.eureka_client",
+  );
   return [...python, join(SOURCES, "client.py")];
 }
 
@@ -68,5 +76,5 @@ async function prometheus(stage: Stage): Promise<void> {
       - { source_labels: [__meta_eureka_app_instance_status], regex: UP, action: keep }
       - { source_labels: [__meta_eureka_app_name], regex: ORDERS, action: keep }
 `;
-  await changeOrders(stage, api, await startPrometheus(stage, discovery));
+  await expectClientSeesChanges(stage, api, await startPrometheus(stage, discovery));
 }

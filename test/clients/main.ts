@@ -1,6 +1,6 @@
 /** `npm run test:clients [-- NAME...] [--small] [--json]`: tests unmodified clients of other registries. */
 import { parseArgs } from "node:util";
-import { CLIENTS, resultOf } from "./clients.ts";
+import { CLIENTS, runClientTest } from "./clients.ts";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -13,7 +13,7 @@ async function main(): Promise<number> {
   });
   const results: Record<string, string> = {};
   for (const client of wanted) {
-    const result = await resultOf(client);
+    const result = await runClientTest(client);
     results[client.name] = result;
     if (!values.json) process.stdout.write(`${client.name.padEnd(40)} ${result}\n`);
   }

@@ -9,7 +9,7 @@ import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import type { Client } from "./client.ts";
 import { pythonClient } from "./eureka.ts";
-import { asService, type ClientRegistry } from "./service-client.ts";
+import { type ClientRegistry, serviceClientTest } from "./service-client.ts";
 
 const run = promisify(execFile);
 
@@ -19,7 +19,7 @@ export const MIGRATIONS: readonly Client[] = [
   {
     name: "migrate: Eureka's server 5.0, with py-eureka-client",
     isSmall: false,
-    run: asService(besideEureka, pythonClient),
+    run: serviceClientTest(startEurekaMigration, pythonClient),
   },
 ];
 
@@ -32,7 +32,7 @@ async function runConsul(stage: Stage): Promise<void> {
   });
   const others = (await Promise.all(ports)).flat();
   const agent = ["agent", "-dev", "-bind", "127.0.0.1", "-http-port", String(old), ...others];
-  stage.foreign("consul", [program, ...agent]);
+  stage.spawnCommand("consul", [program, ...agent]);
   const [there, here] = [consulAt(old), consulAt(own)];
   await waitUntil("Consul has a leader", async () => {
     return (await there.get("status/leader")) !== "";
@@ -74,7 +74,7 @@ async function runConsul(stage: Stage): Promise<void> {
 }
 
 /** Starts a real Eureka server for the client, with `weir migrate` between that server and Weir. */
-async function besideEureka(stage: Stage): Promise<ClientRegistry> {
+async function startEurekaMigration(stage: Stage): Promise<ClientRegistry> {
   const url = await startEureka(stage);
   // Advance the delta version. The client ignores a delta with its full list's version (always 1) and hash.
   await fetch(`${url}/apps/delta`);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildGo } from "../e2e/harness/grpc-programs.ts";
 import { javaProgram } from "../e2e/harness/java-program.ts";
-import type { Stage, Started } from "../e2e/harness/stage.ts";
+import type { SpawnedProgram, Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import type { Client } from "./client.ts";
@@ -25,14 +25,16 @@ async function runGrpcGo(stage: Stage): Promise<void> {
   const [server, etcd] = [await aControlPlane(stage), await anEtcd(stage)];
   const mirror = ["mirror", "etcd", "--server", server, "--to", etcd, "orders=shop"];
   const first = stage.weir("mirror", mirror);
-  const theirs = stage.foreign("theirs", [program, "serve", etcd, "shop"]);
+  const theirs = stage.spawnCommand("theirs", [program, "serve", etcd, "shop"]);
   // This server registers under an unused etcd key, so clients find it only through Weir.
-  const ours = stage.foreign("ours", [program, "serve", etcd, "unread"]);
+  const ours = stage.spawnCommand("ours", [program, "serve", etcd, "unread"]);
   const [here, there] = await Promise.all([lineOf(ours), lineOf(theirs)]);
   stage.weir("register", ["register", "orders", here, "--id", "ours", "--server", server]);
-  await become(stage, server, [here, there]);
+  await waitForWeirEndpoints(stage, server, [here, there]);
 
-  const calls = new Calls(stage.foreign("client", [program, "call", etcd, "shop", "round_robin"]));
+  const calls = new Calls(
+    stage.spawnCommand("client", [program, "call", etcd, "shop", "round_robin"]),
+  );
   await calls.reach([here, there]);
   first.signal("SIGKILL");
   await first.exited;
@@ -42,7 +44,7 @@ async function runGrpcGo(stage: Stage): Promise<void> {
   await stage.command(["undrain", "orders", "ours", "--server", server]);
   await calls.reach([here, there]);
   theirs.signal("SIGKILL");
-  await become(stage, server, [here]);
+  await waitForWeirEndpoints(stage, server, [here]);
 }
 
 /** Checks that Weir and ZooKeeper each see the other's instance appear and disappear. */
@@ -51,19 +53,26 @@ async function runCurator(stage: Stage): Promise<void> {
   const java = ["java", "-Dzookeeper.admin.enableServer=false", "-cp", classPath];
   const [server, port] = [await aControlPlane(stage), await freePort()];
   const main = "org.apache.zookeeper.server.ZooKeeperServerMain";
-  stage.foreign("zookeeper", [...java, main, `${port}`, join(stage.directory, "zookeeper")]);
+  stage.spawnCommand("zookeeper", [...java, main, `${port}`, join(stage.directory, "zookeeper")]);
   const [to, pair] = [`127.0.0.1:${port}`, "orders=/services/shop"];
   stage.weir("mirror", ["mirror", "zookeeper", "--server", server, "--to", to, pair]);
   const ours = stage.weir("register", ["register", "orders", "127.0.0.1:7002", "--server", server]);
-  const theirs = stage.foreign("theirs", [...java, "Services", to, "/services", "shop", "7001"]);
+  const theirs = stage.spawnCommand("theirs", [
+    ...java,
+    "Services",
+    to,
+    "/services",
+    "shop",
+    "7001",
+  ]);
   const lists = linesOf(theirs);
   const read = (list: string) => waitUntil(`Curator reads ${list}`, () => lists().at(-1) === list);
   await read("127.0.0.1:7001 127.0.0.1:7002");
-  await become(stage, server, ["127.0.0.1:7001", "127.0.0.1:7002"]);
+  await waitForWeirEndpoints(stage, server, ["127.0.0.1:7001", "127.0.0.1:7002"]);
   ours.signal("SIGTERM");
   await read("127.0.0.1:7001");
   theirs.signal("SIGKILL");
-  await become(stage, server, []);
+  await waitForWeirEndpoints(stage, server, []);
 }
 
 async function aControlPlane(stage: Stage): Promise<string> {
@@ -92,13 +101,17 @@ async function anEtcd(stage: Stage): Promise<string> {
   ];
   const told = ["--advertise-client-urls", url, "--initial-advertise-peer-urls", peers];
   const cluster = ["--initial-cluster", `default=${peers}`, "--data-dir", "etcd"];
-  stage.foreign("etcd", ["etcd", ...client, ...peer, ...told, ...cluster].flat());
+  stage.spawnCommand("etcd", ["etcd", ...client, ...peer, ...told, ...cluster].flat());
   await waitUntil("etcd answers", async () => (await fetch(`${url}/health`)).ok);
   return url;
 }
 
 /** Waits until Weir lists these addresses of `orders`, and no others. */
-async function become(stage: Stage, server: string, addresses: readonly string[]): Promise<void> {
+async function waitForWeirEndpoints(
+  stage: Stage,
+  server: string,
+  addresses: readonly string[],
+): Promise<void> {
   const wanted = addresses.toSorted().join(" ");
   await waitUntil(`Weir lists "${wanted}"`, async () => {
     const { stdout } = await stage.command(["endpoints", "orders", "--server", server]);
@@ -106,7 +119,7 @@ async function become(stage: Stage, server: string, addresses: readonly string[]
   });
 }
 
-function linesOf({ child }: Started): () => string[] {
+function linesOf({ child }: SpawnedProgram): () => string[] {
   let text = "";
   child.stdout?.setEncoding("utf8").on("data", (part: string) => {
     text += part;
@@ -114,7 +127,7 @@ function linesOf({ child }: Started): () => string[] {
   return () => text.split("\n").slice(0, -1);
 }
 
-async function lineOf(started: Started): Promise<string> {
+async function lineOf(started: SpawnedProgram): Promise<string> {
   const lines = linesOf(started);
   return waitUntil(`${started.name} prints a line`, () => lines()[0]);
 }
@@ -126,7 +139,7 @@ const IN_A_ROW = 20;
 class Calls {
   readonly #lines: () => string[];
 
-  constructor(client: Started) {
+  constructor(client: SpawnedProgram) {
     this.#lines = linesOf(client);
   }
 

@@ -3,13 +3,13 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { javaProgram } from "../e2e/harness/java-program.ts";
-import { pythonWith } from "../e2e/harness/python-packages.ts";
+import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { runIn } from "../support/programs/npm.ts";
 import type { Client } from "./client.ts";
 import { aServer, expectSoon } from "./orders.ts";
-import { asService, type ClientRegistry } from "./service-client.ts";
+import { type ClientRegistry, serviceClientTest } from "./service-client.ts";
 
 const SOURCES = fileURLToPath(new URL("nacos", import.meta.url));
 
@@ -18,13 +18,17 @@ const FOLDER = join(tmpdir(), `weir-nacos-${userInfo().uid}`);
 
 /** Nacos clients, each configured only with Weir's address. */
 export const NACOS_CLIENTS: readonly Client[] = [
-  { name: "nacos-sdk-python 3.2.0", isSmall: false, run: asService(weirAsNacos, pythonClient) },
+  {
+    name: "nacos-sdk-python 3.2.0",
+    isSmall: false,
+    run: serviceClientTest(weirAsNacos, pythonClient),
+  },
   {
     name: "nacos-client 3.2.1",
     isSmall: false,
-    run: asService(weirAsNacos, () => javaProgram(join(SOURCES, "java"), FOLDER)),
+    run: serviceClientTest(weirAsNacos, () => javaProgram(join(SOURCES, "java"), FOLDER)),
   },
-  { name: "npm nacos 2.6.0", isSmall: false, run: asService(weirAsHttp, nodeClient) },
+  { name: "npm nacos 2.6.0", isSmall: false, run: serviceClientTest(weirAsHttp, nodeClient) },
   { name: "Dubbo 3.3.7 with nacos-client", isSmall: false, run: dubbo },
 ];
 
@@ -54,13 +58,15 @@ async function dubbo(stage: Stage): Promise<void> {
   const { url } = await weirAsNacos(stage);
   const ports = [await freePort(), await freePort()].sort((a, b) => a - b).map(String);
   let called: string[] = [];
-  stage.foreign("consumer", [...program, url]).child.stdout?.on("data", (text) => {
+  stage.spawnCommand("consumer", [...program, url]).child.stdout?.on("data", (text) => {
     const last = String(text)
       .match(/^\[[\d, ]*\]$/gm)
       ?.at(-1);
     if (last !== undefined) called = last.match(/\d+/g) ?? [];
   });
-  const [first] = ports.map((port) => stage.foreign(`provider-${port}`, [...program, url, port]));
+  const [first] = ports.map((port) =>
+    stage.spawnCommand(`provider-${port}`, [...program, url, port]),
+  );
   await expectSoon("the providers that respond", ports, () => called);
   stage.note("the consumer calls both providers");
   first?.child.stdin?.end();
@@ -77,6 +83,6 @@ async function weirAsNacos(stage: Stage): Promise<ClientRegistry> {
 async function pythonClient(): Promise<readonly string[]> {
   const folder = join(FOLDER, "nacos-sdk-python-3.2.0");
   const packages = ["--requirement", join(SOURCES, "requirements.txt")];
-  const python = await pythonWith(folder, packages, "import v2.nacos");
+  const python = await ensurePythonPackages(folder, packages, "import v2.nacos");
   return [...python, join(SOURCES, "client.py")];
 }

@@ -29,7 +29,7 @@ export async function aServer(stage: Stage, flags: readonly string[]): Promise<C
  * Registers, replaces and drains an instance of `orders`, and checks that the client sees each change.
  * @param seen returns the addresses of `orders` that the client has discovered
  */
-export async function changeOrders(
+export async function expectClientSeesChanges(
   stage: Stage,
   api: ControlPlaneApi,
   seen: () => Promise<readonly string[]> | readonly string[],

@@ -19,7 +19,7 @@ export async function startPrometheus(
   const address = `127.0.0.1:${await freePort()}`;
   const flags = [`--config.file=${config}`, `--web.listen-address=${address}`];
   const data = `--storage.tsdb.path=${join(stage.directory, "data")}`;
-  stage.foreign("prometheus", [...within, "prometheus", ...flags, data]);
+  stage.spawnCommand("prometheus", [...within, "prometheus", ...flags, data]);
   return async () => {
     const answer = await fetch(`http://${address}/api/v1/targets?state=active`);
     const { data } = (await answer.json()) as {

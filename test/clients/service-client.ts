@@ -6,7 +6,7 @@ import { javaProgram } from "../e2e/harness/java-program.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import type { Client } from "./client.ts";
-import { aServer, changeOrders, expectSoon } from "./orders.ts";
+import { aServer, expectClientSeesChanges, expectSoon } from "./orders.ts";
 
 /** The base path of each registry's API. */
 const PATHS = { eureka: "/eureka/", consul: "/" } as const;
@@ -23,7 +23,7 @@ export interface ClientRegistry {
  * @param registry the registry API for Weir to serve, or a function that starts another server
  * @param install returns the program's command, which takes the registry's URL and a port
  */
-export function asService(
+export function serviceClientTest(
   registry: keyof typeof PATHS | ((stage: Stage) => Promise<ClientRegistry>),
   install: () => Promise<readonly string[]>,
 ): Client["run"] {
@@ -32,14 +32,14 @@ export function asService(
     const start = typeof registry === "string" ? weirAs(registry) : registry;
     const { api, url } = await start(stage);
     const port = await freePort();
-    const program = stage.foreign("client", [...command, url, String(port)]);
+    const program = stage.spawnCommand("client", [...command, url, String(port)]);
     let told = "";
     const input = program.child.stdout;
     if (input === null) throw new Error("the client has no stdout");
     createInterface({ input }).on("line", (line) => {
       if (line.startsWith("[")) told = line;
     });
-    await changeOrders(stage, api, () => JSON.parse(told));
+    await expectClientSeesChanges(stage, api, () => JSON.parse(told));
     const greeters = async () => {
       const { instances } = await api.registry.listInstances({
         namespace: "default",

@@ -186,6 +186,6 @@ export const PROBES: readonly Probe[] = [
   { name: "source", snapshot: "metrics", read: async () => sourceLiterals(/weir_[a-z0-9_]+/) },
 ];
 
-export async function linesOf(probe: Probe, mesh: SampleMesh): Promise<string[]> {
+export async function readProbeLines(probe: Probe, mesh: SampleMesh): Promise<string[]> {
   return Array.from(await probe.read(mesh), (line) => `${probe.name} | ${line}`);
 }

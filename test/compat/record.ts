@@ -2,11 +2,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { commandLines } from "./commands.ts";
 import { libraryLines } from "./library.ts";
-import { linesOf, PROBES } from "./probes.ts";
+import { PROBES, readProbeLines } from "./probes.ts";
 import { recordProtos } from "./protos.ts";
 import { sampleMesh } from "./sample-mesh.ts";
 import { settingLines } from "./settings.ts";
-import { broken, record, type SnapshotName } from "./snapshot.ts";
+import { addSnapshotLines, missingSnapshotLines, type SnapshotName } from "./snapshot.ts";
 
 /** The time for the mesh to elect a leader, report traffic and raise the alarm. */
 const WARM_UP_MS = 15_000;
@@ -25,14 +25,17 @@ async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
     for (let round = 0; round < ROUNDS && open.length > 0; round++) {
       if (round > 0) await delay(1_000);
       for (const probe of open) {
-        const lines = await linesOf(probe, mesh).catch((error: unknown) => {
+        const lines = await readProbeLines(probe, mesh).catch((error: unknown) => {
           say(`no answer from ${probe.name}: ${error}`);
           process.exitCode = 1;
           return [];
         });
         for (const line of lines) seen[probe.snapshot].add(line);
       }
-      const missing = [...broken("json", seen.json), ...broken("metrics", seen.metrics)];
+      const missing = [
+        ...missingSnapshotLines("json", seen.json),
+        ...missingSnapshotLines("metrics", seen.metrics),
+      ];
       open = PROBES.filter(({ name }) => missing.some((line) => line.startsWith(`${name} | `)));
     }
     return seen;
@@ -43,8 +46,8 @@ async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
 
 /** @param stable the subset of `present` that may be recorded */
 function update(name: SnapshotName, present: Iterable<string>, stable = present): void {
-  for (const line of record(name, stable)) say(`${name}: + ${line}`);
-  for (const line of broken(name, present)) {
+  for (const line of addSnapshotLines(name, stable)) say(`${name}: + ${line}`);
+  for (const line of missingSnapshotLines(name, present)) {
     say(`${name}: BROKEN ${line}`);
     process.exitCode = 1;
   }

@@ -10,21 +10,21 @@ function pathOf(name: SnapshotName): string {
   return join(import.meta.dirname, "surface", `${name}.txt`);
 }
 
-export function recorded(name: SnapshotName): string[] {
+export function readSnapshotLines(name: SnapshotName): string[] {
   return readFileSync(pathOf(name), "utf8")
     .split(/\r?\n/)
     .filter((line) => line !== "");
 }
 
 /** The recorded lines that the product no longer has. */
-export function broken(name: SnapshotName, present: Iterable<string>): string[] {
+export function missingSnapshotLines(name: SnapshotName, present: Iterable<string>): string[] {
   const lines = new Set(present);
-  return recorded(name).filter((line) => !lines.has(line));
+  return readSnapshotLines(name).filter((line) => !lines.has(line));
 }
 
 /** Adds the lines to the snapshot. @returns the lines that were new */
-export function record(name: SnapshotName, present: Iterable<string>): string[] {
-  const before = new Set(existsSync(pathOf(name)) ? recorded(name) : []);
+export function addSnapshotLines(name: SnapshotName, present: Iterable<string>): string[] {
+  const before = new Set(existsSync(pathOf(name)) ? readSnapshotLines(name) : []);
   const added = [...new Set(present)].filter((line) => !before.has(line));
   writeFileSync(pathOf(name), `${[...before, ...added].sort().join("\n")}\n`);
   return added.sort();

@@ -15,10 +15,13 @@ import { fixture } from "./state-folder.ts";
 test.each([
   ["1bd9ccdb", { key: ACME_ACCOUNT_KEY }, ACME_HOST],
   ["23d9cbef", ACME_ACCOUNT, ACME_HOST_IN_PROGRESS],
-])("a gateway's ACME account and hosts written by commit %s load completely", (commit, account, saved) => {
-  const stateDir = scratchFolder();
-  cpSync(fixture(commit), join(stateDir, "acme"), { recursive: true });
-  const store = new AcmeFolder(stateDir, quietLog);
-  expect(store.hosts().map((host) => store.read(host))).toEqual([saved]);
-  expect(store.readAccount()).toEqual(account);
-});
+])(
+  "a gateway's ACME account and hosts written by commit %s load completely",
+  (commit, account, saved) => {
+    const stateDir = scratchFolder();
+    cpSync(fixture(commit), join(stateDir, "acme"), { recursive: true });
+    const store = new AcmeFolder(stateDir, quietLog);
+    expect(store.hosts().map((host) => store.read(host))).toEqual([saved]);
+    expect(store.readAccount()).toEqual(account);
+  },
+);

@@ -172,12 +172,15 @@ describe("files with a newer format version", () => {
     return { folder, path, before: contentOf(folder) };
   }
 
-  test.each([...SERVER_FILES, "70f3af6/policies-last-good"])("the store rejects %s with a newer format version, and changes no file", (later) => {
-    const { folder, path, before } = withLater(later, SERVER_FILES);
-    expect(() => openRegistryStore(folder)).toThrow(REFUSAL);
-    expect(() => openRegistryStore(folder)).toThrow(path);
-    expect(contentOf(folder)).toEqual(before);
-  });
+  test.each([...SERVER_FILES, "70f3af6/policies-last-good"])(
+    "the store rejects %s with a newer format version, and changes no file",
+    (later) => {
+      const { folder, path, before } = withLater(later, SERVER_FILES);
+      expect(() => openRegistryStore(folder)).toThrow(REFUSAL);
+      expect(() => openRegistryStore(folder)).toThrow(path);
+      expect(contentOf(folder)).toEqual(before);
+    },
+  );
 
   test("weir server exits with an error if a state file has a newer format version", async () => {
     const { folder, before } = withLater("4259898/consul", SERVER_FILES);

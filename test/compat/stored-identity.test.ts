@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { natsPinOf } from "../../src/apps/control-plane/identity/io/bus/nats-keys.ts";
-import { refusalsIn } from "../../src/apps/control-plane/identity/io/revocation/receipts.ts";
+import { parseVerifiedReceipt } from "../../src/apps/control-plane/identity/io/revocation/receipts.ts";
 import { LocalAuthority } from "../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { identityIn } from "../../src/io/identity/peer-identity.ts";
 import { readIdentity } from "../../src/io/member/identity-folder.ts";
@@ -35,7 +35,7 @@ test("stored holders, deleted tokens, the receipt and the join address load from
   const { revoked, deleted, strictSinceMs, holders } = authority;
   expect([revoked.length, deleted?.length, joinedAt?.length]).toEqual([1, 1, 1]);
   expect(holders).toContainEqual(expect.objectContaining({ names: ["ann"], wasRevoked: true }));
-  const refusals = refusalsIn(trust.receipt ?? "", authority);
+  const refusals = parseVerifiedReceipt(trust.receipt ?? "", authority);
   expect(refusals).toMatchObject({ revoked, deleted, strictSinceMs });
 });
 

@@ -3,11 +3,11 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { findNatsServer } from "../support/nats/nats-server.ts";
 import { commandLines } from "./commands.ts";
 import { libraryLines } from "./library.ts";
-import { linesOf, PROBES } from "./probes.ts";
+import { PROBES, readProbeLines } from "./probes.ts";
 import { brokenProtos } from "./protos.ts";
 import { sampleMesh } from "./sample-mesh.ts";
 import { settingLines } from "./settings.ts";
-import { broken, recorded } from "./snapshot.ts";
+import { missingSnapshotLines, readSnapshotLines } from "./snapshot.ts";
 
 const ADVICE =
   "users rely on these entries: restore them, and add beside them (test/compat/README.md)";
@@ -15,9 +15,12 @@ const ADVICE =
 /** Retries, because some fields appear only after traffic or an alarm. Only a failing test uses all rounds. */
 const ROUNDS = 45;
 
-function expectKept(name: Parameters<typeof recorded>[0], present: typeof commandLines): void {
-  expect(recorded(name)).not.toEqual([]);
-  expect(broken(name, present()), ADVICE).toEqual([]);
+function expectKept(
+  name: Parameters<typeof readSnapshotLines>[0],
+  present: typeof commandLines,
+): void {
+  expect(readSnapshotLines(name)).not.toEqual([]);
+  expect(missingSnapshotLines(name, present()), ADVICE).toEqual([]);
 }
 
 describe("the recorded public API", () => {
@@ -30,7 +33,8 @@ describe("the recorded public API", () => {
     ["settings", settingLines],
   ] as const)("no recorded %s are removed or changed", expectKept);
 
-  test("no recorded library export is removed or changed [full]", () => expectKept("library", libraryLines));
+  test("no recorded library export is removed or changed [full]", () =>
+    expectKept("library", libraryLines));
 
   test.skipIf(findNatsServer() === undefined)(
     "no recorded JSON field or metric is removed or changed [full]",
@@ -38,7 +42,7 @@ describe("the recorded public API", () => {
     async () => {
       const mesh = await sampleMesh();
       onTestFinished(() => mesh.stop());
-      const missing = new Set([...recorded("json"), ...recorded("metrics")]);
+      const missing = new Set([...readSnapshotLines("json"), ...readSnapshotLines("metrics")]);
       expect(missing.size).toBeGreaterThan(0);
       const errors = new Map<string, string>();
       for (let round = 0; round < ROUNDS && missing.size > 0; round++) {
@@ -47,7 +51,7 @@ describe("the recorded public API", () => {
         errors.clear();
         for (const probe of PROBES.filter(({ name }) => open.has(name))) {
           try {
-            for (const line of await linesOf(probe, mesh)) missing.delete(line);
+            for (const line of await readProbeLines(probe, mesh)) missing.delete(line);
           } catch (error) {
             errors.set(probe.name, `${probe.name}: ${error}`);
           }

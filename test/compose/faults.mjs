@@ -98,7 +98,7 @@ export async function runFaults(project, report) {
     await pauseFor(ms);
     await heal(project, victim);
     const healedAtMs = performance.now();
-    const after = await agreement(project);
+    const after = await waitForConvergence(project);
     const convergeMs = Math.round(performance.now() - healedAtMs);
     const seen = await Promise.all(loads.map((load) => load.stop()));
     const total = sumOf(seen);
@@ -120,7 +120,7 @@ export async function runFaults(project, report) {
  * cluster.
  */
 async function natsRecovers(project, report, what) {
-  const problems = await retried(async () => {
+  const problems = await retryUntilTimeout(async () => {
     const found = await project.natsProblems();
     if (found !== "") throw new Error(found);
   }).catch((error) => error.message);
@@ -132,7 +132,7 @@ async function natsRecovers(project, report, what) {
  * instances.
  * @returns `""`, or the remaining difference at the timeout
  */
-export async function agreement(project) {
+export async function waitForConvergence(project) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   for (;;) {
     // One comparison can take most of the limit on a busy machine, so the last must start after the limit.
@@ -146,7 +146,7 @@ export async function agreement(project) {
 async function differenceNow(project) {
   const [first, ...others] = await Promise.all(REPLICAS.map((one) => project.recordsAt(one)));
   for (const [at, records] of others.entries()) {
-    const difference = unlike(first, records);
+    const difference = diffLines(first, records);
     if (difference !== "") return `server-1 and ${REPLICAS[at + 1]} differ: ${difference}`;
   }
   const serving = first.filter((line) => line.endsWith(" healthy serving"));
@@ -159,7 +159,7 @@ async function differenceNow(project) {
     if (trouble !== "") return `weir members at ${replica}: ${trouble}`;
   }
   for (const agent of AGENTS) {
-    const difference = unlike(wanted, (await project.viewOf(agent)).picked);
+    const difference = diffLines(wanted, (await project.viewOf(agent)).picked);
     if (difference !== "") return `${agent} and the replicas differ: ${difference}`;
   }
   return "";
@@ -175,7 +175,7 @@ function troubleOf({ isSynced, members }) {
   return odd.map(({ id, state, digest }) => `${id} is ${state}, its digest ${digest}`).join("; ");
 }
 
-function unlike(wanted, found) {
+function diffLines(wanted, found) {
   const missing = wanted.filter((line) => !found.includes(line));
   const extra = found.filter((line) => !wanted.includes(line));
   return [...missing.map((line) => `-${line}`), ...extra.map((line) => `+${line}`)].join("; ");
@@ -201,14 +201,14 @@ export async function runPolicies(project, report) {
       ["policy", "apply", "-f", "/dev/stdin"],
       `service: hello\nbalancing: ${balancing}\n`,
     );
-  await retried(() => apply("server-1", "round_robin"));
+  await retryUntilTimeout(() => apply("server-1", "round_robin"));
   report(
     await isInEffect(project, "round_robin"),
     "a policy applied at one replica takes effect at all",
     "round_robin",
   );
   await project.kill("nats-1");
-  await retried(() => apply("server-3", "peak_ewma"));
+  await retryUntilTimeout(() => apply("server-3", "peak_ewma"));
   report(
     await isInEffect(project, "peak_ewma"),
     "with one NATS server killed policies still change",
@@ -237,7 +237,7 @@ export async function runPolicies(project, report) {
   await project.kill("nats-3");
   await pauseFor(KILLED_MS);
   await project.start(...NATS);
-  const after = await agreement(project);
+  const after = await waitForConvergence(project);
   const total = sumOf(await Promise.all(loads.map((load) => load.stop())));
   const counts = `${total.requests} GETs, ${total.failed} failed ${total.firstFailure}`;
   report(total.failed === 0, "with all NATS servers down no GET fails", counts);
@@ -249,12 +249,12 @@ export async function runPolicies(project, report) {
     "policies survive the restart of all NATS servers",
     "the last confirmed change, or the unconfirmed change after it",
   );
-  await retried(() => apply("server-2", "least_request"));
+  await retryUntilTimeout(() => apply("server-2", "least_request"));
   report(await isInEffect(project, "least_request"), "and can be changed again", "least_request");
 }
 
 /** Retries, because an election after a crash takes 4 to 9 s. */
-async function retried(act) {
+async function retryUntilTimeout(act) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   for (;;) {
     try {

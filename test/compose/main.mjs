@@ -6,7 +6,7 @@
  * `--only drains,policies,faults,secure` runs only those parts.
  */
 import { availableParallelism } from "node:os";
-import { agreement, runFaults, runPolicies } from "./faults.mjs";
+import { runFaults, runPolicies, waitForConvergence } from "./faults.mjs";
 import { AGENTS, ComposeProject, composeEngine, NATS, NoEngine, REPLICAS } from "./project.mjs";
 
 const only = process.argv[process.argv.indexOf("--only") + 1] ?? "";
@@ -87,7 +87,7 @@ async function drainsAtEveryReplica(project) {
     }
     const next = REPLICAS[(REPLICAS.indexOf(replica) + 1) % REPLICAS.length];
     await project.weir(next, ["undrain", "hello", "hello-1"]);
-    const after = await agreement(project);
+    const after = await waitForConvergence(project);
     const { requests, failed, firstFailure } = await load.stop();
     report(failed === 0, "and costs no GET", `${requests} GETs, ${failed} failed ${firstFailure}`);
     report(after === "", `and is undone at ${next}, for all`, after || "all agree");
@@ -148,7 +148,7 @@ async function main() {
     await project.up();
     report(true, "the images build, and every container is healthy", project.name);
     await publishedOnLoopbackOnly(project);
-    const disagreement = await agreement(project);
+    const disagreement = await waitForConvergence(project);
     report(disagreement === "", "all replicas and agents agree", disagreement || "six instances");
     await allServicesAnswer(project);
     await processesHaveNoRights(project);

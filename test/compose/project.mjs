@@ -23,11 +23,12 @@ const ENGINES = [
 /** Finds the first running engine with compose. @throws NoEngine */
 export function composeEngine() {
   const engine = ENGINES.find(
-    ({ command, compose }) => answers([command, "info"]) && answers([...compose, "version"]),
+    ({ command, compose }) =>
+      commandSucceeds([command, "info"]) && commandSucceeds([...compose, "version"]),
   );
   if (engine !== undefined) return engine;
   const missing = ENGINES.map(({ command, compose }) => {
-    const what = answers([command, "info"]) ? [...compose, "version"] : [command, "info"];
+    const what = commandSucceeds([command, "info"]) ? [...compose, "version"] : [command, "info"];
     return `\`${what.join(" ")}\` fails`;
   });
   throw new NoEngine(
@@ -36,7 +37,7 @@ export function composeEngine() {
   );
 }
 
-function answers([command, ...args]) {
+function commandSucceeds([command, ...args]) {
   // `docker info` exits 0 even without a running engine, and prints an error instead.
   const { status, stdout, stderr } = spawnSync(command, args, { encoding: "utf8" });
   return status === 0 && !/^ERROR:|Cannot connect/m.test(`${stdout}${stderr}`);

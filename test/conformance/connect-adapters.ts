@@ -5,7 +5,7 @@
 import type { Duplex, Readable } from "node:stream";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { Protocol } from "../../src/gen/weir/v1/types.ts";
-import { agentInFront, type Front, type Mesh } from "./suite.ts";
+import { agentInFront, type FrontAgent, type Mesh } from "./suite.ts";
 
 /** Field numbers in the package `connectrpc.conformance.v1`. */
 const SERVER_REQUEST = { httpVersion: 2 };
@@ -27,7 +27,7 @@ export async function actAsServer(
   const request = await firstMessage(runner);
   const asked = readNumber(request, SERVER_REQUEST.httpVersion);
   const version = isCrossed ? otherVersion(asked) : asked;
-  const server = mesh.stage.foreign("connect-server", [program, "-bind", "127.0.0.1"]);
+  const server = mesh.stage.spawnCommand("connect-server", [program, "-bind", "127.0.0.1"]);
   runner.once("close", () => server.signal("SIGKILL"));
   server.child.stdin?.end(framed(withNumber(request, SERVER_REQUEST.httpVersion, version)));
   const response = await firstMessage(server.child.stdout as Readable);
@@ -38,10 +38,10 @@ export async function actAsServer(
 
 /** Acts as the client under test: the reference client, which reaches each of the runner's servers through an agent. */
 export async function actAsClient(mesh: Mesh, runner: Duplex, program: string): Promise<void> {
-  const { stdin, stdout } = mesh.stage.foreign("connect-client", [program]).child;
+  const { stdin, stdout } = mesh.stage.spawnCommand("connect-client", [program]).child;
   stdin?.on("error", () => runner.destroy());
   stdout?.pipe(runner);
-  const fronts = new Map<string, Front>();
+  const fronts = new Map<string, FrontAgent>();
   runner.once("close", () => {
     for (const front of fronts.values()) front.stop();
   });
@@ -60,7 +60,7 @@ function otherVersion(version: number): number {
   return version === 1 ? 2 : 1;
 }
 
-function frontFor(mesh: Mesh, port: number, version: number): Promise<Front> {
+function frontFor(mesh: Mesh, port: number, version: number): Promise<FrontAgent> {
   const protocol = version === 1 ? Protocol.PROTOCOL_HTTP1 : Protocol.PROTOCOL_HTTP2;
   return agentInFront(mesh, { name: `connect-http${version}`, port, protocol });
 }

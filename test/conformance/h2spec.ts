@@ -26,8 +26,8 @@ const BODY = "a response of some length\n";
 export async function h2spec(mesh: Mesh): Promise<SuiteResult> {
   const program = await suiteProgram("github.com/summerwind/h2spec/cmd/h2spec");
   const results = await Promise.all([
-    against(mesh, program, "http2"),
-    against(mesh, program, "http1"),
+    runH2specAgainst(mesh, program, "http2"),
+    runH2specAgainst(mesh, program, "http1"),
   ]);
   const byName = Map.groupBy(
     results.flatMap(({ failures }) => failures),
@@ -42,7 +42,11 @@ export async function h2spec(mesh: Mesh): Promise<SuiteResult> {
   };
 }
 
-async function against(mesh: Mesh, program: string, kind: "http1" | "http2"): Promise<SuiteResult> {
+async function runH2specAgainst(
+  mesh: Mesh,
+  program: string,
+  kind: "http1" | "http2",
+): Promise<SuiteResult> {
   const name = `h2spec-${kind}`;
   const server = kind === "http1" ? createHttp1Server(respond) : createHttp2Server(respond);
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -44,7 +44,7 @@ export async function interop(mesh: Mesh): Promise<SuiteResult> {
   const server = await suiteProgram("google.golang.org/grpc/interop/server");
   const client = await suiteProgram("google.golang.org/grpc/interop/client");
   const port = await freePort();
-  mesh.stage.foreign("interop-server", [server, `--port=${port}`]);
+  mesh.stage.spawnCommand("interop-server", [server, `--port=${port}`]);
   await waitUntil("the interop server listens", async () => {
     const socket = connect(port, "127.0.0.1");
     await once(socket, "connect");

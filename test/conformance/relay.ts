@@ -1,6 +1,6 @@
 /** Third-party suites for HTTP/2, Connect and gRPC, each with an agent between its client and its server. */
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
-import { type Run, runOf } from "../e2e/harness/scale.ts";
+import { buildRunOutcome, type Run } from "../e2e/harness/scale.ts";
 import { Stage } from "../e2e/harness/stage.ts";
 import { connectClient, connectCrossed, connectServer } from "./connect.ts";
 import { h2spec } from "./h2spec.ts";
@@ -53,7 +53,7 @@ export async function relayConformance(
       if (failed > suite.maxFailed)
         shortfalls.push(`${suite.name}: ${failed} of ${total} cases failed`);
     }
-    return runOf("conformance", figures, shortfalls);
+    return buildRunOutcome("conformance", figures, shortfalls);
   });
 }
 

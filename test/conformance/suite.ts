@@ -36,7 +36,7 @@ export async function suiteProgram(source: string): Promise<string> {
   }
 }
 
-export interface Front {
+export interface FrontAgent {
   /** The agent's port on 127.0.0.1. */
   readonly port: number;
   stop(): void;
@@ -46,7 +46,7 @@ export interface Front {
 export async function agentInFront(
   { stage, plane }: Mesh,
   server: { readonly name: string; readonly port: number; readonly protocol: Protocol },
-): Promise<Front> {
+): Promise<FrontAgent> {
   const service = `${server.name}-${server.port}`;
   const registrar = new Registrar(stage, plane, service, server.protocol);
   await registrar.register({ name: service, port: server.port, pid: process.pid });
@@ -66,7 +66,7 @@ export async function runToEnd(
   command: readonly string[],
   timeoutMs: number,
 ): Promise<{ exit: number | string; output: string }> {
-  const program = stage.foreign(name, command);
+  const program = stage.spawnCommand(name, command);
   let output = "";
   for (const stream of [program.child.stdout, program.child.stderr])
     stream?.setEncoding("utf8").on("data", (text: string) => {

@@ -34,8 +34,8 @@ import { nemesis } from "./nemesis/nemesis.ts";
 import { outcomes } from "./outcomes/outcomes.ts";
 import { threeMachines } from "./packages/three-machines.ts";
 import { tutorial } from "./packages/tutorial.ts";
-import { leave } from "./programs/leave.ts";
-import { programs } from "./programs/programs.ts";
+import { runSigtermDeploy } from "./programs/leave.ts";
+import { runProgramSignalChecks } from "./programs/programs.ts";
 import { registryFailover } from "./registries/registry-failover.ts";
 import { reload } from "./reload/reload.ts";
 import { canary } from "./routes/canary.ts";
@@ -45,8 +45,8 @@ import { systemd } from "./systemd/systemd.ts";
 import { tcp } from "./tcp/tcp.ts";
 import { transparent } from "./transparent/transparent.ts";
 import { upgrade } from "./upgrade/upgrade.ts";
-import { weights } from "./weights/weights.ts";
-import { xds } from "./xds/xds.ts";
+import { runWeightsScenario } from "./weights/weights.ts";
+import { runXdsScenario } from "./xds/xds.ts";
 import { xdsDeploy } from "./xds/xds-deploy.ts";
 
 const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) => Promise<Run>>> =
@@ -57,8 +57,8 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     library,
     grpc,
     grpcurl: (_, say) => grpcurl(say),
-    leave,
-    programs,
+    leave: runSigtermDeploy,
+    programs: runProgramSignalChecks,
     reload,
     drain,
     sessions: sessionCookies,
@@ -72,7 +72,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     tutorial: (_, say) => tutorial(say),
     tcp,
     transparent,
-    xds,
+    xds: runXdsScenario,
     "xds-deploy": xdsDeploy,
     "identity-clients": identityClients,
     "rate-limit": rateLimit,
@@ -85,7 +85,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     failover,
     clients,
     upgrade,
-    weights,
+    weights: runWeightsScenario,
     canary,
     rollout,
     soak,

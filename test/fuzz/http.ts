@@ -8,8 +8,8 @@ import {
 } from "./listed-differences.ts";
 import { mutatedRequests, mutatedResponse } from "./mutations.ts";
 import { readWithNode } from "./node-reading.ts";
-import { requestPassedOn, responsePassedOn } from "./passed-on.ts";
-import { type Message, type Reading, textOf } from "./reading.ts";
+import { forwardedRequestBytes, relayResponseBytes } from "./passed-on.ts";
+import { type HttpParseResult, type Message, textOf } from "./reading.ts";
 import { CLOSED, readWithWeir } from "./weir-reading.ts";
 
 export interface FuzzReport {
@@ -60,7 +60,7 @@ type Differ = (what: string) => void;
 function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): void {
   const weir = readWithWeir(bytes, (head, message, body) => {
     // For any input, the endpoint must parse exactly one request: the request that the agent routed.
-    const reading = readWithNode(requestPassedOn(head, body), "request");
+    const reading = readWithNode(forwardedRequestBytes(head, body), "request");
     if (isSame(reading, message) || isListed(report, REFUSED_BY_NODE, reading.fault)) return;
     differ(`passed on as another request: ${describe(reading)}`);
   });
@@ -80,14 +80,14 @@ function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): voi
 }
 
 /** The agent stops parsing after a connection's last request; Node's parser stops after an upgrade request. */
-function stopsEarly(weir: Reading, node: Reading, at: number): boolean {
+function stopsEarly(weir: HttpParseResult, node: HttpParseResult, at: number): boolean {
   if (weir.fault === CLOSED && at === weir.messages.length) return true;
   const last = node.messages.at(-1);
   return at === node.messages.length && last?.fields.some(([name]) => name === "upgrade") === true;
 }
 
 function compareResponse(report: FuzzReport, bytes: Buffer, random: Random, differ: Differ): void {
-  const { state, bytes: passedOn } = responsePassedOn(bytes, random);
+  const { state, bytes: passedOn } = relayResponseBytes(bytes, random);
   if (state !== "complete") return;
   const client = readWithNode(passedOn, "response");
   const direct = readWithNode(bytes, "response");
@@ -110,7 +110,7 @@ function isInterimWithLength({ status, fields }: Message): boolean {
   return status < 200 && fields.some(([name]) => FRAMING.has(name));
 }
 
-function isSame({ messages: [first, ...more] }: Reading, expected: Message): boolean {
+function isSame({ messages: [first, ...more] }: HttpParseResult, expected: Message): boolean {
   if (first === undefined || more.length > 0) return false;
   const { method, target, body, isWhole } = first;
   return (
@@ -132,7 +132,7 @@ function countRule({ byRule }: FuzzReport, rule: string): void {
   byRule.set(rule, (byRule.get(rule) ?? 0) + 1);
 }
 
-function describe({ messages, fault }: Reading): string {
+function describe({ messages, fault }: HttpParseResult): string {
   return JSON.stringify({ messages: messages.map(textOf), fault });
 }
 

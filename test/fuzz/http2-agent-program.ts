@@ -41,7 +41,7 @@ const proxies = [
   await startProxy(toEndpoints(bad), { settings: SETTINGS }),
 ];
 
-function tell(): void {
+function sendState(): void {
   const state: AgentState = {
     goodPort: proxies[0]?.port ?? 0,
     badPort: proxies[1]?.port ?? 0,
@@ -54,6 +54,6 @@ function tell(): void {
   process.send?.(state);
 }
 
-process.on("message", tell);
+process.on("message", sendState);
 process.on("disconnect", () => process.exit());
-tell();
+sendState();

@@ -44,7 +44,7 @@ const CASES_A_ROUND = 8;
 const PAUSE_MS = 10;
 
 /** The fraction of connections on which the client does not read at first. */
-const DEAF_SHARE = 0.1;
+const NON_READING_SHARE = 0.1;
 
 /** A client that violates the HTTP/2 protocol, and reconnects whenever its connection closes. */
 export class FuzzClient {
@@ -89,7 +89,7 @@ export class FuzzClient {
     const socket = connect(this.#port, "127.0.0.1");
     socket.on("error", () => {});
     socket.write(PREFACE);
-    if (this.#random() >= DEAF_SHARE) socket.resume();
+    if (this.#random() >= NON_READING_SHARE) socket.resume();
     this.#socket = socket;
     this.#nextId = 1;
     return socket;

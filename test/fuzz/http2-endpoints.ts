@@ -53,7 +53,7 @@ export async function badEndpoint(random: Random): Promise<BadEndpoint> {
 const ASKED_AT_ONCE = 8;
 
 /** Keeps sending HTTP/1.1 and HTTP/2 requests to the misbehaving endpoints, and ignores the results. */
-export function askBadEndpoints(port: number): { stop(): void } {
+export function startRequestsToBadEndpoints(port: number): { stop(): void } {
   let isStopped = false;
   const agent = new Agent({ keepAlive: true });
   let client: ClientHttp2Session | undefined;

@@ -19,7 +19,7 @@ export interface WatcherState {
 }
 
 /** A command for the watcher program: start requests to a port, reset the highest latency, report state, or stop. */
-export type WatcherOrder = { readonly askAt: number } | "forget" | "tell" | "stop";
+export type WatcherCommand = { readonly askAt: number } | "forget" | "tell" | "stop";
 
 const PAUSE_MS = 2;
 const LARGE = Buffer.alloc(200_000, "x");
@@ -78,7 +78,7 @@ function answer(stream: ReturnType<ReturnType<typeof connect>["request"]>, path:
   });
 }
 
-function tell(): void {
+function sendState(): void {
   const state: WatcherState = {
     http1Port: http1.port,
     http2Port: (http2.address() as AddressInfo | null)?.port ?? 0,
@@ -90,11 +90,11 @@ function tell(): void {
   process.send?.(state);
 }
 
-process.on("message", (order: WatcherOrder) => {
+process.on("message", (order: WatcherCommand) => {
   if (order === "stop") isStopped = true;
   else if (order === "forget") slowMsMax = 0;
   else if (order !== "tell") void ask(order.askAt);
-  tell();
+  sendState();
 });
 process.on("disconnect", () => process.exit());
-tell();
+sendState();

@@ -5,8 +5,8 @@ import type { Random } from "../../src/core/model/random.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import type { AgentArguments, AgentState } from "./http2-agent-program.ts";
 import { FuzzClient, recordedRequests } from "./http2-clients.ts";
-import { askBadEndpoints, badEndpoint } from "./http2-endpoints.ts";
-import type { WatcherOrder, WatcherState } from "./http2-watcher-program.ts";
+import { badEndpoint, startRequestsToBadEndpoints } from "./http2-endpoints.ts";
+import type { WatcherCommand, WatcherState } from "./http2-watcher-program.ts";
 
 export interface Http2Report {
   cases: number;
@@ -42,7 +42,7 @@ export async function fuzzHttp2(
   await ask<WatcherState>(watcher.child, { askAt: goodPort });
   const recorded = await recordedRequests();
   const clients = Array.from({ length: CLIENTS }, () => new FuzzClient(goodPort, recorded, random));
-  const asking = askBadEndpoints(badPort);
+  const asking = startRequestsToBadEndpoints(badPort);
   const cases = () => clients.reduce((sum, client) => sum + client.cases, bad.answers);
   const round = () => Promise.all(clients.map((client) => client.round()));
   while (cases() < WARM_UP_CASES) await round();
@@ -51,7 +51,7 @@ export async function fuzzHttp2(
   for (const client of clients) client.close();
   asking.stop();
   await ask<WatcherState>(watcher.child, "stop");
-  const left = await leftOvers(agent.child, watcher.child, bad.close);
+  const left = await findLeaks(agent.child, watcher.child, bad.close);
   const { crashes } = await ask<AgentState>(agent.child, "tell");
   const seen = await ask<WatcherState>(watcher.child, "tell");
   agent.child.kill();
@@ -61,7 +61,7 @@ export async function fuzzHttp2(
 }
 
 /** Returns the requests, streams or sockets that leaked after all clients disconnected. */
-async function leftOvers(
+async function findLeaks(
   agent: ChildProcess,
   watcher: ChildProcess,
   closeBad: () => void,
@@ -101,7 +101,7 @@ async function start<State>(program: string, options: object): Promise<Started<S
   return { child, first };
 }
 
-async function ask<State>(child: ChildProcess, order: WatcherOrder): Promise<State> {
+async function ask<State>(child: ChildProcess, order: WatcherCommand): Promise<State> {
   const answer = once(child, "message");
   child.send(order);
   const [state] = await answer;

@@ -1,5 +1,5 @@
 import common from "node:_http_common";
-import type { Message, Reading } from "./reading.ts";
+import type { HttpParseResult, Message } from "./reading.ts";
 
 /** Node's HTTP parser, without the server. It is an undocumented API that only tests use. */
 const { HTTPParser } = common;
@@ -65,7 +65,7 @@ parser[ON_MESSAGE_COMPLETE] = () => {
 };
 
 /** Parses the bytes with Node's HTTP parser. */
-export function readWithNode(bytes: Buffer, kind: "request" | "response"): Reading {
+export function readWithNode(bytes: Buffer, kind: "request" | "response"): HttpParseResult {
   messages = [];
   pending = [];
   pendingTarget = "";

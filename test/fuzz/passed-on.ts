@@ -12,7 +12,7 @@ const ENDPOINT = {
 } as const;
 
 /** Returns the bytes that the agent forwards to an endpoint for a request. @param body includes its framing. */
-export function requestPassedOn(head: RequestHead, body: Buffer): Buffer {
+export function forwardedRequestBytes(head: RequestHead, body: Buffer): Buffer {
   const origin = { host: head.host, address: "192.0.2.1", scheme: "http" } as const;
   const route = { path: head.target, strippedPrefix: "" };
   return Buffer.concat([
@@ -22,7 +22,7 @@ export function requestPassedOn(head: RequestHead, body: Buffer): Buffer {
 }
 
 /** The result of relaying a response through the agent. */
-export interface PassedResponse {
+export interface RelayedResponseResult {
   readonly state: ResponseRelay["state"];
   readonly fault: string;
   /** The bytes sent to the client. */
@@ -30,7 +30,7 @@ export interface PassedResponse {
 }
 
 /** Relays a response through the agent. @param random splits the response into the chunks in which it arrives. */
-export function responsePassedOn(bytes: Buffer, random: Random): PassedResponse {
+export function relayResponseBytes(bytes: Buffer, random: Random): RelayedResponseResult {
   const written: Buffer[] = [];
   const sink = {
     connectionLines: () => "\r\n",

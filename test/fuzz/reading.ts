@@ -13,7 +13,7 @@ export interface Message {
 }
 
 /** The result of parsing a byte sequence. */
-export interface Reading {
+export interface HttpParseResult {
   readonly messages: readonly Message[];
   /** The reason that parsing stopped; `""` if the parser needs more input or has consumed all input. */
   readonly fault: string;

@@ -1,6 +1,6 @@
 import type { Random } from "../../src/core/model/random.ts";
-import { registryPorts } from "./registry-ports.ts";
-import { registryStores } from "./registry-stores.ts";
+import { registryApiFuzzCases } from "./registry-ports.ts";
+import { registryStoreFuzzCases } from "./registry-stores.ts";
 
 /** The cases per API that share one control plane, so that later requests see the state left by earlier requests. */
 const CASES_A_ROUND = 100;
@@ -48,10 +48,10 @@ export async function fuzzRegistries(random: Random, isOver: () => boolean) {
     }
   };
   process.on("uncaughtException", crashed);
-  const stores = await registryStores(random, note);
+  const stores = await registryStoreFuzzCases(random, note);
   const { entry, ...sessions } = stores.cases;
   do {
-    await run({ ...registryPorts(random, note), entry }, CASES_A_ROUND);
+    await run({ ...registryApiFuzzCases(random, note), entry }, CASES_A_ROUND);
     await run(sessions, SESSIONS_A_ROUND);
   } while (!isOver());
   stores.stop();

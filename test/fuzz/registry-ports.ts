@@ -50,7 +50,7 @@ const EUREKA_READS = [
 const caller = { name: "fuzzer", peer: "127.0.0.1:40000" };
 
 /** Returns one fuzz case per registry API. A case passes its input to `note`, and rejects only on an internal error. */
-export function registryPorts(random: Random, note: (input: string) => void) {
+export function registryApiFuzzCases(random: Random, note: (input: string) => void) {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   const { registry } = plane.access;

@@ -18,7 +18,7 @@ const INTERNAL =
   /Cannot (read|convert|destructure)|is not (a function|iterable)|call stack|out of range|outside buffer/;
 
 /** Returns one fuzz case per registry store. A case passes its input to `note`, and rejects only on an internal error. */
-export async function registryStores(random: Random, note: (input: string) => void) {
+export async function registryStoreFuzzCases(random: Random, note: (input: string) => void) {
   let body = "";
   const http = createHttpServer((_request, response) => response.end(body));
   const zookeeper = createServer((socket) => answerAsZookeeper(socket, random, note));

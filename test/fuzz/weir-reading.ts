@@ -1,16 +1,16 @@
 import { HeadFields } from "../../src/io/http1/head-fields.ts";
-import { behindEmptyLines, headAt, RequestHead } from "../../src/io/http1/request-head.ts";
-import type { Message, Reading } from "./reading.ts";
+import { headAt, RequestHead, skipLeadingEmptyLines } from "../../src/io/http1/request-head.ts";
+import type { HttpParseResult, Message } from "./reading.ts";
 
 /** Called for each complete request. `body` includes its framing. */
 export type OnRequest = (head: RequestHead, message: Message, body: Buffer) => void;
 
 /** Parses the bytes in the same way as the agent's connections, but without a socket. */
-export function readWithWeir(bytes: Buffer, onRequest?: OnRequest): Reading {
+export function readWithWeir(bytes: Buffer, onRequest?: OnRequest): HttpParseResult {
   const messages: Message[] = [];
   let at = 0;
   while (at < bytes.length) {
-    at = behindEmptyLines(bytes, at);
+    at = skipLeadingEmptyLines(bytes, at);
     const text = headAt(bytes, at);
     if (text === undefined) break;
     if (typeof text !== "string") return { messages, fault: text.message };

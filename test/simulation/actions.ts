@@ -8,7 +8,7 @@ import { SimClient } from "./sim-client.ts";
 import type { World } from "./world.ts";
 
 /** Executes one step of the plan. A step that does not apply to the current state has no effect. */
-export function act(world: World, features: readonly FeatureRun[], step: Step): void {
+export function executePlanStep(world: World, features: readonly FeatureRun[], step: Step): void {
   const { kind } = step;
   const action = features.find(({ actions }) => kind in actions)?.actions[kind];
   const hasFired = action ? action(step) : ACTIONS[kind as StepKind](world, step);
@@ -21,7 +21,7 @@ const ACTIONS: Readonly<Record<StepKind, Action>> = {
     return undefined;
   },
   start(world, { who, what }) {
-    clientOf(world, who).want(what, false);
+    clientOf(world, who).registerInstance(what, false);
     return undefined;
   },
   stop(world, { who, what }) {
@@ -29,7 +29,7 @@ const ACTIONS: Readonly<Record<StepKind, Action>> = {
     return undefined;
   },
   health(world, { who, what }) {
-    clientOf(world, who).flip(what);
+    clientOf(world, who).changeHealth(what);
     return undefined;
   },
   drain(world, step) {
@@ -129,7 +129,7 @@ const ACTIONS: Readonly<Record<StepKind, Action>> = {
   },
   unreadable_endpoint(world, { who, what }) {
     agentOf(world, who).isOld = true;
-    clientOf(world, who).want(what, true);
+    clientOf(world, who).registerInstance(what, true);
     return true;
   },
 };

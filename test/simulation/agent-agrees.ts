@@ -8,7 +8,7 @@ import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
 
 /** Invariant I2: an agent holds the endpoints that the replica serves. Returns the first difference, if any. */
-export function whyApart(
+export function whyAgentDisagrees(
   agent: SimAgent,
   { plane, name }: SimReplica,
   ledger: Ledger,

@@ -71,7 +71,7 @@ export class AgentCheck {
     const reason = this.#seen.whyNotSelectable(endpoint);
     if (reason !== undefined) this.#violate(`picked ${endpoint.registrationId}, ${reason}`);
     if (endpoint.state !== "draining") return;
-    const other = this.#entry(key)?.set.endpoints().find(isOrdinary);
+    const other = this.#entry(key)?.set.endpoints().find(isEligibleForRequests);
     if (other !== undefined) {
       this.#violate(`picked ${endpoint.registrationId}, which drains, beside ${other.id}`);
     }
@@ -152,7 +152,7 @@ function isUndoneDrain(offered: Endpoint, known: readonly Endpoint[]): boolean {
 }
 
 /** Returns whether an endpoint is eligible for requests: healthy or suspect, with a positive weight. */
-export function isOrdinary({ state, weight }: Endpoint): boolean {
+export function isEligibleForRequests({ state, weight }: Endpoint): boolean {
   return (state === "healthy" || state === "suspect") && weight > 0;
 }
 

@@ -1,13 +1,13 @@
 import { EndpointSet } from "../../src/core/discovery/endpoint-set.ts";
 import { RetiredRegistrations } from "../../src/core/discovery/retired-registrations.ts";
-import { type ProcessState, served } from "../../src/core/registry/instance-state.ts";
+import { type ProcessState, servedProcessOf } from "../../src/core/registry/instance-state.ts";
 import { Registry } from "../../src/core/registry/registry.ts";
 import { Tombstones } from "../../src/core/registry/tombstones.ts";
 import { CatchUp } from "../../src/core/replication/catch-up.ts";
 import type { Registration } from "../../src/ports/attach-source.ts";
 
 /** A bug that is deliberately injected into the production code, to verify that the simulation detects it. */
-export interface Break {
+export interface PlantedFault {
   /**
    * Patches the production code in this process.
    * @returns a function that undoes the patch
@@ -20,9 +20,9 @@ export interface Break {
 const nothing = (): (() => void) => () => undefined;
 
 /** The planted faults, keyed by the names that `--break` accepts. */
-export const BREAKS: Readonly<Record<string, Break>> = {
+export const BREAKS: Readonly<Record<string, PlantedFault>> = {
   /** A registry forgets which instances were deregistered, superseded, evicted or expired. */
-  tombstones: { plant: () => replaced(Tombstones.prototype, "get", () => undefined) },
+  tombstones: { plant: () => patchMember(Tombstones.prototype, "get", () => undefined) },
   /** A client attaches again without raising its generation. */
   generation: {
     plant: nothing,
@@ -32,12 +32,12 @@ export const BREAKS: Readonly<Record<string, Break>> = {
     }),
   },
   /** A replica does not request the messages that it missed from a peer. */
-  "gap-pull": { plant: () => replaced(CatchUp.prototype, "want", () => undefined) },
+  "gap-pull": { plant: () => patchMember(CatchUp.prototype, "schedulePull", () => undefined) },
   /** A restarted replica treats its own instances that are missing from its disk as expired. */
   "epoch-swap": { plant: plantEpochSwap },
   /** An agent accepts any later update for an endpoint that it has seen draining or removed. */
   "drain-merge": {
-    plant: () => replaced(RetiredRegistrations.prototype, "judge", () => "allowed"),
+    plant: () => patchMember(RetiredRegistrations.prototype, "judge", () => "allowed"),
   },
   /** An agent accepts outdated endpoint data from a lagging replica. */
   "older-state": { plant: plantOlderState },
@@ -75,7 +75,7 @@ function plantMerge(
   ) => ProcessState,
 ): () => void {
   const { merge } = Registry.prototype;
-  return replaced(
+  return patchMember(
     Registry.prototype,
     "merge",
     function (this: Registry, service, id, theirs, ...rest) {
@@ -93,7 +93,7 @@ function plantMerge(
 
 function plantOlderState(): () => void {
   const { apply } = EndpointSet.prototype;
-  return replaced(EndpointSet.prototype, "apply", function (this: EndpointSet, update, epoch) {
+  return patchMember(EndpointSet.prototype, "apply", function (this: EndpointSet, update, epoch) {
     const upserts = update.upserts.map((endpoint) => ({ ...endpoint, contentVersion: undefined }));
     return apply.call(this, { ...update, upserts, lacksResources: false }, epoch);
   });
@@ -101,13 +101,13 @@ function plantOlderState(): () => void {
 
 function plantEpochSwap(): () => void {
   const { merge } = Registry.prototype;
-  return replaced(
+  return patchMember(
     Registry.prototype,
     "merge",
     function (this: Registry, service, id, theirs, time, group) {
       const isKnown = this.stateOf(service, id).length > 0;
       const merged = merge.call(this, service, id, theirs, time, group);
-      const owner = served(theirs)?.attachment?.owner.replicaId;
+      const owner = servedProcessOf(theirs)?.attachment?.owner.replicaId;
       const record = this.services.get(service)?.records.get(id);
       const isLost = !isKnown && group === undefined && owner === this.self.replicaId;
       if (isLost && record !== undefined) this.remove(record, "expired", time.wallMs);
@@ -119,7 +119,7 @@ function plantEpochSwap(): () => void {
 function plantNackCursor(): () => void {
   const rejected = new WeakMap<EndpointSet, Set<string>>();
   const { apply, endpoints } = EndpointSet.prototype;
-  const restoreApply = replaced(
+  const restoreApply = patchMember(
     EndpointSet.prototype,
     "apply",
     function (this: EndpointSet, ...args) {
@@ -130,7 +130,7 @@ function plantNackCursor(): () => void {
       return result;
     },
   );
-  const restoreEndpoints = replaced(
+  const restoreEndpoints = patchMember(
     EndpointSet.prototype,
     "endpoints",
     function (this: EndpointSet) {
@@ -149,7 +149,7 @@ function plantNackCursor(): () => void {
  * Replaces a getter of `target`.
  * @returns a function that restores the original
  */
-export function replacedGetter<T extends object, K extends keyof T>(
+export function patchGetter<T extends object, K extends keyof T>(
   target: T,
   name: K,
   get: (this: T) => T[K],
@@ -163,7 +163,7 @@ export function replacedGetter<T extends object, K extends keyof T>(
  * Replaces a member of `target`.
  * @returns a function that restores the original
  */
-export function replaced<T extends object, K extends keyof T>(
+export function patchMember<T extends object, K extends keyof T>(
   target: T,
   name: K,
   by: T[K],

@@ -32,7 +32,7 @@ export interface Listener {
 }
 
 /** The part of the simulated network that a connection uses. */
-export interface Surroundings extends Links {
+export interface ConnectionNetwork extends Links {
   readonly listeners: ReadonlyMap<string, Listener>;
   forget(connection: Connection): void;
 }
@@ -43,7 +43,7 @@ export class Connection {
   /** The name of the target replica. */
   readonly address: string;
   readonly purpose: StreamPurpose;
-  readonly #network: Surroundings;
+  readonly #network: ConnectionNetwork;
   readonly #up: Pipe;
   readonly #down: Pipe;
   #server: SimProcess | undefined;
@@ -52,7 +52,12 @@ export class Connection {
   #isOver = false;
   #lastOkMs: number;
 
-  constructor(network: Surroundings, client: SimProcess, address: string, purpose: StreamPurpose) {
+  constructor(
+    network: ConnectionNetwork,
+    client: SimProcess,
+    address: string,
+    purpose: StreamPurpose,
+  ) {
     this.client = client;
     this.address = address;
     this.purpose = purpose;

@@ -1,6 +1,10 @@
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { Random } from "../../src/core/model/random.ts";
-import type { Knowledge, LastKnownGood, SavedKnowledge } from "../../src/ports/last-known-good.ts";
+import type {
+  AgentKnownState,
+  LastKnownGood,
+  SavedAgentKnownState,
+} from "../../src/ports/last-known-good.ts";
 import type {
   JournalEntry,
   RegistryStore,
@@ -42,7 +46,11 @@ export interface DiskWorld {
  * Creates a process's registry store on a simulated disk. Writes complete in order. A write that is in flight when the
  * process dies may or may not reach the disk.
  */
-export function storeOn(disk: ReplicaDisk, process: SimProcess, world: DiskWorld): RegistryStore {
+export function createSimRegistryStore(
+  disk: ReplicaDisk,
+  process: SimProcess,
+  world: DiskWorld,
+): RegistryStore {
   let lastMs = 0;
   const { machine } = disk;
   const write = (apply: () => void): Promise<void> =>
@@ -91,12 +99,12 @@ export function storeOn(disk: ReplicaDisk, process: SimProcess, world: DiskWorld
 
 /** The simulated file that holds an agent's last known good state. */
 export class AgentDisk {
-  saved: SavedKnowledge | undefined;
+  saved: SavedAgentKnownState | undefined;
 
   store(process: SimProcess, { timeline, random }: DiskWorld): LastKnownGood {
     return {
       load: () => this.saved,
-      save: (known: Knowledge) =>
+      save: (known: AgentKnownState) =>
         new Promise((resolve) => {
           timeline.after(random() * 20, () => {
             if (!process.isAlive) return;

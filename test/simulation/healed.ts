@@ -1,6 +1,6 @@
 import type { Endpoint } from "../../src/core/model/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../src/core/model/names.ts";
-import { whyApart } from "./agent-agrees.ts";
+import { whyAgentDisagrees } from "./agent-agrees.ts";
 import { whyReplicasDiffer } from "./replicas-agree.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
@@ -35,11 +35,11 @@ export function whyNotConverged(world: World): string | undefined {
     const why =
       whyClientsAreMissing(world, replica) ??
       world.agents
-        .map((agent) => whyApart(agent, replica, world.ledger))
+        .map((agent) => whyAgentDisagrees(agent, replica, world.ledger))
         .find((text) => text !== undefined);
     if (why !== undefined) return why;
   }
-  return whyBack(world);
+  return whyDeregisteredIsListed(world);
 }
 
 /** Checks that every running process is registered at the replica, or knows it was superseded or evicted. */
@@ -73,8 +73,8 @@ function isOldListedFor(world: World, agent: SimAgent, key: ServiceKey, held: En
 }
 
 /** Invariant I4: no replica or agent lists an instance whose deregistration was confirmed. */
-function whyBack(world: World): string | undefined {
-  for (const { registrationId, key } of world.ledger.out()) {
+function whyDeregisteredIsListed(world: World): string | undefined {
+  for (const { registrationId, key } of world.ledger.confirmedRemovals()) {
     for (const { name, plane } of world.replicas) {
       const records = plane?.replica.registry.services.get(key)?.records.values() ?? [];
       if ([...records].some(({ instance }) => instance.registrationId === registrationId)) {

@@ -1,5 +1,5 @@
 /** Regression seeds, each with the bug that it exposed. */
-export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: string }[] = [
+export const REGRESSION_SEEDS: readonly { readonly seed: number; readonly found: string }[] = [
   { seed: 5, found: "a wall clock that was set right dated registrations an hour ahead" },
   {
     seed: 22,

@@ -91,7 +91,7 @@ export class Ledger {
   }
 
   /** Records that a replica confirmed and persisted the removal of a registration. */
-  answeredOut(registrationId: string, replica: string): void {
+  recordConfirmedRemoval(registrationId: string, replica: string): void {
     const entry = this.#entries.get(registrationId);
     if (entry === undefined) return;
     entry.isOut = true;
@@ -117,7 +117,7 @@ export class Ledger {
   }
 
   /** Yields every process whose removal was confirmed. */
-  *out(): Iterable<LedgerEntry> {
+  *confirmedRemovals(): Iterable<LedgerEntry> {
     for (const entry of this.#entries.values()) if (entry.isOut) yield entry;
   }
 }

@@ -4,8 +4,8 @@ import { parseArgs } from "node:util";
 import { ALL_BREAKS, ALL_FAULTS, wholePlanOf } from "./features/all.ts";
 import type { Plan } from "./plan.ts";
 import { shrink } from "./shrink.ts";
-import { kindOf } from "./violation-kind.ts";
-import type { Order, Outcome } from "./worker.ts";
+import { violationKindOf } from "./violation-kind.ts";
+import type { SeedOutcome, WorkerTask } from "./worker.ts";
 
 const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_BREAKS).join("|")}] [--json]`;
 
@@ -80,19 +80,19 @@ async function explain(whole: Plan, planted: string): Promise<number> {
 }
 
 /** Groups the failing seeds by kind of violation, largest group first. */
-function kindsOf(failed: readonly Outcome[]): [string, number[]][] {
+function kindsOf(failed: readonly SeedOutcome[]): [string, number[]][] {
   const kinds = new Map<string, number[]>();
   for (const { seed, violation = "" } of failed) {
-    const kind = kindOf(violation);
+    const kind = violationKindOf(violation);
     kinds.set(kind, [...(kinds.get(kind) ?? []), seed]);
   }
   return [...kinds].sort(([, a], [, b]) => b.length - a.length);
 }
 
 /** Runs the seeds in parallel, with one worker per core. */
-async function runAll(whole: Order): Promise<Outcome[]> {
+async function runAll(whole: WorkerTask): Promise<SeedOutcome[]> {
   const every = Math.min(availableParallelism(), Math.max(1, whole.count));
-  const outcomes: Outcome[] = [];
+  const outcomes: SeedOutcome[] = [];
   await Promise.all(
     Array.from({ length: every }, (_, i) => {
       const order = { ...whole, every, place: i };
@@ -106,10 +106,10 @@ async function runAll(whole: Order): Promise<Outcome[]> {
   return outcomes.sort((a, b) => a.seed - b.seed);
 }
 
-function runWorker(order: Order, hear: (outcome: Outcome) => void): Promise<void> {
+function runWorker(order: WorkerTask, hear: (outcome: SeedOutcome) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker = fork(new URL("./worker.ts", import.meta.url));
-    worker.on("message", (outcome) => hear(outcome as Outcome));
+    worker.on("message", (outcome) => hear(outcome as SeedOutcome));
     worker.once("error", reject);
     worker.once("exit", (code) => {
       if (code === 0) resolve();
@@ -120,7 +120,7 @@ function runWorker(order: Order, hear: (outcome: Outcome) => void): Promise<void
 }
 
 function figuresOf(
-  outcomes: readonly Outcome[],
+  outcomes: readonly SeedOutcome[],
   violations: number,
   seconds: number,
 ): Record<string, number> {

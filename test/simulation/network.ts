@@ -1,5 +1,10 @@
 import type { Random } from "../../src/core/model/random.ts";
-import { Connection, type Listener, type StreamPurpose, type Surroundings } from "./connection.ts";
+import {
+  Connection,
+  type ConnectionNetwork,
+  type Listener,
+  type StreamPurpose,
+} from "./connection.ts";
 import type { LinkState } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
@@ -10,7 +15,7 @@ const CALM_DELAY_MS: readonly [number, number] = [0.2, 2];
 const PING_MS = 5_000;
 
 /** Streams between processes: ordered, reliable while they last, and breakable. */
-export class Network implements Surroundings {
+export class Network implements ConnectionNetwork {
   readonly timeline: Timeline;
   readonly random: Random;
   readonly #links = new Map<string, LinkState>();

@@ -4,7 +4,7 @@ import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../src/core/model/names.ts";
 import type { InstanceRecord } from "../../src/core/registry/record.ts";
 import type { LeaseKey } from "../../src/core/registry/registry.ts";
-import { isOrdinary } from "./agent-check.ts";
+import { isEligibleForRequests } from "./agent-check.ts";
 import type { Step } from "./plan.ts";
 import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
@@ -12,7 +12,7 @@ import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";
 
 /** Runs an operator's call on a replica. Ignores `MeshError`, because the target may just have disappeared. */
-export function call(replica: SimReplica, work: () => Promise<void>): void {
+export function runOperatorCall(replica: SimReplica, work: () => Promise<void>): void {
   replica.process.run(() => {
     work().catch((error: unknown) => {
       if (!(error instanceof MeshError)) throw error;
@@ -21,11 +21,11 @@ export function call(replica: SimReplica, work: () => Promise<void>): void {
 }
 
 export function drain(world: World, { who, what, durationMs }: Step): void {
-  const chosen = choose(world, who, what);
+  const chosen = chooseInstance(world, who, what);
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
   world.say(`operator drains ${lease.registrationId}`);
-  call(replica, async () => {
+  runOperatorCall(replica, async () => {
     const plane = replica.plane;
     if (plane === undefined) return;
     const startedMs = world.timeline.nowMs;
@@ -39,11 +39,11 @@ export function drain(world: World, { who, what, durationMs }: Step): void {
 }
 
 export function undrain(world: World, { who, what }: Step): void {
-  const chosen = choose(world, who, what);
+  const chosen = chooseInstance(world, who, what);
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
   world.say(`operator undrains ${lease.registrationId}`);
-  call(replica, async () => {
+  runOperatorCall(replica, async () => {
     const entry = world.ledger.find(lease.registrationId);
     if (entry !== undefined) entry.undrainedAtMs = world.timeline.nowMs;
     await replica.plane?.replica.undrain(lease);
@@ -51,16 +51,16 @@ export function undrain(world: World, { who, what }: Step): void {
 }
 
 export function evict(world: World, { who, what }: Step): void {
-  const chosen = choose(world, who, what);
+  const chosen = chooseInstance(world, who, what);
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
   world.say(`operator evicts ${lease.registrationId}`);
-  call(replica, async () => {
+  runOperatorCall(replica, async () => {
     const entry = world.ledger.find(lease.registrationId);
     if (replica.plane === undefined || entry === undefined) return;
     entry.isEvicted = true;
     await replica.plane.replica.evict(lease);
-    world.ledger.answeredOut(lease.registrationId, replica.name);
+    world.ledger.recordConfirmedRemoval(lease.registrationId, replica.name);
   });
 }
 
@@ -82,7 +82,7 @@ function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
     // Each replica responded at a different time, and the other instances may have left since.
     if (world.replicas.length > 1 && !its.every((replica) => hasOthers(replica, lease))) continue;
     // The other instances may also have left before the agent received their replacements.
-    const isAlone = !entry.set.endpoints().some(isOrdinary);
+    const isAlone = !entry.set.endpoints().some(isEligibleForRequests);
     if (isAlone && !its.includes(asked)) continue;
     const isPicked = upstream.candidates.some(({ endpoint }) => isOf(endpoint, lease));
     if (isPicked) {
@@ -132,7 +132,7 @@ function canUseOthers({ plane }: SimReplica, agent: SimAgent, lease: LeaseKey): 
   return [...records].every(
     ({ endpoint }) =>
       isOf(endpoint, lease) ||
-      !isOrdinary(endpoint) ||
+      !isEligibleForRequests(endpoint) ||
       (!(agent.isOld && endpoint.weight === UNREADABLE_WEIGHT) &&
         agent.check?.mayRefuse(endpoint) !== true),
   );
@@ -140,7 +140,9 @@ function canUseOthers({ plane }: SimReplica, agent: SimAgent, lease: LeaseKey): 
 
 function hasOthers({ plane }: SimReplica, lease: LeaseKey): boolean {
   const records = plane?.replica.registry.services.get(lease.service)?.records.values() ?? [];
-  return [...records].some(({ endpoint }) => !isOf(endpoint, lease) && isOrdinary(endpoint));
+  return [...records].some(
+    ({ endpoint }) => !isOf(endpoint, lease) && isEligibleForRequests(endpoint),
+  );
 }
 
 function isOf(endpoint: { registrationId: string }, { registrationId }: LeaseKey): boolean {
@@ -148,7 +150,7 @@ function isOf(endpoint: { registrationId: string }, { registrationId }: LeaseKey
 }
 
 /** Picks a replica, and one of the instances that it lists. */
-export function choose(
+export function chooseInstance(
   { replicas }: World,
   who: number,
   what: number,

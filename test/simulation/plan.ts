@@ -94,7 +94,7 @@ const SLOW_FAULTS: readonly Fault[] = [
 const REPLICA_COUNTS = [1, 2, 3, 3, 3, 4];
 
 /** Whether the seed has partitions and silences that last minutes. True for even seeds. */
-export function isSlow(seed: number): boolean {
+export function isLongSilenceSeed(seed: number): boolean {
   return seed % 2 === 0;
 }
 
@@ -103,7 +103,11 @@ export function isSlow(seed: number): boolean {
  * @param replicaCount overrides the seed's replica count, unless it is 0
  * @param hasLongSilences whether partitions, pauses and absences last for up to ten minutes
  */
-export function planOf(seed: number, replicaCount = 0, hasLongSilences = isSlow(seed)): Plan {
+export function planOf(
+  seed: number,
+  replicaCount = 0,
+  hasLongSilences = isLongSilenceSeed(seed),
+): Plan {
   const random = seededRandom(seed);
   const share = 0.15 + random() * 0.6;
   const drawnFaults = FAULTS.filter((fault) => fault !== "vanished_client" && random() < share);

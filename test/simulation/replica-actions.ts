@@ -1,4 +1,4 @@
-import { CALM, type LinkFaults } from "../support/replication/fake-bus-network.ts";
+import { type LinkFaults, NO_LINK_FAULTS } from "../support/replication/fake-bus-network.ts";
 import type { Fault, Step } from "./plan.ts";
 import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";
@@ -69,10 +69,10 @@ export const REPLICA_ACTIONS = {
 export const BUS_ACTIONS = {
   replica_partition: (world, step) => cut(world, step, true),
   replica_one_way_partition: (world, step) => cut(world, step, false),
-  bus_drop: (world, step) => spoil(world, step, "dropShare", share(step)),
-  bus_duplicate: (world, step) => spoil(world, step, "duplicateShare", share(step)),
-  bus_reorder: (world, step) => spoil(world, step, "reorderShare", share(step)),
-  bus_delay: (world, step) => spoil(world, step, "delayMs", [1, 1 + step.what]),
+  bus_drop: (world, step) => degradeLinks(world, step, "dropShare", share(step)),
+  bus_duplicate: (world, step) => degradeLinks(world, step, "duplicateShare", share(step)),
+  bus_reorder: (world, step) => degradeLinks(world, step, "reorderShare", share(step)),
+  bus_delay: (world, step) => degradeLinks(world, step, "delayMs", [1, 1 + step.what]),
   bus_outage(world, { durationMs }) {
     if (world.replicas.length === 1) return false;
     world.say(`the bus is gone for ${durationMs} ms`);
@@ -125,7 +125,7 @@ function share({ what }: Step): number {
 }
 
 /** Applies a fault to all bus links, or to one replica's links, for the duration of the step. */
-function spoil<K extends keyof LinkFaults>(
+function degradeLinks<K extends keyof LinkFaults>(
   world: World,
   { who, what, durationMs }: Step,
   fault: K,
@@ -142,7 +142,7 @@ function spoil<K extends keyof LinkFaults>(
   world.say(`the bus of ${chosen} has ${fault} ${String(value)} for ${durationMs} ms`);
   for (const link of links) link[fault] = value;
   world.timeline.after(durationMs, () => {
-    for (const link of links) link[fault] = CALM[fault];
+    for (const link of links) link[fault] = NO_LINK_FAULTS[fault];
   });
   return true;
 }

@@ -29,9 +29,12 @@ test.each(["stopped_traffic", "open_connections"] as const)(
   },
 );
 
-test.each(["one_fails", "one_slow"] as const)("the verdict on a rollout of kind %s names the affected operation", (kind) => {
-  for (let seed = 1; seed <= 5; seed++)
-    expect(simulateRollout(seed, kind).reason).toMatch(
-      /in (GET \/path-0|shop.v1.Orders\/Call0), .*\d/,
-    );
-});
+test.each(["one_fails", "one_slow"] as const)(
+  "the verdict on a rollout of kind %s names the affected operation",
+  (kind) => {
+    for (let seed = 1; seed <= 5; seed++)
+      expect(simulateRollout(seed, kind).reason).toMatch(
+        /in (GET \/path-0|shop.v1.Orders\/Call0), .*\d/,
+      );
+  },
+);

@@ -1,5 +1,5 @@
-import { act } from "./actions.ts";
-import type { Break } from "./breaks.ts";
+import { executePlanStep } from "./actions.ts";
+import type { PlantedFault } from "./breaks.ts";
 import { FEATURES } from "./features/all.ts";
 import type { FeatureRun } from "./features/feature.ts";
 import { heal, whyNotConverged } from "./healed.ts";
@@ -34,7 +34,7 @@ export interface RunResult {
 /** Runs a plan's steps, then clears all faults and waits for convergence. */
 export async function run(
   plan: Plan,
-  options: { readonly planted?: Break | undefined; readonly isTracing?: boolean } = {},
+  options: { readonly planted?: PlantedFault | undefined; readonly isTracing?: boolean } = {},
 ): Promise<RunResult> {
   const world = new World(plan, {
     isTracing: options.isTracing ?? false,
@@ -55,7 +55,7 @@ export async function run(
       await advance(world, step.waitMs);
       if (world.violation !== undefined) break;
       stepCount++;
-      act(world, features, step);
+      executePlanStep(world, features, step);
       await world.timeline.settle();
     }
     if (world.violation === undefined) convergedMs = await converge(world, features);

@@ -1,13 +1,13 @@
-import type { Break } from "./breaks.ts";
+import type { PlantedFault } from "./breaks.ts";
 import type { Plan, Step } from "./plan.ts";
 import { type RunResult, run } from "./run.ts";
-import { kindOf } from "./violation-kind.ts";
+import { violationKindOf } from "./violation-kind.ts";
 
 /** The maximum number of runs spent on shrinking a plan. They take a few seconds in total. */
 const MAX_ATTEMPTS = 200;
 
 /** A minimized plan and the result of running it. */
-export interface Shrunk {
+export interface ShrunkPlan {
   readonly plan: Plan;
   readonly result: RunResult;
 }
@@ -16,18 +16,18 @@ export interface Shrunk {
  * Looks for a shorter plan that fails in the same way: whole kinds of steps first, then halves, quarters
  * and so on. Source: Zeller, "Simplifying and Isolating Failure-Inducing Input", 2002.
  */
-export async function shrink(plan: Plan, planted: Break | undefined): Promise<Shrunk> {
-  let best: Shrunk = { plan, result: await run(plan, { planted, isTracing: true }) };
+export async function shrink(plan: Plan, planted: PlantedFault | undefined): Promise<ShrunkPlan> {
+  let best: ShrunkPlan = { plan, result: await run(plan, { planted, isTracing: true }) };
   best = { ...best, plan: { ...plan, steps: plan.steps.slice(0, best.result.stepCount) } };
   const { violation } = best.result;
   if (violation === undefined) return best;
-  const kind = kindOf(violation);
+  const kind = violationKindOf(violation);
   let attempts = 0;
   const tries = async (steps: readonly Step[]): Promise<boolean> => {
     if (attempts++ >= MAX_ATTEMPTS || steps.length === best.plan.steps.length) return false;
     const shorter = { ...plan, steps };
     const result = await run(shorter, { planted, isTracing: true });
-    const isSame = result.violation !== undefined && kindOf(result.violation) === kind;
+    const isSame = result.violation !== undefined && violationKindOf(result.violation) === kind;
     if (isSame) best = { plan: shorter, result };
     return isSame;
   };

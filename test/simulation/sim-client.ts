@@ -68,7 +68,7 @@ export class SimClient {
     );
     this.plane = plane;
     plane.start();
-    if (this.wanted.size === 0) this.want(0, false);
+    if (this.wanted.size === 0) this.registerInstance(0, false);
     for (const local of this.wanted.values()) this.#add(plane, local);
   }
 
@@ -79,7 +79,7 @@ export class SimClient {
   }
 
   /** Registers an instance. If the instance is already registered, replaces it with a new process. */
-  want(what: number, isUnreadable: boolean): void {
+  registerInstance(what: number, isUnreadable: boolean): void {
     const service = SERVICES[what % SERVICES.length] ?? SERVICES[0];
     const id = `${this.#ids}-${what % MAX_INSTANCES}` as InstanceId;
     const local: LocalInstance = {
@@ -100,7 +100,7 @@ export class SimClient {
       probe: undefined,
     };
     const { plane } = this;
-    if (plane !== undefined && this.wanted.has(local.key)) this.#give(plane, local.key);
+    if (plane !== undefined && this.wanted.has(local.key)) this.#deregister(plane, local.key);
     this.wanted.set(local.key, local);
     if (plane !== undefined && this.process.isRunning) this.#add(plane, local);
   }
@@ -118,10 +118,10 @@ export class SimClient {
     const keys = [...this.wanted.keys()];
     const key = keys[what % Math.max(1, keys.length)];
     if (key === undefined || this.plane === undefined || !this.process.isRunning) return;
-    this.#give(this.plane, key);
+    this.#deregister(this.plane, key);
   }
 
-  flip(what: number): void {
+  changeHealth(what: number): void {
     const views = this.views();
     const view = views[what % Math.max(1, views.length)];
     if (view === undefined || !this.process.isRunning) return;
@@ -166,7 +166,7 @@ export class SimClient {
     this.#world.say(`${this.name} starts ${registrationId} as ${local.key}`);
   }
 
-  #give(plane: DataPlane, key: string): void {
+  #deregister(plane: DataPlane, key: string): void {
     this.wanted.delete(key);
     const view = plane.instances().find((one) => one.key === key);
     if (view !== undefined) this.#world.ledger.leaves(view.registrationId);

@@ -3,7 +3,7 @@ import type { Links } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** Looks up simulated ports. A listening port accepts connections even while its process is frozen. */
-export interface Listeners {
+export interface PortLookup {
   /** @returns the machine's name and whether the port is open; `undefined` if there is no such machine */
   find(host: string, port: number): { readonly name: string; readonly isOpen: boolean } | undefined;
 }
@@ -15,7 +15,7 @@ const ACCEPTED: ProbeResult = { ok: true, detail: "" };
 /** Simulates a replica's TCP probes of instances, over the same links as the clients' connections. */
 export function simProber(
   links: Links,
-  listeners: Listeners,
+  listeners: PortLookup,
   process: SimProcess,
 ): Prober<TcpProbeTarget> {
   const { timeline, random } = links;

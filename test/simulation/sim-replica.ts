@@ -8,7 +8,7 @@ import { ReplicationWire } from "../../src/io/wire/replication.ts";
 import { updateEncoder } from "../../src/io/wire/update.ts";
 import { quietHost, quietLog, testResolver } from "../support/control-plane/control-plane.ts";
 import { AttachServerEnd } from "./attach-link.ts";
-import { ReplicaDisk, storeOn } from "./disks.ts";
+import { createSimRegistryStore, ReplicaDisk } from "./disks.ts";
 import { RegistryCheck } from "./registry-check.ts";
 import { followerOf } from "./resource-follower.ts";
 import { SimBus } from "./sim-bus.ts";
@@ -66,7 +66,7 @@ export class SimReplica {
       softwareVersion: "simulated",
       clock: process.clock,
       log: quietLog,
-      store: storeOn(this.disk, process, world),
+      store: createSimRegistryStore(this.disk, process, world),
       resourceStore: followerOf(world.resources, process),
       encoder: { encode: (update) => updateEncoder.encode(update), sizeOf: () => ENDPOINT_BYTES },
       resolver: testResolver,
@@ -198,7 +198,7 @@ export class SimReplica {
       for (const hook of this.#world.hooks) hook.announced?.(this.name, session.records());
     },
     out: (registrationId: string): void =>
-      this.#world.ledger.answeredOut(registrationId, this.name),
+      this.#world.ledger.recordConfirmedRemoval(registrationId, this.name),
   };
 
   #left(end: WatchServerEnd): void {

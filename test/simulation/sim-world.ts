@@ -4,11 +4,11 @@ import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { Random } from "../../src/core/model/random.ts";
 import type { InstanceRecord } from "../../src/core/registry/record.ts";
 import type { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
-import type { Break } from "./breaks.ts";
+import type { PlantedFault } from "./breaks.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
-import type { Listeners } from "./sim-prober.ts";
+import type { PortLookup } from "./sim-prober.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -24,7 +24,7 @@ export interface ReplicaHooks {
 /** The view of the simulated world that is shared by all its components. */
 export interface SimWorld {
   readonly plan: Plan;
-  readonly planted: Break | undefined;
+  readonly planted: PlantedFault | undefined;
   readonly timeline: Timeline;
   readonly random: Random;
   /** The network between agents, clients and replicas. */
@@ -34,7 +34,7 @@ export interface SimWorld {
   readonly ledger: Ledger;
   /** The resource store, which survives all process restarts. */
   readonly resources: ResourceStore;
-  readonly listeners: Listeners;
+  readonly listeners: PortLookup;
   readonly hooks: readonly ReplicaHooks[];
   /** The replicas' addresses. */
   readonly addresses: string[];

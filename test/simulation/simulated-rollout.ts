@@ -1,10 +1,10 @@
-import { advanced } from "../../src/apps/control-plane/rollouts/core/rollout.ts";
+import { advanceRollout } from "../../src/apps/control-plane/rollouts/core/rollout.ts";
 import {
   DEFAULT_PLAN,
-  isOver,
+  isRolloutFinished,
   type RolloutSpec,
 } from "../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
-import { started } from "../../src/apps/control-plane/rollouts/core/transitions.ts";
+import { toStartedRollout } from "../../src/apps/control-plane/rollouts/core/transitions.ts";
 import { FollowedRollout } from "../../src/apps/control-plane/rollouts/followed-rollout.ts";
 import { newFastRandom } from "../../src/core/model/fast-random.ts";
 import { RELEASES, type ReleaseKind, SimulatedService } from "./simulated-release.ts";
@@ -27,17 +27,17 @@ export function simulateRollout(seed: number, kind: ReleaseKind): RolloutSpec {
   const service = new SimulatedService(newFastRandom(seed), kind);
   const { members, perSecond } = service;
   const plan = { ...DEFAULT_PLAN, steps: stepsFor(perSecond), to: { version: "v2" } };
-  const rollout = new FollowedRollout(started(plan, undefined, { members, wallMs: 0 }), 0);
+  const rollout = new FollowedRollout(toStartedRollout(plan, undefined, { members, wallMs: 0 }), 0);
   const seconds = Math.max(MIN_TICK_S, Math.ceil(MIN_TICK_REQUESTS / perSecond));
   rollout.poll(members, 0);
   for (let nowMs = 0; ; nowMs += 1_000 * seconds) {
     const { spec } = rollout;
-    if (isOver(spec) || nowMs - spec.changedAtMs > MAX_STEP_MS) return spec;
+    if (isRolloutFinished(spec) || nowMs - spec.changedAtMs > MAX_STEP_MS) return spec;
     rollout.count(service.report(seconds, spec.percent ?? 0), nowMs);
     const absences = rollout.poll(members, nowMs);
     const { traffic } = rollout;
     const facts = { nowMs, wallMs: nowMs, traffic, members, isDelivered: true, isOverruled: false };
-    const next = advanced(spec, { ...facts, ...absences });
+    const next = advanceRollout(spec, { ...facts, ...absences });
     if (next === undefined) continue;
     rollout.update(next, nowMs);
     rollout.poll(members, nowMs);
@@ -55,7 +55,7 @@ export function simulateRollouts(count: number, kind: ReleaseKind): Verdicts {
   const verdicts = { right: 0, wrong: 0, stalled: 0 };
   for (let seed = 1; seed <= count; seed++) {
     const spec = simulateRollout(seed, kind);
-    if (!isOver(spec)) verdicts.stalled += 1;
+    if (!isRolloutFinished(spec)) verdicts.stalled += 1;
     else verdicts[spec.state === RELEASES[kind].verdict ? "right" : "wrong"] += 1;
   }
   return verdicts;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ALL_FAULTS, wholePlanOf } from "./features/all.ts";
-import { KEPT_SEEDS } from "./kept-seeds.ts";
+import { REGRESSION_SEEDS } from "./kept-seeds.ts";
 import { planOf } from "./plan.ts";
 import { run } from "./run.ts";
 
@@ -31,7 +31,10 @@ test("no simulation seed violates an invariant, and every kind of fault occurs",
   expect([...fired].sort()).toEqual([...ALL_FAULTS].sort());
 });
 
-test.each(KEPT_SEEDS)("regression seed $seed violates no invariant (original bug: $found)", async ({ seed }) => {
-  const plan = planOf(seed, 0, false);
-  expect((await run(plan)).violation).toBeUndefined();
-});
+test.each(REGRESSION_SEEDS)(
+  "regression seed $seed violates no invariant (original bug: $found)",
+  async ({ seed }) => {
+    const plan = planOf(seed, 0, false);
+    expect((await run(plan)).violation).toBeUndefined();
+  },
+);

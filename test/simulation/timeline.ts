@@ -59,7 +59,7 @@ export class Timeline {
   }
 
   /** A synchronous `runUntil`, for events that use no promises. */
-  runAtOnce(untilMs: number): void {
+  runUntilSync(untilMs: number): void {
     while (this.#runNext(untilMs));
     this.#nowMs = untilMs;
   }

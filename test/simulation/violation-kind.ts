@@ -2,7 +2,7 @@
  * Normalizes a violation message by masking names and numbers, so that violations of the same kind compare equal.
  * Shrinking must keep the kind, because a different failure would not explain the original.
  */
-export function kindOf(violation: string): string {
+export function violationKindOf(violation: string): string {
   const [line = ""] = violation.split("\n");
   return line
     .replaceAll(/\b[a-z]\d+(\.\d+)?\b/g, "X")

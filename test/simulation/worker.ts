@@ -4,7 +4,7 @@ import { ALL_BREAKS, wholePlanOf } from "./features/all.ts";
 import { run } from "./run.ts";
 
 /** A worker's task: a range of seeds, the number of workers (`every`), and this worker's index (`place`). */
-export interface Order {
+export interface WorkerTask {
   readonly first: number;
   readonly count: number;
   readonly every: number;
@@ -15,7 +15,7 @@ export interface Order {
 }
 
 /** The result of running one seed. */
-export interface Outcome {
+export interface SeedOutcome {
   readonly seed: number;
   readonly violation: string | undefined;
   readonly wronglyAllowed: number;
@@ -27,7 +27,7 @@ export interface Outcome {
 /** Exit when the parent does, because nothing would read the results. */
 process.once("disconnect", () => process.exit(1));
 
-process.once("message", (order: Order) => {
+process.once("message", (order: WorkerTask) => {
   work(order).then(
     () => process.exit(0),
     (error: unknown) => {
@@ -37,13 +37,13 @@ process.once("message", (order: Order) => {
   );
 });
 
-async function work({ first, count, every, place, planted, replicas }: Order): Promise<void> {
+async function work({ first, count, every, place, planted, replicas }: WorkerTask): Promise<void> {
   for (let seed = first; seed < first + count; seed++) {
     // Seeds are assigned in pairs, because every other seed takes twice as long.
     if (Math.floor((seed - first) / 2) % every !== place) continue;
     const result = await run(wholePlanOf(seed, replicas), { planted: ALL_BREAKS[planted] });
     const { violation, stepCount, fired, convergedMs, wronglyAllowed } = result;
-    const outcome: Outcome = {
+    const outcome: SeedOutcome = {
       seed,
       violation,
       stepCount,

@@ -3,13 +3,13 @@ import type { Random } from "../../src/core/model/random.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
-import type { Break } from "./breaks.ts";
+import type { PlantedFault } from "./breaks.ts";
 import { Ledger } from "./ledger.ts";
 import { Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
 import { SimAgent } from "./sim-agent.ts";
 import { SimClient } from "./sim-client.ts";
-import type { Listeners } from "./sim-prober.ts";
+import type { PortLookup } from "./sim-prober.ts";
 import { SimReplica } from "./sim-replica.ts";
 import type { ReplicaHooks, SimWorld } from "./sim-world.ts";
 import { Timeline } from "./timeline.ts";
@@ -20,7 +20,7 @@ const MAX_TRACE = 2000;
 /** A simulated mesh: replicas, agents and clients that share a virtual clock and an unreliable network. */
 export class World implements SimWorld {
   readonly plan: Plan;
-  readonly planted: Break | undefined;
+  readonly planted: PlantedFault | undefined;
   readonly timeline = new Timeline();
   readonly random: Random;
   readonly network: Network;
@@ -29,7 +29,7 @@ export class World implements SimWorld {
   readonly resources = memoryStore(clockOf(this.timeline));
   readonly hooks: ReplicaHooks[] = [];
   /** Port lookups for the machines that features add, by host address. */
-  readonly programs = new Map<string, (port: number) => ReturnType<Listeners["find"]>>();
+  readonly programs = new Map<string, (port: number) => ReturnType<PortLookup["find"]>>();
   readonly replicas: SimReplica[];
   readonly agents: SimAgent[];
   readonly clients: SimClient[];
@@ -44,7 +44,7 @@ export class World implements SimWorld {
 
   constructor(
     plan: Plan,
-    options: { readonly isTracing: boolean; readonly planted?: Break | undefined },
+    options: { readonly isTracing: boolean; readonly planted?: PlantedFault | undefined },
   ) {
     this.plan = plan;
     this.planted = options.planted;
@@ -72,7 +72,7 @@ export class World implements SimWorld {
     return this.replicas.map(({ address }) => address);
   }
 
-  readonly listeners: Listeners = {
+  readonly listeners: PortLookup = {
     find: (host, port) => {
       const replica = this.replicas.find(({ name }) => name === host);
       if (replica !== undefined) return { name: host, isOpen: replica.plane !== undefined };
@@ -93,7 +93,7 @@ export class World implements SimWorld {
     this.violation ??= what;
   }
 
-  allowWrongly(what: string): void {
+  reportWronglyAllowed(what: string): void {
     this.wronglyAllowed++;
     this.violate(what);
   }

@@ -342,7 +342,7 @@ test("an inbound instance is registered at the agent's port, and probed at the a
     connectTimeoutMs: 1,
   };
   const ports = new InboundPorts(local as InboundInstance, serving, undefined);
-  expect(ports.registered(["10.0.0.7:18081"]).instance.ports).toEqual([
+  expect(ports.instanceToRegister(["10.0.0.7:18081"]).instance.ports).toEqual([
     { name: "http", port: 18081, protocol: "http1" },
   ]);
   const [named] = fromFile(

@@ -1,7 +1,11 @@
 import { withTokenAddresses } from "../../config/identity-fields.ts";
 import { applicationConfig } from "./application/config.ts";
 import { type AgentConfigInput, parseInput } from "./config/input.ts";
-import { joinedInstance, joinSchema, settingsBeside } from "./config/service-flags.ts";
+import {
+  instanceFromServiceFlags,
+  serviceFlagsSchema,
+  withPortDerivedDefaults,
+} from "./config/service-flags.ts";
 import { gatewaySchema } from "./gateway/config.ts";
 import { type MachineConfig, machineConfig, machineSchema } from "./machine/config.ts";
 import { type SidecarConfig, sidecarConfig } from "./sidecar/config.ts";
@@ -11,7 +15,10 @@ import type { StandaloneConfig } from "./standalone/config.ts";
 export type AgentConfig = StandaloneConfig | SidecarConfig | MachineConfig;
 
 /** The schemas from which the flags of `weir agent` and `weir gateway` are generated. */
-export const SCHEMAS = { agent: [joinSchema, machineSchema], gateway: [gatewaySchema] } as const;
+export const SCHEMAS = {
+  agent: [serviceFlagsSchema, machineSchema],
+  gateway: [gatewaySchema],
+} as const;
 
 /** Reads the settings of `weir agent`, which select its role. @throws MeshError INVALID_ARGUMENT that lists every problem */
 export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
@@ -19,9 +26,9 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
   const origin = { ...parsed, env: input.env };
   const isDefault = (name: string): boolean => parsed.placeOf([name]) === "default";
   const { programs, ...all } = withTokenAddresses(parsed.settings, isDefault("controlPlane"));
-  const joined = joinedInstance(input.flags);
+  const joined = instanceFromServiceFlags(input.flags);
   if (programs !== undefined) return machineConfig(all, programs, origin, joined !== undefined);
-  const { sidecar, ...settings } = joined ? settingsBeside(joined, all, isDefault) : all;
+  const { sidecar, ...settings } = joined ? withPortDerivedDefaults(joined, all, isDefault) : all;
   const config = applicationConfig(settings, origin, joined);
   if (sidecar === undefined) return { ...config, role: "standalone" };
   const instances = joined ? [...settings.instances, joined] : settings.instances;

@@ -3,7 +3,7 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { startWithCleanup } from "../../lifecycle/cleanup-stack.ts";
 import type { RunningAgent as Running } from "./application/running-agent.ts";
 import type { AgentConfig } from "./config.ts";
-import { finishStart } from "./runtime/io/process-limits.ts";
+import { applyProcessLimits } from "./runtime/io/process-limits.ts";
 import { openRuntime } from "./runtime/main.ts";
 import { type AgentStartOptions, startStandalone } from "./standalone/main.ts";
 
@@ -25,14 +25,14 @@ export function runAgent(
       config.role === "standalone"
         ? await startStandalone(config, runtime, options, cleanup)
         : await (await import("./sidecar/main.ts")).startPodAgent(config, runtime, cleanup);
-    finishStart(runtime);
+    applyProcessLimits(runtime);
     return agent;
   });
 }
 
 /** Installs the nftables rules of `--capture` for an agent that runs without privileges. @throws MeshError */
 export async function runCapture(config: AgentConfig): Promise<void> {
-  const { captureFor } = await import("./upstreams/main.ts");
+  const { installPermanentCapture: captureFor } = await import("./upstreams/main.ts");
   for (const one of config.role === "machine" ? config.programs : [config])
     await captureFor(one, config.role === "sidecar");
 }

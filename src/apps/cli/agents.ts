@@ -1,16 +1,16 @@
 import type { Command } from "commander";
 import type { ClusterSummary } from "../../api/cluster.ts";
-import { counted } from "../../core/model/counted.ts";
+import { formatCountOf } from "../../core/model/counted.ts";
 import { formatDuration } from "../../core/model/duration-text.ts";
 import type { AgentSummary, ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import { clusterOf } from "./cluster-of.ts";
 import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
-import { askOthers, othersIn } from "./other-replicas.ts";
+import { otherLiveReplicas, queryOtherReplicas } from "./other-replicas.ts";
 import { printJson } from "./output.ts";
 import { type Column, table } from "./table.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 interface AgentsOptions extends ConnectionOptions {
   readonly allReplicas?: boolean;
@@ -48,7 +48,11 @@ const COLUMNS: readonly Column<AgentSummary>[] = [
 ];
 
 /** `weir agents`: connected agents, and how up to date each is. */
-export function defineAgents(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineAgents(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .option(
       "--all-replicas",
@@ -56,9 +60,9 @@ export function defineAgents(command: Command, context: CliContext, verdict: Ver
     )
     .action(async (options: AgentsOptions) => {
       const { cluster, own } = await withApi(context, options, ask);
-      const others = othersIn(cluster);
+      const others = otherLiveReplicas(cluster);
       const isAll = options.allReplicas === true;
-      const more = await askOthers(context, options, isAll ? others : [], (api) =>
+      const more = await queryOtherReplicas(context, options, isAll ? others : [], (api) =>
         api.admin.listAgents({}),
       );
       print(context, options, [...own, ...more.responses.flatMap(({ agents }) => agents)]);
@@ -67,7 +71,7 @@ export function defineAgents(command: Command, context: CliContext, verdict: Ver
       if (more.failures.length > 0) verdict.exitCode = EXIT.failed;
       if (isAll || others.length === 0) return;
       context.terminal.say(
-        `${counted(others.length, "other replica")} may have more: weir agents --all-replicas`,
+        `${formatCountOf(others.length, "other replica")} may have more: weir agents --all-replicas`,
       );
     });
 }

@@ -3,10 +3,14 @@ import type { SendResult } from "../control-plane/alarms/ports/alarm-channel.ts"
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { printable } from "./table.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 /** `weir alarms test FILE`: sends a test message over each notification channel. */
-export function defineAlarms(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineAlarms(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   command
     .command("test")
     .description("send a test message to each notification channel in an alarms file")

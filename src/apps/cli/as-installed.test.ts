@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { asInstalled } from "./as-installed.ts";
+import { adaptCommandsToInstall } from "./as-installed.ts";
 
 test.each([
   [{ npm_execpath: "/npm" }, "  npx weir server"],
   [{}, "  weir server"],
 ])("with the environment %j, the next command is %s", (env, line) => {
-  expect(asInstalled("  npx weir server", { env })).toBe(line);
+  expect(adaptCommandsToInstall("  npx weir server", { env })).toBe(line);
 });

@@ -16,7 +16,7 @@ const CODES: Readonly<Record<number, MeshErrorCode>> = {
 };
 
 /** Adds the `--agent` option to a command. */
-export function withAgent(command: Command, description: string): Command {
+export function withAgentOption(command: Command, description: string): Command {
   return command.addOption(new Option("--agent <host:port>", description).argParser(parseHostPort));
 }
 
@@ -24,7 +24,7 @@ export function withAgent(command: Command, description: string): Command {
  * Reads a JSON page of an agent's admin port, with the token and certificates from the options.
  * @throws MeshError UNREACHABLE, or the error that the agent returned.
  */
-export async function askAgent<T>(
+export async function fetchAgentPage<T>(
   context: CliContext,
   options: ConnectionOptions,
   agent: string,
@@ -32,7 +32,7 @@ export async function askAgent<T>(
   schema: z.ZodType<T>,
 ): Promise<T> {
   const { status, body } = await context.agentPage(agent, path, accessOf(context, options));
-  const page = status === 200 ? schema.safeParse(jsonIn(body)).data : undefined;
+  const page = status === 200 ? schema.safeParse(parseJsonOrUndefined(body)).data : undefined;
   if (page !== undefined) return page;
   const code = CODES[status];
   if (code !== undefined) throw new MeshError(code, `the agent at ${agent} says: ${body.trim()}`);
@@ -41,7 +41,7 @@ export async function askAgent<T>(
 }
 
 /** Parses JSON; returns `undefined` if the text is invalid. */
-export function jsonIn(body: string): unknown {
+export function parseJsonOrUndefined(body: string): unknown {
   try {
     return JSON.parse(body);
   } catch {

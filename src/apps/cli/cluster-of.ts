@@ -4,11 +4,11 @@ import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 
 /** @returns `undefined` when the server is too old to report its cluster. */
 export function clusterOf(api: ControlPlaneApi): Promise<ClusterSummary | undefined> {
-  return unlessTooOld(api.admin.listMembers({}));
+  return unlessUnimplemented(api.admin.listMembers({}));
 }
 
 /** @returns `undefined` when the server does not implement the RPC. */
-export async function unlessTooOld<T>(response: Promise<T>): Promise<T | undefined> {
+export async function unlessUnimplemented<T>(response: Promise<T>): Promise<T | undefined> {
   try {
     return await response;
   } catch (error) {

@@ -3,9 +3,9 @@ import { errorMessage } from "../../core/model/mesh-error.ts";
 import { withOutput } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
-import { flagsOf } from "./programs/program-flags.ts";
+import { loadProgramFlags } from "./programs/program-flags.ts";
 import {
-  type Configured,
+  type ConfiguredProgram,
   type Flags,
   type Programs,
   readSettings,
@@ -13,7 +13,7 @@ import {
 } from "./programs/programs.ts";
 import type { UnitSettings } from "./systemd/ports/systemd.ts";
 import { type Column, printable, table } from "./table.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 const COLUMNS: readonly Column<Setting>[] = [
   { title: "SETTING", text: ({ name }) => name },
@@ -49,8 +49,15 @@ async function unitToShow(
 
 /** `weir config PROGRAM [flags]`: the effective settings, and where each comes from. */
 export async function defineConfig() {
-  const all = await Promise.all(NAMES.map(async (name) => [name, await flagsOf(name)] as const));
-  return (config: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
+  const all = await Promise.all(
+    NAMES.map(async (name) => [name, await loadProgramFlags(name)] as const),
+  );
+  return (
+    config: Command,
+    context: CliContext,
+    verdict: CommandExitStatus,
+    programs: Programs,
+  ): void => {
     for (const [name, withFlags] of all) {
       const command = withFlags(
         config.command(name).description(`print the effective settings of \`weir ${name}\``),
@@ -78,7 +85,7 @@ async function configure(
   programs: Programs,
   name: (typeof NAMES)[number],
   command: Command,
-): Promise<Configured> {
+): Promise<ConfiguredProgram> {
   const flags = (): Flags => {
     const { output: _format, ...settings } = command.opts<Flags>();
     return settings;

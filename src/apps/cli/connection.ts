@@ -96,7 +96,7 @@ export function parseServers(text: string): string[] {
 }
 
 /** Returns a control plane API that fails over between the replicas. */
-export async function connectAny(
+export async function connectToAnyReplica(
   context: CliContext,
   options: AccessOptions,
 ): Promise<ControlPlaneApi> {
@@ -112,7 +112,7 @@ export async function withApi<T>(
   options: ConnectionOptions,
   use: (api: ControlPlaneApi) => Promise<T>,
 ): Promise<T> {
-  const api = await connectAny(context, options);
+  const api = await connectToAnyReplica(context, options);
   try {
     return await use(api);
   } finally {
@@ -122,11 +122,11 @@ export async function withApi<T>(
 
 /** The addresses of the control plane, from flag, variable, identity or default. @throws UsageError */
 export function serversOf(context: CliContext, options: AccessOptions): readonly string[] {
-  return namedServers(context, options) ?? [DEFAULT_SERVER];
+  return configuredServers(context, options) ?? [DEFAULT_SERVER];
 }
 
 /** The control plane addresses from a flag, variable or identity, without a default. @throws UsageError */
-export function namedServers(
+export function configuredServers(
   context: CliContext,
   options: AccessOptions,
 ): readonly string[] | undefined {
@@ -175,7 +175,7 @@ export function namespaceOf({ env }: CliContext, options: AccessOptions): string
 }
 
 /** Parses a service argument: `orders`, or `shop/orders` with a namespace. */
-export function serviceOf(
+export function parseServiceArgument(
   context: CliContext,
   options: AccessOptions,
   text: string,

@@ -1,14 +1,19 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { counted } from "../../core/model/counted.ts";
+import { formatCountOf } from "../../core/model/counted.ts";
 import { durationText, formatDuration, parseDuration } from "../../core/model/duration-text.ts";
 import type { LeaseName } from "../../ports/attach-source.ts";
 import type { DrainReport, PendingDrain } from "../../ports/control-plane-api.ts";
-import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
+import {
+  type ConnectionOptions,
+  parseServiceArgument,
+  withApi,
+  withConnection,
+} from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { printJson } from "./output.ts";
 import { type Column, table } from "./table.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 /** Matches the server's default deadline, which is twice a typical request timeout. */
 const DEFAULT_DEADLINE_MS = 30_000;
@@ -28,7 +33,11 @@ const PENDING_COLUMNS: readonly Column<PendingDrain>[] = [
 ];
 
 /** `weir drain SERVICE INSTANCE`: prints SAFE once the instance's process can be stopped. */
-export function defineDrain(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineDrain(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withInstance(command)
     .addOption(
       new Option(
@@ -58,7 +67,8 @@ export function defineUndrain(command: Command, context: CliContext): void {
         api.registry.undrain({ lease }),
       );
       const operatorRevision = Number(response.operatorRevision);
-      if (options.output === "json") printJson(context, { ...named(lease), operatorRevision });
+      if (options.output === "json")
+        printJson(context, { ...instanceJsonFields(lease), operatorRevision });
       else context.terminal.out(`${lease.namespace}/${lease.service} ${instanceId} serves again\n`);
     },
   );
@@ -70,7 +80,8 @@ export function defineEvict(command: Command, context: CliContext): void {
     const lease = leaseOf(context, options, text, instanceId);
     const { registrationId } = await withApi(context, options, (api) => api.admin.evict({ lease }));
     const { namespace, service } = lease;
-    if (options.output === "json") printJson(context, { ...named(lease), registrationId });
+    if (options.output === "json")
+      printJson(context, { ...instanceJsonFields(lease), registrationId });
     else
       context.terminal.out(`evicted ${namespace}/${service} ${instanceId} (${registrationId})\n`);
   });
@@ -110,17 +121,17 @@ function leaseOf(
   text: string,
   instanceId: string,
 ): LeaseName {
-  const { namespace, service } = serviceOf(context, options, text);
+  const { namespace, service } = parseServiceArgument(context, options, text);
   return { namespace, service, instanceId, registrationId: options.registrationId ?? "" };
 }
 
-function named({ namespace, service, instanceId }: LeaseName): object {
+function instanceJsonFields({ namespace, service, instanceId }: LeaseName): object {
   return { namespace, service, instance: instanceId };
 }
 
 function asJson(lease: LeaseName, report: DrainReport): object {
   return {
-    ...named(lease),
+    ...instanceJsonFields(lease),
     outcome: report.outcome === "safe" ? "SAFE" : "DEADLINE",
     waitedMs: Math.round(report.waitedMs),
     agentCount: report.agentCount,
@@ -135,7 +146,9 @@ function asJson(lease: LeaseName, report: DrainReport): object {
 function printReport({ terminal }: CliContext, report: DrainReport, deadlineMs: number): void {
   const waited = formatDuration(report.waitedMs);
   if (report.outcome === "safe") {
-    terminal.out(`SAFE after ${waited}: ${counted(report.agentCount, "agent")} released it\n`);
+    terminal.out(
+      `SAFE after ${waited}: ${formatCountOf(report.agentCount, "agent")} released it\n`,
+    );
     return;
   }
   terminal.out(`DEADLINE after ${waited}\n`);

@@ -2,13 +2,18 @@ import { type Command, InvalidArgumentError } from "commander";
 import { formatDuration } from "../../core/model/duration-text.ts";
 import { formatAddress, type Metadata, NO_METADATA } from "../../core/model/instance.ts";
 import type { InstanceListing } from "../../ports/control-plane-api.ts";
-import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
+import {
+  type ConnectionOptions,
+  parseServiceArgument,
+  withApi,
+  withConnection,
+} from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { collectPair, formatPairs } from "./filters.ts";
 import { printJson } from "./output.ts";
 import { operatorPolicies } from "./policy/operator-policies.ts";
 import { type Column, table } from "./table.ts";
-import { whenHealthy } from "./when-healthy.ts";
+import { waitForHealthyInstances } from "./when-healthy.ts";
 
 interface EndpointsOptions extends ConnectionOptions {
   readonly label?: Metadata;
@@ -45,10 +50,10 @@ export function defineEndpoints(command: Command, context: CliContext): void {
       countOf,
     )
     .action(async (text: string, options: EndpointsOptions) => {
-      const { namespace, service } = serviceOf(context, options, text);
+      const { namespace, service } = parseServiceArgument(context, options, text);
       const label = options.label ?? NO_METADATA;
       const { list, decided } = await withApi(context, options, async (api) => ({
-        list: await whenHealthy(context.clock, options.wait ?? 0, async () => {
+        list: await waitForHealthyInstances(context.clock, options.wait ?? 0, async () => {
           const request = { namespace, service, metadata: label };
           return (await api.registry.listInstances(request)).instances;
         }),

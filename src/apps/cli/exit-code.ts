@@ -1,4 +1,4 @@
-import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
+import { isIdentityMismatchError } from "../../core/identity/token-text.ts";
 import { LaterFormatError } from "../../core/model/later-format.ts";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 
@@ -55,13 +55,13 @@ export function exitCodeOf(error: unknown): number {
  * Whether a startup error needs an operator to fix it. Unknown errors count as temporary, because a busy port or a late
  * network interface must not stop a service permanently.
  */
-export function isPermanent(error: unknown): boolean {
+export function isPermanentStartupError(error: unknown): boolean {
   if (!(error instanceof MeshError)) return false;
   return (
     error.detail.isPermanent === true ||
     exitCodeOf(error) === EXIT.denied ||
     (error.cause as NodeJS.ErrnoException | undefined)?.code === "EACCES" ||
-    isForAnotherIdentity(error) ||
+    isIdentityMismatchError(error) ||
     error instanceof LaterFormatError
   );
 }

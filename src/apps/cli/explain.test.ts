@@ -140,11 +140,14 @@ test.each([
   { status: 400, body: "key: is empty", exit: 2, says: /key: is empty/ },
   { status: 200, body: "hello", exit: 1, says: /no agent of this version .*--agent/ },
   { status: 200, body: "{}", exit: 1, says: /no agent of this version/ },
-])("when the agent responds with $status $body, `weir explain` exits with $exit", async ({ exit, says, ...answer }) => {
-  cli.agentAnswer = () => answer;
-  expect(await cli.run("explain orders --agent 127.0.0.1:15000")).toBe(exit);
-  expect(cli.said).toMatch(says);
-});
+])(
+  "when the agent responds with $status $body, `weir explain` exits with $exit",
+  async ({ exit, says, ...answer }) => {
+    cli.agentAnswer = () => answer;
+    expect(await cli.run("explain orders --agent 127.0.0.1:15000")).toBe(exit);
+    expect(cli.said).toMatch(says);
+  },
+);
 
 test.each(["explain", "explain orders --client", "explain orders --agent here"])(
   "`%s` is a usage error",

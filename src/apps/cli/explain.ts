@@ -5,19 +5,24 @@ import { serviceKey } from "../../core/model/names.ts";
 import type { ExplainRouteResponse } from "../../gen/weir/v1/route.ts";
 import type { ResponseOf } from "../../ports/control-plane-api.ts";
 import type { ServiceExplanation } from "../../ports/service-explanation.ts";
-import { askAgent, withAgent } from "./ask-agent.ts";
-import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
+import { fetchAgentPage, withAgentOption } from "./ask-agent.ts";
+import {
+  type ConnectionOptions,
+  parseServiceArgument,
+  withApi,
+  withConnection,
+} from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { explanationNotes, explanationTable } from "./explanation-text.ts";
 import { printJson } from "./output.ts";
 import {
-  askRoute,
+  fetchRouteExplanation,
   hasRequest,
   type RequestOptions,
   routeJson,
   routeText,
-  withRequest,
+  withRequestFlags,
 } from "./routes/explain-route.ts";
 
 interface ExplainOptions extends ConnectionOptions, RequestOptions {
@@ -73,8 +78,8 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
 
 /** `weir explain SERVICE`: shows where the service's next request goes, and why. */
 export function defineExplain(command: Command, context: CliContext): void {
-  withAgent(
-    withRequest(withConnection(command)),
+  withAgentOption(
+    withRequestFlags(withConnection(command)),
     "query the agent at this admin address, to include the agent's live statistics",
   )
     .argument("<service>", "service name, or NAMESPACE/NAME")
@@ -104,7 +109,7 @@ function print(
   route: ExplainRouteResponse | undefined,
 ): void {
   if (route !== undefined) terminal.out(routeText(route, terminal.hasColours));
-  // // Routing rules decide this request, so the service-wide traffic shares would mislead.
+  // Routing rules decide this request, so the service-wide traffic shares would mislead.
   if (route?.steps.length && hasRequest(options)) return;
   if (route?.steps.length)
     terminal.out("\nwithout rules, the instances would share requests so:\n");
@@ -120,12 +125,12 @@ async function ask(
   text: string,
 ): Promise<[ServiceExplanation, ExplainRouteResponse?]> {
   const { client, agent } = options;
-  const { namespace, service } = serviceOf(context, options, text);
+  const { namespace, service } = parseServiceArgument(context, options, text);
   if (agent === undefined) {
     return withApi(context, options, async (api) => {
       const response = await api.discovery.explain({ namespace, service, key: client ?? "" });
       const explanation = explanationOf(serviceKey(namespace, service), response);
-      const route = await askRoute(api, { namespace, service }, options);
+      const route = await fetchRouteExplanation(api, { namespace, service }, options);
       return route && (route.steps.length > 0 || hasRequest(options))
         ? [explanation, route]
         : [explanation];
@@ -133,7 +138,7 @@ async function ask(
   }
   const query = new URLSearchParams({ service: serviceKey(namespace, service) });
   if (client !== undefined) query.set("key", client);
-  return [await askAgent(context, options, agent, `/explain?${query}`, PAGE)];
+  return [await fetchAgentPage(context, options, agent, `/explain?${query}`, PAGE)];
 }
 
 /** Converts a control plane response to the format of the agent's /explain page. */

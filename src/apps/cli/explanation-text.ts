@@ -69,7 +69,7 @@ export function explanationNotes(
 function nextText({ probability, reason }: EndpointExplanation): string {
   if (probability > 0 && probability < 0.01) return "<1 %";
   if (probability > 0.99 && probability < 1) return ">99 %";
-  // // An eligible but busy endpoint shows 0 %; an excluded endpoint shows no percentage.
+  // An eligible but busy endpoint shows 0 %; an excluded endpoint shows no percentage.
   return probability === 0 && reason !== null ? "" : `${Math.round(probability * 100)} %`;
 }
 

@@ -5,15 +5,15 @@ import {
   type AccessOptions,
   accessOf,
   parseHostPort,
+  parseServiceArgument,
   serversOf,
-  serviceOf,
   withControlPlane,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { withLogFlags } from "./programs/program-flags.ts";
 import { type Programs, runProgram } from "./programs/programs.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 /** Matches a valid HAProxy backend name. */
 const BACKEND = /^[-\w.:]+$/;
@@ -29,7 +29,7 @@ interface HaproxyFlags extends AccessOptions {
 export function defineHaproxy(
   command: Command,
   context: CliContext,
-  verdict: Verdict,
+  verdict: CommandExitStatus,
   programs: Programs,
 ): void {
   withLogFlags(
@@ -72,7 +72,7 @@ export function defineHaproxy(
 
 function backendOf(context: CliContext, flags: HaproxyFlags, text: string) {
   const [name = "", ...rest] = text.split("=");
-  const served = serviceOf(context, flags, name);
+  const served = parseServiceArgument(context, flags, name);
   const backend = rest.length === 0 ? served.service : rest.join("=");
   if (!isName(served.service) || !isName(served.namespace) || !BACKEND.test(backend))
     throw new UsageError(`"${text}" is not SERVICE or SERVICE=BACKEND, for example orders=shop`);

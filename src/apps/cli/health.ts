@@ -1,13 +1,13 @@
 import type { Command } from "commander";
-import { counted } from "../../core/model/counted.ts";
+import { formatCountOf } from "../../core/model/counted.ts";
 import { formatDuration } from "../../core/model/duration-text.ts";
 import type { ServerState } from "../../ports/control-plane-api.ts";
-import { withAgent } from "./ask-agent.ts";
+import { withAgentOption } from "./ask-agent.ts";
 import { accessOf, type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { printJson } from "./output.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 interface HealthOptions extends ConnectionOptions {
   readonly agent?: string;
@@ -17,8 +17,12 @@ interface HealthOptions extends ConnectionOptions {
  * `weir health`: the container health check. Fails if any part of the server is degraded. NATS problems are ignored,
  * because restarting the server would not fix them.
  */
-export function defineHealth(command: Command, context: CliContext, verdict: Verdict): void {
-  withAgent(
+export function defineHealth(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
+  withAgentOption(
     withConnection(command),
     "check the agent at this admin address instead of the control plane",
   ).action(async (options: HealthOptions) => {
@@ -35,7 +39,7 @@ async function agentHealth(
   options: HealthOptions,
   agent: string,
 ): Promise<boolean> {
-  // // /ready needs no authentication, so no token is sent.
+  // /ready needs no authentication, so no token is sent.
   const access = { ...accessOf(context, options), token: undefined, tokenFile: undefined };
   const { status, body } = await context.agentPage(agent, "/ready", access);
   const isReady = status === 200;
@@ -48,13 +52,13 @@ async function agentHealth(
 async function serverHealth(context: CliContext, options: HealthOptions): Promise<boolean> {
   const state = await withApi(context, options, (api) => api.admin.getStatus({}));
   if (options.output === "json") printJson(context, state);
-  else context.terminal.out(`${inWords(state).join("\n")}\n`);
+  else context.terminal.out(`${serverStateLines(state).join("\n")}\n`);
   const { policyStore, degraded } = state;
   const ofNats = policyStore?.kind === "nats" ? policyStore.problem : "";
   return degraded.every((what) => what === ofNats);
 }
 
-function inWords(state: ServerState): string[] {
+function serverStateLines(state: ServerState): string[] {
   const { serviceCount, instanceCount, watchCount, sessionCount } = state;
   return [
     `replica ${state.replicaId}, Weir ${state.softwareVersion}, up ${formatDuration(state.uptimeMs)}`,
@@ -62,10 +66,10 @@ function inWords(state: ServerState): string[] {
       ? "settled: its list of instances is complete"
       : "not settled yet: instances may still be reconnecting",
     [
-      counted(serviceCount, "service"),
-      counted(instanceCount, "instance"),
-      counted(watchCount, "watcher"),
-      counted(sessionCount, "session"),
+      formatCountOf(serviceCount, "service"),
+      formatCountOf(instanceCount, "instance"),
+      formatCountOf(watchCount, "watcher"),
+      formatCountOf(sessionCount, "session"),
     ].join(", "),
     ...state.frozen.map(
       ({ scope, reason, frozenForMs }) =>

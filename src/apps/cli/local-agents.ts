@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { parseHostPort } from "../../core/model/host-port.ts";
 import type { CheckProbe } from "../../ports/check-probe.ts";
-import { DEFAULT_AGENT, jsonIn } from "./ask-agent.ts";
-import { type AccessOptions, accessOf, DEFAULT_SERVER, namedServers } from "./connection.ts";
+import { DEFAULT_AGENT, parseJsonOrUndefined } from "./ask-agent.ts";
+import { type AccessOptions, accessOf, configuredServers, DEFAULT_SERVER } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 
@@ -75,7 +75,8 @@ export async function serverOfInstance(
   if (probe === undefined) return undefined;
   const ifOwner = async (agent: string): Promise<FoundServer[]> => {
     const page = await probe.page(agent, "/instances");
-    const listed = INSTANCES.safeParse(jsonIn(page?.body ?? "")).data?.instances ?? [];
+    const listed =
+      INSTANCES.safeParse(parseJsonOrUndefined(page?.body ?? "")).data?.instances ?? [];
     return listed.some((one) => one.key === key) ? stateOf(probe, agent) : [];
   };
   const agents = await localAgents(probe);
@@ -96,8 +97,8 @@ async function probeIfUnnamed(
   context: CliContext,
   options: AccessOptions,
 ): Promise<CheckProbe | undefined> {
-  if (namedServers(context, options) !== undefined) return undefined;
-  // // Any local user could pose as an agent and name a host that has a publicly trusted certificate.
+  if (configuredServers(context, options) !== undefined) return undefined;
+  // Any local user could pose as an agent and name a host that has a publicly trusted certificate.
   if (accessOf(context, options).ca === "system") return undefined;
   const probe = await context.checkProbe();
   return (await probe.port(DEFAULT_SERVER)).kind === "closed" ? probe : undefined;
@@ -108,8 +109,8 @@ function sayFound({ terminal }: CliContext, { server, agent }: FoundServer): voi
 }
 
 async function stateOf(probe: CheckProbe, agent: string) {
-  // // No service is named "-", so the response is small.
+  // No service is named "-", so the response is small.
   const page = await probe.page(agent, "/endpoints?service=-");
-  const state = ENDPOINTS.safeParse(jsonIn(page?.body ?? "")).data?.controlPlane;
+  const state = ENDPOINTS.safeParse(parseJsonOrUndefined(page?.body ?? "")).data?.controlPlane;
   return state ? [{ agent, server: state.address, isConnected: state.isConnected }] : [];
 }

@@ -119,7 +119,7 @@ async function openMethods(
 
 async function agentPage(address: string, path: string, settings: ControlPlaneAccessSettings) {
   const { ca, cert, key, serverName } = settings;
-  const [{ agentPage: ask }, { ClientCertificateFiles }] = await Promise.all([
+  const [{ fetchAgentPage: ask }, { ClientCertificateFiles }] = await Promise.all([
     import("../../io/http/agent-page.ts"),
     import("../../io/tls/client-certificates.ts"),
   ]);
@@ -153,7 +153,7 @@ async function log(level = "warn") {
 }
 
 const context: CliContext = {
-  // // Shells set HOSTNAME, but usually do not export it.
+  // Shells set HOSTNAME, but usually do not export it.
   env: { HOSTNAME: hostname(), ...originalEnvironment(process.env) },
   clock: systemClock,
   version: readVersion(),
@@ -214,7 +214,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 // A SIGHUP that arrives before the settings are read has nothing to reload.
 if (isDaemon) process.on("SIGHUP", () => undefined);
 
-// // Uncaught exceptions and unhandled rejections end the process: a supervisor restarts it, and clients and agents
+// Uncaught exceptions and unhandled rejections end the process: a supervisor restarts it, and clients and agents
 // tolerate the restart. 70 is EX_SOFTWARE. Source: sysexits.h.
 process.on("uncaughtException", (error) => {
   context.terminal.say(

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import type { BusSummary, ClusterMember, ClusterSummary } from "../../api/cluster.ts";
-import { counted } from "../../core/model/counted.ts";
+import { formatCountOf } from "../../core/model/counted.ts";
 import { formatDuration } from "../../core/model/duration-text.ts";
-import { strayText } from "../../core/replication/strays.ts";
+import { describeIncompatibleReplica } from "../../core/replication/strays.ts";
 import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
@@ -75,7 +75,8 @@ function notesOf(member: Row): string[] {
 
 function linesOf(cluster: ClusterSummary): string[] {
   const { name, bus, isSynced, garbageCount, identity } = cluster;
-  const unreadable = garbageCount === 0 ? "" : `; ${counted(garbageCount, "unreadable message")}`;
+  const unreadable =
+    garbageCount === 0 ? "" : `; ${formatCountOf(garbageCount, "unreadable message")}`;
   const isCutOff = cluster.members.some(({ isSelf, isIsolated }) => isSelf && isIsolated);
   const sync = isSynced && !isCutOff ? "in sync" : "not in sync";
   return [
@@ -83,7 +84,7 @@ function linesOf(cluster: ClusterSummary): string[] {
     ...redundancyLines(cluster),
     ...orphanLines(cluster),
     ...cluster.waiting.map(({ message }) => message),
-    ...cluster.strays.map(strayText),
+    ...cluster.strays.map(describeIncompatibleReplica),
     ...(bus === undefined ? [] : [busLine(bus)]),
     ...(bus?.denied ?? []).map(
       ({ operation, subject, fix }) => `NATS does not allow to ${operation} ${subject}: ${fix}`,
@@ -97,7 +98,7 @@ function redundancyLines({ redundancy }: ClusterSummary): string[] {
   const { survivesLoss, reason, toleratedFailures, faults } = redundancy;
   return [
     `would survive the loss of any one machine: ${survivesLoss ? "yes" : `no: ${reason}`}`,
-    // // Older releases do not report this number.
+    // Older releases do not report this number.
     ...(survivesLoss && toleratedFailures === 0
       ? []
       : [`machine failures tolerated: ${toleratedFailures}`]),
@@ -109,7 +110,7 @@ function redundancyLines({ redundancy }: ClusterSummary): string[] {
 function orphanLines({ orphanCount, unownedCount }: ClusterSummary): string[] {
   if (orphanCount === 0 && unownedCount === 0) return [];
   return [
-    `${counted(orphanCount, "instance")} of dead replicas; ${unownedCount} taken over by this replica, whose clients have not reconnected`,
+    `${formatCountOf(orphanCount, "instance")} of dead replicas; ${unownedCount} taken over by this replica, whose clients have not reconnected`,
   ];
 }
 
@@ -124,7 +125,7 @@ function busLine(bus: BusSummary): string {
   const stats = [
     `${state}${named} for ${formatDuration(forMs)}`,
     ...(rttMs === undefined ? [] : [`rtt ${rttMs.toFixed(1)}ms`]),
-    counted(reconnectCount, "reconnect"),
+    formatCountOf(reconnectCount, "reconnect"),
     `${droppedCount} dropped`,
   ];
   const last = bus.lastProblem === "" ? "" : `; last problem: ${bus.lastProblem}`;

@@ -16,7 +16,7 @@ import { printJson } from "./output.ts";
 import { withLogFlags } from "./programs/program-flags.ts";
 import { type Programs, runProgram } from "./programs/programs.ts";
 import { type Column, table } from "./table.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 interface MigrateOptions extends ConnectionOptions {
   readonly from: string;
@@ -47,7 +47,7 @@ const COLUMNS = (there: string): readonly Column<ServicePlan>[] => [
 export function defineMigrate(
   migrate: Command,
   context: CliContext,
-  verdict: Verdict,
+  verdict: CommandExitStatus,
   programs: Programs,
 ): void {
   const action = (kind: Kind) => async (services: readonly string[], options: MigrateOptions) => {

@@ -6,15 +6,15 @@ import {
   accessOf,
   type ConnectionOptions,
   parseHostPort,
+  parseServiceArgument,
   serversOf,
-  serviceOf,
   withControlPlane,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { withLogFlags } from "./programs/program-flags.ts";
 import { type Programs, runProgram } from "./programs/programs.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 interface MirrorOptions extends ConnectionOptions {
   readonly to: Servers;
@@ -40,7 +40,7 @@ interface Servers {
 export function defineMirror(
   mirror: Command,
   context: CliContext,
-  verdict: Verdict,
+  verdict: CommandExitStatus,
   programs: Programs,
 ): void {
   const run = (kind: StoreConfig["kind"]) => (pairs: readonly string[], options: MirrorOptions) =>
@@ -138,7 +138,7 @@ function pairOf(
   if (equals < 1 || path === "") throw new UsageError(`"${text}": write SERVICE=FOLDER`);
   if (kind === "zookeeper" && !path.startsWith("/"))
     throw new UsageError(`"${text}": a path of ZooKeeper begins with /`);
-  const named = serviceOf(context, options, text.slice(0, equals));
+  const named = parseServiceArgument(context, options, text.slice(0, equals));
   if (isName(named.namespace) && isName(named.service)) return { ...named, path };
   throw new UsageError(`"${text}" names no service of Weir: use a-z, 0-9 and -`);
 }

@@ -10,13 +10,13 @@ export interface OtherResponses<T> {
 }
 
 /** Returns the other replicas of the cluster, except those that are dead or have left. */
-export function othersIn(cluster: ClusterSummary | undefined): ClusterMember[] {
+export function otherLiveReplicas(cluster: ClusterSummary | undefined): ClusterMember[] {
   const members = cluster?.members ?? [];
   return members.filter(({ isSelf, state }) => !isSelf && state !== "dead" && state !== "left");
 }
 
 /** Queries each replica at its advertised address. Uses the `--server` credentials, which all replicas accept. */
-export async function askOthers<T>(
+export async function queryOtherReplicas<T>(
   context: CliContext,
   options: ConnectionOptions,
   others: readonly ClusterMember[],

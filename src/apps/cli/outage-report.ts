@@ -1,6 +1,6 @@
-import type { ConnectionNews } from "../../client/connection-loop.ts";
+import type { ConnectionChange } from "../../client/connection-loop.ts";
 import type { MeshError } from "../../core/model/mesh-error.ts";
-import { allFailed } from "../../core/model/transient-error.ts";
+import { combineReplicaFailures } from "../../core/model/transient-error.ts";
 import type { Terminal } from "./context.ts";
 import { printable } from "./table.ts";
 
@@ -8,10 +8,10 @@ import { printable } from "./table.ts";
  * Returns a connection listener for long-running commands, which prints each kind of failure once per outage.
  * @param fail is called when no replica accepts the first connection: the address is probably wrong
  */
-export function outageReport(
+export function createOutageReporter(
   terminal: Terminal,
   fail: (error: MeshError) => void,
-): (news: ConnectionNews) => void {
+): (news: ConnectionChange) => void {
   const failures: MeshError[] = [];
   const printed = new Set<string>();
   let hasConnected = false;
@@ -21,7 +21,7 @@ export function outageReport(
       printed.clear();
     } else if (!hasConnected) {
       failures.push(error);
-      if (isRoundOver) fail(allFailed(failures));
+      if (isRoundOver) fail(combineReplicaFailures(failures));
     } else if (!printed.has(error.code)) {
       printed.add(error.code);
       terminal.say(`${printable(error.message)}; connecting again`);

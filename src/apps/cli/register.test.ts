@@ -26,10 +26,13 @@ describe("register", () => {
     ["cp:7400", true],
     ["10.0.0.7:7400", false],
     ["127.0.0.1:7400", false],
-  ])("registering a loopback address with a control plane at %s prints a warning: %s", async (server, isWarned) => {
-    expect(await cli.run(`register orders 127.0.0.1:8081 --once --server ${server}`)).toBe(0);
-    expect(cli.said.includes("register auto:8081")).toBe(isWarned);
-  });
+  ])(
+    "registering a loopback address with a control plane at %s prints a warning: %s",
+    async (server, isWarned) => {
+      expect(await cli.run(`register orders 127.0.0.1:8081 --once --server ${server}`)).toBe(0);
+      expect(cli.said.includes("register auto:8081")).toBe(isWarned);
+    },
+  );
 
   test("`weir register --once` lets the server derive the registration id, so the command is idempotent", async () => {
     const line =
@@ -108,13 +111,16 @@ describe("register", () => {
     { code: 3, reason: "INVALID_ARGUMENT", exit: 2 },
     { code: 7, reason: "PERMISSION_DENIED", exit: 5 },
     { code: 8, reason: "LIMIT_REACHED", exit: 1 },
-  ])("`weir register` exits when the first registration is rejected with $reason", async ({ exit, ...refusal }) => {
-    const ended = cli.run("register orders 127.0.0.1:8081");
-    await settled();
-    cli.attachments.last.welcome();
-    cli.attachments.last.listener.registered(1, [{ kind: "refused", message: "no", ...refusal }]);
-    expect(await ended).toBe(exit);
-  });
+  ])(
+    "`weir register` exits when the first registration is rejected with $reason",
+    async ({ exit, ...refusal }) => {
+      const ended = cli.run("register orders 127.0.0.1:8081");
+      await settled();
+      cli.attachments.last.welcome();
+      cli.attachments.last.listener.registered(1, [{ kind: "refused", message: "no", ...refusal }]);
+      expect(await ended).toBe(exit);
+    },
+  );
 
   test("`weir register` retries when a re-registration hits the server's limit", async () => {
     const { ended } = await registered();

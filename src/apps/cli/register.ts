@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { AUTO, ownAddress } from "../../client/own-address.ts";
+import { AUTO, chooseOwnAddress } from "../../client/own-address.ts";
 import { readBalancing } from "../../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../../core/balancing/policy.ts";
 import { durationText, formatDuration, parseDuration } from "../../core/model/duration-text.ts";
@@ -18,17 +18,17 @@ import { DEFAULT_LEASE_MS } from "../../core/model/validate-instance.ts";
 import type { Registration } from "../../ports/attach-source.ts";
 import {
   type ConnectionOptions,
+  parseServiceArgument,
   serversOf,
-  serviceOf,
   withApi,
   withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { collectPair } from "./filters.ts";
 import { printJson } from "./output.ts";
-import { sayWarnings, stayRegistered } from "./stay-registered.ts";
+import { printRegistrationWarnings, stayRegistered } from "./stay-registered.ts";
 import { idFromTarget, parseTarget } from "./target.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 const PROTOCOLS: readonly Protocol[] = ["http1", "http2", "grpc", "tcp"];
 
@@ -44,7 +44,11 @@ interface RegisterOptions extends ConnectionOptions {
 }
 
 /** `weir register SERVICE ADDRESS`: registers an instance and renews its lease, for laptops and scripts without an agent. */
-export function defineRegister(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineRegister(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument(
@@ -105,7 +109,7 @@ async function registerOnce(
 ): Promise<void> {
   const grant = await withApi(context, options, (api) => api.registry.register(registration));
   const { namespace, service, id } = registration.instance;
-  sayWarnings(context, grant.warnings);
+  printRegistrationWarnings(context, grant.warnings);
   if (options.output === "json") {
     const { registrationId, generation, leaseMs, renewIntervalMs } = grant;
     const lease = { registrationId, generation, leaseMs, renewIntervalMs };
@@ -125,12 +129,12 @@ async function withOwnAddress(
   const { address, port } = parseArgument(where);
   const servers = serversOf(context, options);
   if (address.kind === "hostname" && address.value === AUTO) {
-    const value = await ownAddress("auto", servers, await context.network());
+    const value = await chooseOwnAddress("auto", servers, await context.network());
     return formatAddress({ kind: "ip", value }, port);
   }
   const server = servers.find((one) => !isLoopback(one));
   if (!isThisMachine(address.value) || server === undefined) return where;
-  // // Ignore routing errors here: the registration call reports them.
+  // Ignore routing errors here: the registration call reports them.
   const route = await (await context.network()).routeTo(server).catch(() => undefined);
   if (route?.isLocal === false) {
     context.terminal.say(
@@ -150,7 +154,7 @@ function registrationOf(
   const { weight, priority, metadata, protocol, policy, lease } = options;
   return {
     instance: {
-      ...serviceOf(context, options, text),
+      ...parseServiceArgument(context, options, text),
       id: (options.id ?? idFromTarget(where)) as InstanceId,
       address,
       ports: [{ name: "http", port, protocol }],
@@ -159,7 +163,7 @@ function registrationOf(
       locality: NO_LOCALITY,
       metadata: metadata ?? NO_METADATA,
       health: "healthy",
-      // // With --once the server derives the id, which makes the command idempotent.
+      // With --once the server derives the id, which makes the command idempotent.
       registrationId: "" as RegistrationId,
       generation: 0,
       leaseMs: lease,

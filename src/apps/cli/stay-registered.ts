@@ -7,7 +7,7 @@ import type { Registration } from "../../ports/attach-source.ts";
 import { type AccessOptions, accessOf, serversOf } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
-import { outageReport } from "./outage-report.ts";
+import { createOutageReporter } from "./outage-report.ts";
 
 /**
  * Keeps one instance registered until a stop signal, then deregisters it. @returns the exit code
@@ -21,7 +21,7 @@ export async function stayRegistered(
   const { terminal, signals } = context;
   const { namespace, service, id, address, ports, leaseMs } = instance;
   const failure = Promise.withResolvers<never>();
-  const report = outageReport(terminal, failure.reject);
+  const report = createOutageReporter(terminal, failure.reject);
   let wasRegistered = false;
   /** The error code of the last failure since the last successful registration. */
   let trouble = "";
@@ -35,10 +35,11 @@ export async function stayRegistered(
     trouble = "";
   };
   const onChange = (view: RegistrationView): void => {
-    if (view.status === "registered" && !wasRegistered) sayWarnings(context, view.warnings ?? []);
+    if (view.status === "registered" && !wasRegistered)
+      printRegistrationWarnings(context, view.warnings ?? []);
     if (view.status === "registered") registered();
     if (view.reason === "" || view.status === "sent") return;
-    // // Retry a failed re-registration, because a full server or disk may recover soon.
+    // Retry a failed re-registration, because a full server or disk may recover soon.
     if (view.status !== "away" || !wasRegistered) failure.reject(refusalOf(view, id));
     else if (view.reason !== trouble) terminal.say(`${view.detail}; trying again`);
     trouble = view.reason;
@@ -69,7 +70,7 @@ export async function stayRegistered(
 }
 
 /** Prints registration warnings, except the loopback warning, which `weir register` has already printed. */
-export function sayWarnings(
+export function printRegistrationWarnings(
   { terminal }: CliContext,
   warnings: readonly RegistrationWarning[],
 ): void {

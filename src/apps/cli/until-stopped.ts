@@ -3,7 +3,7 @@ import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 
 /** Runs `step` repeatedly, with a pause, until Ctrl-C. Errors from `step` propagate. @returns the exit code */
-export async function untilStopped(
+export async function repeatUntilStopped(
   { clock, signals }: CliContext,
   pauseMs: number,
   step: () => Promise<void>,

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import type { CliContext } from "./context.ts";
 import type { Programs } from "./programs/programs.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 
 /** Gives a command its arguments, its options and its action. */
 export type DefineVerb = (
   command: Command,
   context: CliContext,
-  verdict: Verdict,
+  verdict: CommandExitStatus,
   programs: Programs,
 ) => void;
 
@@ -345,7 +345,7 @@ export const VERBS: readonly Verb[] = Object.values(VERB_GROUPS).flat();
 export function verbsFor(args: readonly string[]): readonly Verb[] {
   const [first, second] = args.filter((arg) => !arg.startsWith("-"));
   if (first === "completion") return VERBS;
-  // // `help` and `__complete` also need the command named in their argument.
+  // `help` and `__complete` also need the command named in their argument.
   const names = first === "help" || first === "__complete" ? [first, second] : [first];
   return VERBS.filter(({ name }) => names.includes(name));
 }

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { ConnectionNews } from "../../client/connection-loop.ts";
+import type { ConnectionChange } from "../../client/connection-loop.ts";
 import {
   type CachedService,
   type CacheListener,
@@ -11,17 +11,17 @@ import {
   accessOf,
   type ConnectionOptions,
   namespaceOf,
+  parseServiceArgument,
   serversOf,
-  serviceOf,
   withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT, UsageError } from "./exit-code.ts";
 import { collectPair } from "./filters.ts";
-import { outageReport } from "./outage-report.ts";
+import { createOutageReporter } from "./outage-report.ts";
 import { printJsonLine } from "./output.ts";
 import { printable, styled } from "./table.ts";
-import type { Verdict } from "./verdict.ts";
+import type { CommandExitStatus } from "./verdict.ts";
 import { addressOf, type WatchEvent, WatchView } from "./watch-view.ts";
 
 interface WatchOptions extends ConnectionOptions {
@@ -33,7 +33,11 @@ const SIGNS = { added: "+", changed: "~", removed: "-" } as const;
 const COLOURS = { added: "green", changed: "yellow", removed: "red" } as const;
 
 /** `weir watch SERVICE`: prints endpoint updates as agents receive them. Drains never wait for this command. */
-export function defineWatch(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineWatch(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .argument("[service]", "service name, or NAMESPACE/NAME")
     .option("--all", "watch all services, or all services in the namespace given by --namespace")
@@ -58,15 +62,15 @@ async function watch(
   text: string | undefined,
 ): Promise<string> {
   const { terminal, signals } = context;
-  const named = text === undefined ? undefined : serviceOf(context, options, text);
+  const named = text === undefined ? undefined : parseServiceArgument(context, options, text);
   const services = new EndpointCache(
     named === undefined ? "all" : [serviceKey(named.namespace, named.service)],
     printer(context, options, named?.namespace ?? namespaceOf(context, options)),
   );
   const failure = Promise.withResolvers<never>();
-  const report = outageReport(terminal, failure.reject);
+  const report = createOutageReporter(terminal, failure.reject);
   let again = "";
-  const onConnection = (news: ConnectionNews): void => {
+  const onConnection = (news: ConnectionChange): void => {
     if (news.error?.code === "INVALID_ARGUMENT") failure.reject(news.error);
     else report(news);
     if (!news.isConnected) return;

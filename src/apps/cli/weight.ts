@@ -1,11 +1,16 @@
 import type { Command } from "commander";
-import { counted } from "../../core/model/counted.ts";
+import { formatCountOf } from "../../core/model/counted.ts";
 import type { Metadata } from "../../core/model/instance.ts";
 import { echo } from "../../core/model/text.ts";
 import { MAX_WEIGHT } from "../../core/model/validate-instance.ts";
 import type { SetWeightResponse } from "../../gen/weir/v1/weight.ts";
 import type { WeightChange } from "../../ports/weight-service.ts";
-import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
+import {
+  type ConnectionOptions,
+  parseServiceArgument,
+  withApi,
+  withConnection,
+} from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { collectPair, formatPairs } from "./filters.ts";
@@ -36,7 +41,10 @@ export function defineWeight(command: Command, context: CliContext): void {
     .option("--reset", "remove the weight override for the given instance or labels")
     .action(async (text: string, first: Word, second: Word, options: WeightOptions) => {
       const words = [first, second].filter((word) => word !== undefined);
-      const change = { ...serviceOf(context, options, text), ...selectionOf(words, options) };
+      const change = {
+        ...parseServiceArgument(context, options, text),
+        ...selectionOf(words, options),
+      };
       const result = await withApi(context, options, (api) => api.weights.setWeight(change));
       if (options.output === "json") printJson(context, asJson(change, result));
       else context.terminal.out(`${printable(asText(change, result))}\n`);
@@ -72,7 +80,7 @@ function asJson(
 function asText(change: WeightChange, { changed, instanceCount }: SetWeightResponse): string {
   const { namespace, service, instanceId, labels, weight } = change;
   const selection =
-    instanceId || `${formatPairs(labels)} (${counted(instanceCount, "instance")} now)`;
+    instanceId || `${formatPairs(labels)} (${formatCountOf(instanceCount, "instance")} now)`;
   const subject = `${namespace}/${service} ${selection}`;
   if (weight !== undefined) return `${subject}: weight ${weight}`;
   return `${subject}: ${changed ? "the weight is reset" : "no weight was set"}`;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Clock } from "../../ports/clock.ts";
 import type { InstanceListing } from "../../ports/control-plane-api.ts";
-import { whenHealthy } from "./when-healthy.ts";
+import { waitForHealthyInstances } from "./when-healthy.ts";
 
 test("waitForHealthyInstances ignores an instance that other replicas have not received, and its error explains why", async () => {
   let nowMs = 0;
@@ -18,8 +18,8 @@ test("waitForHealthyInstances ignores an instance that other replicas have not r
     { state: "healthy" },
     { state: "healthy", isUnannounced: true },
   ] as InstanceListing[];
-  await expect(whenHealthy(clock, 1, async () => list)).resolves.toBe(list);
-  await expect(whenHealthy(clock, 2, async () => list)).rejects.toThrow(
+  await expect(waitForHealthyInstances(clock, 1, async () => list)).resolves.toBe(list);
+  await expect(waitForHealthyInstances(clock, 2, async () => list)).rejects.toThrow(
     "1 of 2 instances are healthy after a minute; 1 more have not reached the other replicas",
   );
 });

@@ -14,7 +14,7 @@ const POLL_INTERVAL_MS = 250;
  * @param wanted number of healthy instances; 0 polls once
  * @throws MeshError TIMEOUT with the healthy count and advice
  */
-export async function whenHealthy(
+export async function waitForHealthyInstances(
   clock: Clock,
   wanted: number,
   poll: () => Promise<readonly InstanceListing[]>,
@@ -24,7 +24,7 @@ export async function whenHealthy(
   for (;;) {
     let advice = "weir check shows what is wrong";
     const list = await poll().catch((error: unknown) => {
-      if (!mayCome(error)) throw error;
+      if (!isWorthRetrying(error)) throw error;
       advice = error.message;
       return [];
     });
@@ -43,6 +43,6 @@ export async function whenHealthy(
   }
 }
 
-function mayCome(error: unknown): error is MeshError {
+function isWorthRetrying(error: unknown): error is MeshError {
   return isTransient(error) || (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND");
 }

@@ -16,7 +16,7 @@ import type { LoadedState, RegistryStore } from "../../ports/registry-store.ts";
 import type { ServerHost } from "../../ports/server-host.ts";
 import type { UpdateEncoder } from "../../ports/update-encoder.ts";
 import type { StateCopy } from "./backup/ports/backup-service.ts";
-import { ALONE, type Contact } from "./contact.ts";
+import { type Contact, STANDALONE_CONTACT } from "./contact.ts";
 import { Discovery } from "./discovery/discovery.ts";
 import { partitionVersions } from "./discovery/partition-versions.ts";
 import { DrainWaits } from "./drains/drain-waits.ts";
@@ -33,7 +33,7 @@ import { RegistryReplica } from "./registry-replica.ts";
 import { Cluster, type ClusterOptions } from "./replication/cluster.ts";
 import { clusterClock } from "./replication/cluster-clock.ts";
 import { ClusterMembers } from "./replication/cluster-members.ts";
-import { Delivery } from "./resources/delivery.ts";
+import { ResourceDelivery } from "./resources/delivery.ts";
 import type { ResourceKind } from "./resources/kind.ts";
 import type { ResourceStore } from "./resources/ports/resource-store.ts";
 import { Resources } from "./resources/resources.ts";
@@ -92,7 +92,7 @@ export interface ControlPlaneOptions {
 }
 
 /** The components of a replica, as built by `assembleReplica`. */
-export type ReplicaParts = ReturnType<typeof assemble>;
+export type ReplicaParts = ReturnType<typeof assembleReplica>;
 
 /**
  * Builds a replica's components, without restoring state or starting background work.
@@ -100,7 +100,7 @@ export type ReplicaParts = ReturnType<typeof assemble>;
  * @param settlesAtMs the monotonic time at which the replica becomes settled
  * @param loaded the state that the previous run saved
  */
-export function assemble(
+export function assembleReplica(
   options: ControlPlaneOptions,
   epoch: number,
   settlesAtMs: number,
@@ -126,7 +126,7 @@ export function assemble(
   const events = new MeshEvents(clock);
   registry.observe(events);
   const others = othersOf(options, cluster);
-  const contact: Contact = cluster?.contact ?? ALONE;
+  const contact: Contact = cluster?.contact ?? STANDALONE_CONTACT;
   const turnover = newTurnover(options, epoch, others.peers);
   const sessions = new AttachSessions(registry, turnover, clock, contact);
   const encoder = encoderOf(options.encoder, others.positions);
@@ -192,12 +192,12 @@ function resourcesOf(
   }: ControlPlaneOptions,
   discovery: Discovery,
   cluster: Cluster | undefined,
-): { resources: Resources; delivery: Delivery; storeHealth: StoreHealth } {
+): { resources: Resources; delivery: ResourceDelivery; storeHealth: StoreHealth } {
   const waitingFor = (name: ReplicaCapability) => cluster?.releases.waitingFor(name)?.message;
-  const delivery = new Delivery(store, kinds, discovery);
+  const delivery = new ResourceDelivery(store, kinds, discovery);
   delivery.follow(POLICY, (service, spec) => {
     const balancing = spec?.balancing;
-    discovery.overrule(service, balancing === undefined ? undefined : { balancing });
+    discovery.setPolicyOverrides(service, balancing === undefined ? undefined : { balancing });
   });
   const hearsSettledPeer = () => cluster?.list().some(({ flags }) => flags.isSettled) === true;
   const storeHealth = new StoreHealth({

@@ -20,7 +20,7 @@ export interface Contact {
 }
 
 /** The constant peer connectivity of a standalone replica. */
-export const ALONE: Contact = {
+export const STANDALONE_CONTACT: Contact = {
   isCutOff: false,
   mayBeApart: false,
   isOffline: false,

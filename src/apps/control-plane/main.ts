@@ -1,4 +1,4 @@
-import { planReload, type Reloaded } from "../../config/reload.ts";
+import { planReload, type SettingsReloadResult } from "../../config/reload.ts";
 import { liveKeysOf } from "../../config/setting.ts";
 import type { CompatListenerAddresses } from "../../core/model/compat-listeners.ts";
 import { RepeatedMessages } from "../../core/model/repeated-messages.ts";
@@ -58,7 +58,7 @@ export interface RunningServer {
   /** Why `/readyz` fails; empty when the replica is ready. */
   whyNotReady(): string[];
   /** Reloads certificates, tokens and the alarms file. @throws MeshError for an invalid file; the previous values stay */
-  reload(wanted?: ServerConfig): Reloaded;
+  reload(wanted?: ServerConfig): SettingsReloadResult;
   /** Disconnects clients, ends streams and writes a final snapshot. */
   stop(): Promise<void>;
 }

@@ -37,7 +37,7 @@ export function firstPageOf<T>(
 }
 
 /** Returns the service named in the query of an admin request. @throws MeshError INVALID_ARGUMENT */
-export function serviceIn({ query }: AdminRequest): ServiceKey {
+export function serviceFromQuery({ query }: AdminRequest): ServiceKey {
   const service = query.get("service") ?? "";
   if (service !== "") return serviceKey(query.get("namespace") || DEFAULT_NAMESPACE, service);
   const description = "is missing; say ?service=NAME, and &namespace=NAME for another one";

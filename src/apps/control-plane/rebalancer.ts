@@ -1,13 +1,13 @@
 import type { MemberView } from "../../core/replication/member.ts";
 import {
-  farewellMoves,
   isUneven,
-  meanOf,
+  meanClientCount,
+  type PeerClientCount,
+  planShutdownMoves,
   STREAM_KINDS,
   type StreamKind,
   shortfall,
   surplusMoves,
-  type Taker,
 } from "../../core/replication/stream-shares.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -43,7 +43,7 @@ export interface RebalancerOptions {
 }
 
 /** The progress of rebalancing one kind of client. */
-interface Effort {
+interface RebalanceProgress {
   nextAtMs: number;
   rounds: number;
   failedRounds: number;
@@ -59,7 +59,7 @@ interface Effort {
  */
 export class Rebalancer {
   readonly #options: RebalancerOptions;
-  readonly #efforts = new Map<StreamKind, Effort>();
+  readonly #efforts = new Map<StreamKind, RebalanceProgress>();
   /** The replicas that could accept clients at the last tick, as `replicaId/epoch`. */
   #known: ReadonlySet<string> = new Set();
 
@@ -90,7 +90,10 @@ export class Rebalancer {
     // Skip planning if a replica reports no counts, or all clients would go to the other replicas.
     if (members().some(({ state, streams }) => state === "alive" && streams === undefined)) return;
     for (const kind of STREAM_KINDS) {
-      turnover.direct(kind, farewellMoves(turnover.counts[kind], countsOf(takers, kind)));
+      turnover.setShutdownTargets(
+        kind,
+        planShutdownMoves(turnover.counts[kind], countsOf(takers, kind)),
+      );
     }
   }
 
@@ -103,7 +106,7 @@ export class Rebalancer {
   }
 
   /** @returns whether another round may be needed. */
-  #round(kind: StreamKind, effort: Effort, others: readonly Taker[]): boolean {
+  #round(kind: StreamKind, effort: RebalanceProgress, others: readonly PeerClientCount[]): boolean {
     const { clock, log, turnover } = this.#options;
     const own = turnover.counts[kind];
     if (!isUneven(own, others)) return false;
@@ -116,7 +119,7 @@ export class Rebalancer {
       log.info({ kind, own, others }, NO_PROGRESS);
       return false;
     }
-    effort.share = Math.max(effort.share, Math.ceil(meanOf(own, others)));
+    effort.share = Math.max(effort.share, Math.ceil(meanClientCount(own, others)));
     const surplus = own - effort.share;
     const moves = surplusMoves(own, others, hasHelped ? surplus : Math.min(surplus, TRIAL_MOVES));
     const { asked, withinMs } = turnover.move(kind, moves);
@@ -136,7 +139,7 @@ function takesClients({ state, flags, address, streams }: MemberView): boolean {
   return isServing && address !== "" && streams !== undefined;
 }
 
-function countsOf(members: readonly MemberView[], kind: StreamKind): Taker[] {
+function countsOf(members: readonly MemberView[], kind: StreamKind): PeerClientCount[] {
   return members.map(({ origin, streams }) => ({
     replicaId: origin.replicaId,
     count: streams?.[kind] ?? 0,

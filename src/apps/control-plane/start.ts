@@ -9,7 +9,7 @@ import type { LoadedState } from "../../ports/registry-store.ts";
 import { pause } from "../../timing/pause.ts";
 import { type GuardedPorts, openAccess } from "./access/access.ts";
 import { AdminViews } from "./admin/admin-views.ts";
-import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
+import { assembleReplica, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
 import type { Contact } from "./contact.ts";
 import type { Discovery } from "./discovery/discovery.ts";
 import { type Features, openFeatures, type StepResults } from "./features.ts";
@@ -65,7 +65,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   for (const problem of loaded.problems) log.warn({}, problem);
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
-  const parts = assemble(options, epoch, settlesAtMs, loaded);
+  const parts = assembleReplica(options, epoch, settlesAtMs, loaded);
   const { cluster, resources, traffic, rights, limits, storeHealth } = parts;
   restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 
@@ -96,7 +96,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
         storeHealth.state.problem,
       ),
   });
-  const { access, features } = guarded(options, parts, { admin, refusals, snapshots });
+  const { access, features } = openGuardedApis(options, parts, { admin, refusals, snapshots });
   ends.push(features.stop);
   const stop = once(async () => {
     isDraining = true;
@@ -106,7 +106,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     const termEnded = endLeaderWork();
     cluster?.leave();
     rebalancer.planFarewell();
-    await sendAway(clock, parts, features);
+    await drainAllClients(clock, parts, features);
     await snapshots.stop();
     await Promise.all([termEnded, resources.store.close()]);
     await store.close();
@@ -115,7 +115,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
 }
 
 /** Opens the APIs of all protocols and features with one shared `Guard`. */
-function guarded(
+function openGuardedApis(
   options: ControlPlaneOptions,
   parts: ReplicaParts,
   running: Pick<GuardOptions, "refusals"> & { admin: AdminViews; snapshots: SnapshotScheduler },
@@ -183,7 +183,7 @@ function joinCluster(
 }
 
 /** Notifies clients of the shutdown, then ends their streams. Peers receive every change until then. */
-async function sendAway(
+async function drainAllClients(
   clock: Clock,
   { replica, watches, cluster }: ReplicaParts,
   features: Features,

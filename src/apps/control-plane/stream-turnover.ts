@@ -44,7 +44,7 @@ export interface MovableStream {
   end(): void;
 }
 
-interface Stay {
+interface TrackedStream {
   readonly kind: StreamKind;
   readonly isPinned: boolean;
   readonly client: string;
@@ -70,7 +70,7 @@ export interface TurnoverOptions {
  */
 export class StreamTurnover {
   readonly #options: TurnoverOptions;
-  readonly #stays = new Map<MovableStream, Stay>();
+  readonly #stays = new Map<MovableStream, TrackedStream>();
   readonly #counts = { watch: 0, attach: 0, xds: 0 };
   /** How often each client was drained since this replica was partitioned; `undefined` without a partition. */
   #visits: Map<string, number> | undefined;
@@ -140,7 +140,7 @@ export class StreamTurnover {
   }
 
   /** Sets the replicas that streams move to when this replica stops. @param moves one replica id per stream */
-  direct(kind: StreamKind, moves: readonly string[]): void {
+  setShutdownTargets(kind: StreamKind, moves: readonly string[]): void {
     let next = 0;
     for (const stay of this.#stays.values())
       if (stay.kind === kind) stay.moveTo = moves[next++] ?? "";
@@ -191,7 +191,7 @@ export class StreamTurnover {
     this.#cancelSweep();
   }
 
-  #shorten(stay: Stay): void {
+  #shorten(stay: TrackedStream): void {
     const { clock, random } = this.#options;
     const returns = Math.max(0, (this.#visits?.get(stay.client) ?? 0) - QUICK_VISITS + 1);
     const stayMs = Math.min(REBALANCE_WINDOW_MS * 2 ** returns, MAX_CUT_OFF_STAY_MS);
@@ -201,20 +201,20 @@ export class StreamTurnover {
     stay.moveTo = "";
   }
 
-  #restart(stay: Stay): void {
+  #restart(stay: TrackedStream): void {
     stay.dueAtMs = this.#oldAtMs(stay);
     stay.moveTo = "";
     stay.reason = OLD;
   }
 
-  #sentAway({ client }: Stay): void {
+  #sentAway({ client }: TrackedStream): void {
     const visits = this.#visits;
     if (visits === undefined) return;
     if (visits.size >= MAX_VISITORS) visits.clear();
     visits.set(client, (visits.get(client) ?? 0) + 1);
   }
 
-  #oldAtMs({ kind, isPinned }: Pick<Stay, "kind" | "isPinned">): number {
+  #oldAtMs({ kind, isPinned }: Pick<TrackedStream, "kind" | "isPinned">): number {
     if (kind === "xds" || isPinned) return Number.POSITIVE_INFINITY;
     const { clock, random, streamAgeMs = STREAM_AGE_MS } = this.#options;
     return clock.nowMs() + streamAgeMs * (0.5 + random());

@@ -7,8 +7,8 @@ import { fileURLToPath } from "node:url";
 import { devConfigFrom } from "../dev/config.ts";
 import { runDev } from "../dev/main.ts";
 import { Mesh } from "../library/main.ts";
-import { paragraph } from "./paragraph.ts";
-import { type DemoMesh, type ServiceProcess, tellStory } from "./story.ts";
+import { wrapParagraph } from "./paragraph.ts";
+import { type DemoMesh, runDemoScenes, type ServiceProcess } from "./story.ts";
 
 /** The path works both in the sources (.ts) and in the package (.js). */
 const PLAIN_SERVICE = fileURLToPath(
@@ -68,7 +68,7 @@ export async function runDemo(
   };
 
   return {
-    ended: tellStory({ agentUrl, sceneMs, start }, (text) => tell(paragraph(text))),
+    ended: runDemoScenes({ agentUrl, sceneMs, start }, (text) => tell(wrapParagraph(text))),
     async stop() {
       for (const kill of stopProcesses) kill();
       await mesh.close();

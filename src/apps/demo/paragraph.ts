@@ -1,7 +1,7 @@
 const COLUMNS = 88;
 
 /** Wraps a text to the width of a terminal, with an empty line in front. */
-export function paragraph(text: string): string {
+export function wrapParagraph(text: string): string {
   const lines = [""];
   for (const word of text.split(" ")) {
     const line = `${lines.at(-1)} ${word}`.trimStart();

@@ -17,7 +17,7 @@ function newTally(): Tally {
 }
 
 /** Sends requests to a service until it is stopped. */
-export class Shopper {
+export class DemoLoadGenerator {
   readonly total = newTally();
   #recent = newTally();
   #isStopped = false;

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { DrainReport } from "../../ports/control-plane-api.ts";
-import { Shopper, type Tally } from "./shopper.ts";
+import { DemoLoadGenerator, type Tally } from "./shopper.ts";
 
 /** A running process of a service, registered with the mesh. */
 export interface ServiceProcess {
@@ -27,7 +27,7 @@ const OTHERS = ["prices", "stock"];
  * Demonstrates load balancing, a crash and a deployment. @param tell prints a paragraph. @returns the number of failed
  * requests.
  */
-export async function tellStory(mesh: DemoMesh, tell: (text: string) => void): Promise<number> {
+export async function runDemoScenes(mesh: DemoMesh, tell: (text: string) => void): Promise<number> {
   for (const service of OTHERS)
     for (const number of [1, 2]) await mesh.start(service, `${service}-${number}`);
   const shops = [
@@ -35,7 +35,7 @@ export async function tellStory(mesh: DemoMesh, tell: (text: string) => void): P
     await mesh.start("shop", "shop-2", OTHERS),
   ];
   const doomed = await mesh.start("prices", "prices-3");
-  const shopper = new Shopper(mesh.agentUrl, "shop");
+  const shopper = new DemoLoadGenerator(mesh.agentUrl, "shop");
   const scene = async (): Promise<void> => {
     shopper.takeRecent();
     await delay(mesh.sceneMs);

@@ -1,4 +1,4 @@
-import type { Reloaded } from "../../config/reload.ts";
+import type { SettingsReloadResult } from "../../config/reload.ts";
 import type { CompatListenerAddresses } from "../../core/model/compat-listeners.ts";
 import { runAgent } from "../agent/main.ts";
 import { runServer } from "../control-plane/main.ts";
@@ -18,7 +18,7 @@ export interface RunningDev {
     readonly isTls: boolean;
   };
   /** Rereads tokens and certificates, and applies the agent's new settings. @throws MeshError if a file is invalid */
-  reload(wanted: DevConfig): Promise<Reloaded>;
+  reload(wanted: DevConfig): Promise<SettingsReloadResult>;
   /** Stops the agent first, so that it can deregister. */
   stop(): Promise<void>;
 }
@@ -30,7 +30,7 @@ export async function runDev(
   signal?: AbortSignal,
 ): Promise<RunningDev> {
   const server = await runServer(config.server, softwareVersion, signal).catch((error: unknown) => {
-    // // In `weir dev`, --listen and --admin belong to the agent, so name the server's flags instead.
+    // In `weir dev`, --listen and --admin belong to the agent, so name the server's flags instead.
     if (error instanceof Error)
       error.message = error.message.replace(/ with --(listen|admin)/, " with --server-$1");
     throw error;

@@ -19,7 +19,7 @@ export interface ServerDependencies {
 }
 
 /** Why HAProxy cannot send requests to an endpoint; `undefined` when it can. @param port name of the port to use */
-export function whyNoServer(
+export function whyUnusableByHaproxy(
   endpoint: Endpoint,
   port: string | undefined,
   { machine = "" }: ServerDependencies,
@@ -51,7 +51,7 @@ export async function serverOf(
  */
 async function resolve({ kind, value }: Address, { clock, nameResolver }: ServerDependencies) {
   if (kind === "ip" && !value.includes(":")) return value;
-  // // Sort, so that the chosen address does not depend on the order of the DNS response.
+  // Sort, so that the chosen address does not depend on the order of the DNS response.
   const lookup = nameResolver.addresses(value).then(
     (addresses) => addresses.toSorted()[0],
     () => undefined,

@@ -7,9 +7,9 @@ import { systemNetwork } from "../../io/local-network.ts";
 import { programLog } from "../../io/program-log.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { Log } from "../../ports/log.ts";
-import { haproxyAt } from "./io/runtime-api.ts";
+import { createHaproxyClient } from "./io/runtime-api.ts";
 import type { Haproxy } from "./ports/haproxy.ts";
-import { followServices, type HaproxyOptions } from "./start.ts";
+import { type HaproxyOptions, startHaproxySync } from "./start.ts";
 
 export interface HaproxySettings extends HaproxyOptions {
   readonly access: ControlPlaneAccessSettings;
@@ -30,11 +30,13 @@ export async function runHaproxy(
   softwareVersion: string,
 ): Promise<() => void> {
   const log = programLog({ env: process.env, name: "haproxy", format: settings.logFormat });
-  const haproxies = settings.sockets.map((socket) => haproxyAt(socket, settings.serverOptions));
+  const haproxies = settings.sockets.map((socket) =>
+    createHaproxyClient(socket, settings.serverOptions),
+  );
   for (const haproxy of haproxies) {
     for (const { backend } of settings.backends) await check(haproxy, backend, log);
   }
-  return followServices(settings, {
+  return startHaproxySync(settings, {
     ...clientDependencies(settings.access, softwareVersion, log),
     agentId: `${hostPartOfId(hostname(), "host")}:haproxy`,
     haproxies,

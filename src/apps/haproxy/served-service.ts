@@ -7,7 +7,7 @@ import type { Log } from "../../ports/log.ts";
 import { BackendReconciler, type WantedServers } from "./backend-reconciler.ts";
 import { serverName } from "./core/server.ts";
 import { servingEndpoints } from "./core/serving-endpoints.ts";
-import { type ServerDependencies, serverOf, whyNoServer } from "./endpoint-server.ts";
+import { type ServerDependencies, serverOf, whyUnusableByHaproxy } from "./endpoint-server.ts";
 import type { Haproxy } from "./ports/haproxy.ts";
 
 /** A service, and the backend that gets its instances as servers. */
@@ -30,7 +30,7 @@ export interface ServedServiceDependencies extends ServerDependencies {
 }
 
 /** Syncs the endpoints of one service to a backend in each HAProxy. */
-export class ServedService {
+export class HaproxyServiceSync {
   readonly namespace: string;
   readonly service: string;
   readonly #options: ServedServiceOptions;
@@ -66,7 +66,7 @@ export class ServedService {
     this.#cached = cached;
     for (const reconciler of this.#reconcilers) reconciler.changed();
     return updated.flatMap((endpoint) => {
-      const reason = whyNoServer(endpoint, this.#options.port, this.#deps);
+      const reason = whyUnusableByHaproxy(endpoint, this.#options.port, this.#deps);
       return reason === undefined ? [] : [{ id: endpoint.id, reason }];
     });
   }
@@ -96,7 +96,7 @@ export class ServedService {
     const endpoints = this.#cached?.set.endpoints() ?? [];
     const isComplete = this.#cached?.isComplete ?? false;
     const usable = endpoints.filter(
-      (endpoint) => whyNoServer(endpoint, port, this.#deps) === undefined,
+      (endpoint) => whyUnusableByHaproxy(endpoint, port, this.#deps) === undefined,
     );
     const serving = servingEndpoints(usable, this.#rules);
     const servers = await Promise.all(serving.map((one) => serverOf(one, port, this.#deps)));

@@ -1,12 +1,12 @@
 import { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import { EndpointCache } from "../../client/endpoint-cache.ts";
-import type { Requests } from "../../client/endpoint-watch.ts";
+import type { InFlightRequestSource } from "../../client/endpoint-watch.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import type { StreamDependencies } from "../../ports/client-dependencies.ts";
 import {
+  HaproxyServiceSync,
   type ServedBackend,
-  ServedService,
   type ServedServiceDependencies,
 } from "./served-service.ts";
 
@@ -25,7 +25,7 @@ export type HaproxyDependencies = ServedServiceDependencies &
   };
 
 /** Keeps all backends in sync with the instances of their services. @returns a function that stops the sync */
-export function followServices(options: HaproxyOptions, deps: HaproxyDependencies): () => void {
+export function startHaproxySync(options: HaproxyOptions, deps: HaproxyDependencies): () => void {
   /** Draining endpoints that were reported as busy, by registration id. Entries outlive the endpoint's removal. */
   const busy = new Map<string, { readonly key: ServiceKey; readonly endpoint: Endpoint }>();
   const reportIdle = (): void => {
@@ -36,7 +36,8 @@ export function followServices(options: HaproxyOptions, deps: HaproxyDependencie
     }
   };
   const served = options.backends.map(
-    (backend) => new ServedService({ ...backend, port: options.port, onPoll: reportIdle }, deps),
+    (backend) =>
+      new HaproxyServiceSync({ ...backend, port: options.port, onPoll: reportIdle }, deps),
   );
   const byKey = Map.groupBy(served, ({ namespace, service }) => serviceKey(namespace, service));
   const backendsOf = (key: ServiceKey) => byKey.get(key) ?? [];
@@ -50,7 +51,7 @@ export function followServices(options: HaproxyOptions, deps: HaproxyDependencie
       for (const one of backendsOf(service.key)) one.resourcesChanged(service);
     },
   );
-  const requests: Requests = {
+  const requests: InFlightRequestSource = {
     applied: (key) => Promise.all(backendsOf(key).map((one) => one.applied())),
     inFlightOf(key, endpoint) {
       const count = requestsTo(key, endpoint);

@@ -1,18 +1,18 @@
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
-import { joinedIdentity } from "../../io/joined-identity.ts";
+import { openJoinedIdentity } from "../../io/joined-identity.ts";
 import { openKubernetes } from "../../io/kubernetes/kubernetes-api.ts";
 import { openListenerSecurity } from "../../io/listener-security.ts";
 import { programLog } from "../../io/program-log.ts";
 import { systemClock as clock } from "../../io/system-clock.ts";
 import type { ControllerConfig } from "./config.ts";
 import { certificateCheck } from "./gateways/main.ts";
-import type { Injection } from "./injection/core/inject.ts";
+import type { InjectionOptions } from "./injection/core/inject.ts";
 import { openWebhook } from "./injection/main.ts";
 import { startController } from "./start.ts";
 
 /** How long to retry joining the mesh. The controller is often installed together with its control plane. */
-const JOIN_PATIENCE_MS = 60_000;
+const JOIN_RETRY_TIMEOUT_MS = 60_000;
 
 export interface RunningController {
   /** The URL of the API server. */
@@ -29,7 +29,7 @@ export interface RunningController {
 export async function runController(
   config: ControllerConfig,
   softwareVersion: string,
-  whyUnusable: Injection["whyUnusable"],
+  whyUnusable: InjectionOptions["whyUnusable"],
   signal?: AbortSignal,
 ): Promise<RunningController> {
   const { env } = process;
@@ -43,7 +43,7 @@ export async function runController(
     stops.push(() => kubernetes.close());
     const security = openListenerSecurity(config, clock, log);
     stops.push(() => security.stop());
-    const joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS, signal);
+    const joined = await openJoinedIdentity(config, log, JOIN_RETRY_TIMEOUT_MS, signal);
     stops.push(() => joined?.stop());
     const { controlPlaneTls, controlPlaneTokenFile: tokenFile, insecure } = config;
     const credentials = {

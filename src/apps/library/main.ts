@@ -8,10 +8,10 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { ChannelBalancer } from "../../data-plane/upstream/channel-balancer.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
-import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
+import { openLastKnownGood } from "../../io/file/last-known-good.ts";
 import { grpcProber } from "../../io/grpc/client/grpc-prober.ts";
 import { TlsDialer } from "../../io/identity/endpoint-tls.ts";
-import { joinedIdentity } from "../../io/joined-identity.ts";
+import { openJoinedIdentity } from "../../io/joined-identity.ts";
 import { Admission } from "../../io/listener/admission.ts";
 import { systemNetwork } from "../../io/local-network.ts";
 import type { OpenIdentity } from "../../io/member/open-identity.ts";
@@ -24,10 +24,10 @@ import { sessionSigner } from "../../io/tls/session-signer.ts";
 import type { LastKnownGood } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
 import { registerGrpcMesh } from "./io/grpc/mesh-scheme.ts";
-import { reportLoadInterceptorOn, type ServerInterceptor } from "./io/grpc/report-load.ts";
+import { createLoadReportInterceptor, type ServerInterceptor } from "./io/grpc/report-load.ts";
 import { MeshDispatcher } from "./io/http/mesh-dispatcher.ts";
 import { type MeshFetch, meshFetch } from "./io/http/mesh-fetch.ts";
-import { reportLoadOf } from "./io/http/report-load.ts";
+import { enableHttpLoadReports } from "./io/http/report-load.ts";
 import { UpstreamPools } from "./io/http/upstream-pools.ts";
 import { type HttpClients, type MeshDependencies, OpenMesh } from "./mesh.ts";
 import { type MeshConfig, type MeshSettings, meshConfigFrom } from "./options.ts";
@@ -71,7 +71,7 @@ export const Mesh = {
     const given = meshConfigFrom(settings, process.env);
     const level = process.env["WEIR_LOG_LEVEL"] ?? "warn";
     const ownLog = log ?? pinoLog(level, "weir-mesh");
-    const joined = await joinedIdentity(given, ownLog, timeoutMs);
+    const joined = await openJoinedIdentity(given, ownLog, timeoutMs);
     const config = { ...given, controlPlane: joined?.controlPlane ?? given.controlPlane };
     const deps = meshDependencies(config, ownLog, joined);
     const mesh = new OpenMesh(config, config.id === "" ? newId() : config.id, deps);
@@ -87,7 +87,7 @@ export const Mesh = {
  * statistics.
  */
 export function reportLoad(server: Pick<Server, "prependListener">): void {
-  reportLoadOf(server, systemClock, servedPorts.counterAt);
+  enableHttpLoadReports(server, systemClock, servedPorts.counterAt);
 }
 
 /**
@@ -95,7 +95,7 @@ export function reportLoad(server: Pick<Server, "prependListener">): void {
  * `weighted_round_robin` policy also reads these reports.
  */
 export function reportLoadInterceptor(): ServerInterceptor {
-  return reportLoadInterceptorOn(systemClock, servedPorts.counterAt);
+  return createLoadReportInterceptor(systemClock, servedPorts.counterAt);
 }
 
 function meshDependencies(
@@ -125,8 +125,8 @@ function meshDependencies(
     prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
     lastKnownGood:
       config.stateDir === ""
-        ? NOTHING_KEPT
-        : lastKnownGoodIn(config.stateDir, "stateDir", systemClock, log, member),
+        ? NO_LAST_KNOWN_GOOD
+        : openLastKnownGood(config.stateDir, "stateDir", systemClock, log, member),
     signer: sessionSigner(config.sessionKeyFile),
     retirePool: (key) => pools.retire(key),
     cutPool: (key, why, graceMs) => pools.cut(key, why, graceMs),
@@ -154,7 +154,7 @@ function meshDependencies(
 }
 
 /** A no-op endpoint cache for programs without `stateDir`, which need the control plane in order to start. */
-const NOTHING_KEPT: LastKnownGood = {
+const NO_LAST_KNOWN_GOOD: LastKnownGood = {
   load: () => undefined,
   save: () => Promise.resolve(),
 };

@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import type { Dispatcher } from "undici";
-import type { ConnectionNews } from "../../client/connection-loop.ts";
+import type { ConnectionChange } from "../../client/connection-loop.ts";
 import type { DrainDependencies } from "../../client/drain-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
@@ -15,7 +15,7 @@ import { Picker, type PickOptions } from "./picker.ts";
 import { whenReady } from "./ready.ts";
 import type { Registration } from "./registration.ts";
 import { Registrations } from "./registrations.ts";
-import { type ServingDependencies, serve } from "./served-instance.ts";
+import { openInstanceInboundPorts, type ServingDependencies } from "./served-instance.ts";
 import type { ServedPorts } from "./served-ports.ts";
 
 /** How long `close` waits for drains, and then again for requests in flight. */
@@ -80,7 +80,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   readonly #registrations: Registrations;
   readonly #http: HttpClients<Fetch>;
   readonly #closeGrpc: () => void;
-  #news: ((news: ConnectionNews) => void) | undefined;
+  #news: ((news: ConnectionChange) => void) | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(config: MeshConfig, id: string, deps: MeshDependencies<Fetch>) {
@@ -110,7 +110,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
 
   /** Resolves when the endpoints of every service in `subscribe` are known. */
   async open(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const follow = (listener: (news: ConnectionNews) => void) => {
+    const follow = (listener: (news: ConnectionChange) => void) => {
       this.#news = listener;
     };
     const ready = whenReady({
@@ -161,7 +161,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     if (this.#registrations.instances().length === 0) this.#deps.servedPorts.reset();
     const isDirect =
       (local.inbound ?? local.sourceAddress) === undefined && this.#deps.identity === undefined;
-    const served = () => serve(local, this.#config, this.#plane, this.#deps);
+    const served = () => openInstanceInboundPorts(local, this.#config, this.#plane, this.#deps);
     return this.#registrations.add(local, signal, isDirect ? undefined : served);
   }
 
@@ -230,7 +230,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     );
   }
 
-  #connectionChanged(news: ConnectionNews): void {
+  #connectionChanged(news: ConnectionChange): void {
     this.#news?.(news);
     const { isConnected, address, replicaId, problem } = news;
     if (isConnected) this.emit("connected", { address, replicaId });

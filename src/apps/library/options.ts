@@ -13,10 +13,10 @@ import type { Locality } from "../../core/model/instance.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { InboundInstance } from "../../data-plane/inbound-address.ts";
 import {
-  advertised,
   behindInbound,
   inboundInstanceSchema,
   inboundViolations,
+  withAdvertisedAddress,
 } from "../../data-plane/inbound-settings.ts";
 import { localInstances } from "../../data-plane/local-instances.ts";
 import { type DataPlaneConfig, watchPlan } from "../../data-plane/settings.ts";
@@ -115,7 +115,7 @@ export function localInstanceFrom(
   const probe = settings.probe ?? NO_PROBE;
   const entry = { ...settings, id, probe };
   const { namespace, locality } = surroundings;
-  const { instances, ...of } = localInstances([advertised(entry)], namespace, locality);
+  const { instances, ...of } = localInstances([withAdvertisedAddress(entry)], namespace, locality);
   const violations = [...inboundViolations([entry]), ...of.violations];
   if (violations.length > 0) {
     const own = violations.map(({ path, description }) => ({ path: path.slice(2), description }));

@@ -4,7 +4,11 @@ import { serviceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
 import { NO_INSTANCE } from "../../core/model/request-outcome.ts";
 import { RequestRouting } from "../../data-plane/request/request-routing.ts";
-import { type OwnRequest, ownRouter, type Router } from "../../data-plane/request/router.ts";
+import {
+  createInProcessRouter,
+  type OwnRequest,
+  type Router,
+} from "../../data-plane/request/router.ts";
 import { RoutedEntries } from "../../data-plane/upstream/routed-entries.ts";
 import type { ServiceTable } from "../../data-plane/upstream/service-table.ts";
 import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
@@ -51,7 +55,7 @@ export class Picker {
     identity: string,
     caller: () => string,
   ) {
-    this.#router = ownRouter({ table, random, caller }, identity);
+    this.#router = createInProcessRouter({ table, random, caller }, identity);
     this.#table = table;
     this.#clock = clock;
     this.#random = random;
@@ -74,7 +78,7 @@ export class Picker {
     const routing = this.#route(called, options, nowMs);
     let service = routing === undefined ? called : routing.service;
     if (service === undefined) return undefined;
-    if (loads.length > 0) service = routing?.again(service, loads, nowMs) ?? service;
+    if (loads.length > 0) service = routing?.rerouteForRetry(service, loads, nowMs) ?? service;
     const choice = service.choiceOf(routing?.decision.backend.subset);
     const load = service.pick(nowMs, this.#random, affinity, loads, choice);
     const target = load && service.targetOf(load.endpoint, "http", routing?.decision.port);

@@ -1,4 +1,4 @@
-import type { ConnectionNews } from "../../client/connection-loop.ts";
+import type { ConnectionChange } from "../../client/connection-loop.ts";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import type { DataPlane } from "../../data-plane/data-plane.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -10,7 +10,7 @@ export interface ReadyOptions {
   readonly config: MeshConfig;
   readonly clock: Clock;
   /** Registers a listener for changes of the connection. */
-  readonly follow: (listener: (news: ConnectionNews) => void) => void;
+  readonly follow: (listener: (news: ConnectionChange) => void) => void;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -76,7 +76,7 @@ function missing({ table }: DataPlane, { subscribe }: MeshConfig): string {
     .join(", ");
 }
 
-function refused({ address, problem, reason }: ConnectionNews): MeshError {
+function refused({ address, problem, reason }: ConnectionChange): MeshError {
   const advice = "check the token, the certificate and the options of Mesh.connect()";
   const code = CODES[reason] ?? "INVALID_ARGUMENT";
   return new MeshError(

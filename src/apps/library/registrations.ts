@@ -108,7 +108,7 @@ export class Registrations {
     });
     this.#plane.add(registration.local, (located) => {
       registration.local = located;
-      this.#served.get(key)?.ports.located(located);
+      this.#served.get(key)?.ports.setProgramHost(located);
     });
     return promise;
   }

@@ -22,7 +22,7 @@ export interface ServedInstance {
  * Opens an instance's inbound ports, if its options or the mesh's identity require them.
  * @throws MeshError
  */
-export async function serve(
+export async function openInstanceInboundPorts(
   given: InboundInstance,
   { controlPlane, timeouts }: DataPlaneConfig,
   plane: DataPlane,
@@ -35,5 +35,5 @@ export async function serve(
   const options = { clock, log, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
   const ports = new InboundPorts(placed, { ...options, limitsOf: plane.limitsOf }, plane.security);
   const { addresses, stop } = await openListeners(ports.listeners);
-  return { local: ports.registered(addresses), ports, stop };
+  return { local: ports.instanceToRegister(addresses), ports, stop };
 }

@@ -1,6 +1,6 @@
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { EntryFormat } from "./core/stored-instance.ts";
-import type { Direction } from "./service-mirror.ts";
+import type { MirrorDirection } from "./service-mirror.ts";
 
 /** A Weir service, and the folder of the external registry that it is mirrored with. */
 export interface MirroredPair {
@@ -26,7 +26,7 @@ export interface MirrorTask {
   readonly servers: readonly string[];
   readonly pairs: readonly MirroredPair[];
   readonly format: EntryFormat;
-  readonly direction: Direction;
+  readonly direction: MirrorDirection;
   /** If set, the mirror only removes the entries and instances that mirrors created. */
   readonly isRemoval: boolean;
   /** The name that identifies the external registry in Weir. */

@@ -7,7 +7,7 @@ import type { MigrationConfig, MirrorTask } from "./config.ts";
 import { consulNameOf } from "./core/consul-format.ts";
 import { ENTRY_FORMATS } from "./core/entry-formats.ts";
 import { eurekaNameOf } from "./core/eureka-format.ts";
-import { planOf, progressText, type ServicePlan } from "./core/service-move.ts";
+import { planServiceMigration, progressText, type ServicePlan } from "./core/service-move.ts";
 import { pairServices, type ServicePair } from "./core/service-pairs.ts";
 import type { ServiceRegistry, StoreFolder } from "./ports/entry-store.ts";
 import { Mirror, type MirrorDependencies, mirroredServices } from "./start.ts";
@@ -126,7 +126,7 @@ export async function planMigration(
 ): Promise<MigrationPlan> {
   const api = withFailover(config.servers.map(openApi));
   try {
-    const isWeirKnown = await api.admin.getStatus({}).then(() => true, isAway);
+    const isWeirKnown = await api.admin.getStatus({}).then(() => true, falseIfUnreachable);
     const { pairs, left } = await pairsNow(config, { store }, isWeirKnown ? api : undefined);
     const mirrored = mirroredServices(taskOf(config, pairs));
     const entries = await listOnce(store, mirrored);
@@ -134,7 +134,7 @@ export async function planMigration(
     for (const one of mirrored) {
       const { namespace, service } = one;
       const own = isWeirKnown ? await instancesOf(api, namespace, service) : [];
-      services.push(planOf(one, own, entries.get(one) ?? new Map()));
+      services.push(planServiceMigration(one, own, entries.get(one) ?? new Map()));
     }
     return { services, left, isWeirKnown };
   } finally {
@@ -209,7 +209,7 @@ function listOnce<Folder extends StoreFolder>(store: ServiceRegistry, folders: r
  * Returns false for an UNREACHABLE error.
  * @throws any other error, such as a rejected token
  */
-function isAway(error: unknown): false {
+function falseIfUnreachable(error: unknown): false {
   if (error instanceof MeshError && error.code === "UNREACHABLE") return false;
   throw error;
 }

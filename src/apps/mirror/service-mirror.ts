@@ -1,6 +1,11 @@
-import { leaseOf, registerCopy, renewCopies, unlessGone } from "../../client/copied-instances.ts";
+import {
+  leaseOf,
+  registerImportedInstance,
+  renewImportedLeases,
+  rethrowUnlessNotFound,
+} from "../../client/copied-instances.ts";
 import { OneWayCopy } from "../../client/one-way-copy.ts";
-import { OneWayMirror, type Wanted } from "../../core/mirroring/one-way.ts";
+import { type DesiredEntries, OneWayMirror } from "../../core/mirroring/one-way.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { Instance } from "../../core/model/instance.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
@@ -10,19 +15,19 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import type { Log } from "../../ports/log.ts";
 import {
-  contentOf,
   endpointsFromStore,
   entriesForStore,
   entriesFromWeir,
   instancesForWeir,
   type MirroredService,
+  mirroredContentKey,
   type StoredEntries,
 } from "./core/mirrored-service.ts";
-import { moveOf, type ServiceMove } from "./core/service-move.ts";
+import { type ServiceMigrationProgress, serviceMigrationProgress } from "./core/service-move.ts";
 import type { StoreSession } from "./ports/entry-store.ts";
 
 /** `to` copies Weir's instances to the external registry, `from` imports into Weir, and `both` does both. */
-export type Direction = "to" | "from" | "both";
+export type MirrorDirection = "to" | "from" | "both";
 
 /** The connections to both registries. Each method returns `undefined` while its registry is unreachable. */
 export interface Registries {
@@ -32,7 +37,7 @@ export interface Registries {
 
 export interface ServiceMirrorOptions {
   readonly mirrored: MirroredService;
-  readonly direction: Direction;
+  readonly direction: MirrorDirection;
   /** If set, the mirror only removes the entries and instances that mirrors created. */
   readonly isRemoval: boolean;
   readonly registries: Registries;
@@ -51,7 +56,7 @@ export class ServiceMirror {
   /** Whether the cached entries come from the current session. */
   #isCurrent = false;
   #instances: ReadonlyMap<string, Instance> = new Map();
-  #values: Wanted = new Map();
+  #values: DesiredEntries = new Map();
 
   constructor(options: ServiceMirrorOptions) {
     const { mirrored, isRemoval, clock, log } = options;
@@ -121,9 +126,9 @@ export class ServiceMirror {
   }
 
   /** The service's migration progress; `undefined` until both registries have listed the service. */
-  get move(): ServiceMove | undefined {
+  get move(): ServiceMigrationProgress | undefined {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
-    return endpoints && entries && moveOf(this.mirrored, endpoints, entries);
+    return endpoints && entries && serviceMigrationProgress(this.mirrored, endpoints, entries);
   }
 
   /** Performs the writes that are due in each configured direction. */
@@ -145,7 +150,7 @@ export class ServiceMirror {
     const names = new Map(endpoints.map(([name, endpoint]) => [this.#leaseOf(endpoint), name]));
     const restore = (lease: LeaseName) => this.#register(names.get(lease) ?? "");
     // A failure needs no retry, because a lease lasts for five renewal intervals.
-    await renewCopies(weir, [...names.keys()], restore, this.#options.log);
+    await renewImportedLeases(weir, [...names.keys()], restore, this.#options.log);
   }
 
   #compare(isGapless: boolean): void {
@@ -181,13 +186,15 @@ export class ServiceMirror {
   async #register(name: string): Promise<void> {
     const instance = this.#instances.get(name);
     if (instance === undefined) return;
-    await registerCopy(this.#weir, instance);
+    await registerImportedInstance(this.#weir, instance);
   }
 
   async #deregister(name: string): Promise<void> {
     const endpoint = this.#mirroredEndpoints().get(name);
     if (endpoint === undefined) return;
-    await this.#weir.registry.deregister({ lease: this.#leaseOf(endpoint) }).catch(unlessGone);
+    await this.#weir.registry
+      .deregister({ lease: this.#leaseOf(endpoint) })
+      .catch(rethrowUnlessNotFound);
   }
 
   #leaseOf(endpoint: Endpoint): LeaseName {
@@ -195,8 +202,8 @@ export class ServiceMirror {
   }
 }
 
-function contents(instances: ReadonlyMap<string, Parameters<typeof contentOf>[0]>) {
-  return new Map([...instances].map(([name, instance]) => [name, contentOf(instance)]));
+function contents(instances: ReadonlyMap<string, Parameters<typeof mirroredContentKey>[0]>) {
+  return new Map([...instances].map(([name, instance]) => [name, mirroredContentKey(instance)]));
 }
 
 function reached<Registry>(registry: Registry | undefined, name: string): Registry {

@@ -7,8 +7,8 @@ import type { ClientDependencies } from "../../ports/client-dependencies.ts";
 import { pause } from "../../timing/pause.ts";
 import { repeat } from "../../timing/repeat.ts";
 import type { MirrorTask } from "./config.ts";
-import { type MirroredService, markOf } from "./core/mirrored-service.ts";
-import type { ServiceMove } from "./core/service-move.ts";
+import { type MirroredService, mirrorEntryPrefix } from "./core/mirrored-service.ts";
+import type { ServiceMigrationProgress } from "./core/service-move.ts";
 import type { EntryStore } from "./ports/entry-store.ts";
 import { ServiceMirror } from "./service-mirror.ts";
 import { StoreLink } from "./store-link.ts";
@@ -85,7 +85,7 @@ export class Mirror {
   }
 
   /** The migration progress of each service; `undefined` until both registries have listed all services. */
-  moves(): readonly ServiceMove[] | undefined {
+  moves(): readonly ServiceMigrationProgress[] | undefined {
     const moves = this.#services.map(({ move }) => move).filter((move) => move !== undefined);
     return moves.length === this.#services.length ? moves : undefined;
   }
@@ -114,7 +114,7 @@ export class Mirror {
 /** Returns the task's services, each with the name prefix of its entries in the external registry. */
 export function mirroredServices({ pairs, registry, mesh, format }: MirrorTask): MirroredService[] {
   return pairs.map((pair) => {
-    const mark = markOf(mesh, pair.namespace, pair.service, format.prefix);
+    const mark = mirrorEntryPrefix(mesh, pair.namespace, pair.service, format.prefix);
     return { ...pair, registry, mark, format };
   });
 }

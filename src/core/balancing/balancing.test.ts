@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { isBalancing, MAX_BALANCING_CHARACTERS, policyOf, readBalancing } from "./balancing.ts";
+import {
+  isValidBalancing,
+  MAX_BALANCING_CHARACTERS,
+  policyOf,
+  readBalancing,
+} from "./balancing.ts";
 
 test.each([
   ["adaptive", { policy: "adaptive" }],
@@ -45,12 +50,12 @@ test.each([
 ])("readBalancing rejects %j", (text, parameter, description) => {
   const fault = { parameter, description: expect.stringContaining(description) };
   expect(readBalancing(text)).toEqual(fault);
-  expect(isBalancing(text)).toBe(false);
+  expect(isValidBalancing(text)).toBe(false);
 });
 
 test("the longest valid balancing string fits within MAX_BALANCING_CHARACTERS", () => {
   const name = "a".repeat(64);
   const text = `source_hash?hashOn=header:${name}&session=cookie:${name}&sessionDrain=86400s`;
-  expect(isBalancing(text)).toBe(true);
+  expect(isValidBalancing(text)).toBe(true);
   expect(text.length).toBeLessThanOrEqual(MAX_BALANCING_CHARACTERS);
 });

@@ -97,7 +97,7 @@ function uselessParameter(balancing: Balancing): BalancingFault | undefined {
 }
 
 /** Whether the text is a balancing string that this version supports. */
-export function isBalancing(text: string): boolean {
+export function isValidBalancing(text: string): boolean {
   return "policy" in readBalancing(text);
 }
 

@@ -171,9 +171,12 @@ test.each<{ shapes: Shape[]; ejected?: string; picked: string; because: string }
     because: "drains and weight 0 are decisions, not failures",
   },
   { shapes: [MASTER, LOST, LOST, LOST], picked: "a", because: "there are no backups" },
-])("divides requests between priority levels as $picked: $because", ({ shapes, ejected, picked }) => {
-  expect(candidatesOf(shapes, ejected)).toBe(picked);
-});
+])(
+  "divides requests between priority levels as $picked: $because",
+  ({ shapes, ejected, picked }) => {
+    expect(candidatesOf(shapes, ejected)).toBe(picked);
+  },
+);
 
 test("levels are empty only if all endpoints are unhealthy, are sorted by priority, and their shares sum to 1", () => {
   const endpoint = fc

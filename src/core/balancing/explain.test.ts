@@ -2,7 +2,12 @@ import { describe, expect, test } from "vitest";
 import { endpointNamed, equalLoads, loadsWeighing } from "../../../test/support/proxy/loads.ts";
 import { hash32 } from "../model/hash.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
-import { type ExplainedEndpoint, type Explanation, explain, type Situation } from "./explain.ts";
+import {
+  type BalancingSituation,
+  type ExplainedEndpoint,
+  type Explanation,
+  explain,
+} from "./explain.ts";
 import { explainNewAgent } from "./explain-new-agent.ts";
 import { POLICY_NAMES, type PolicyName } from "./policy.ts";
 import type { Reason } from "./reason.ts";
@@ -12,7 +17,7 @@ const NOW = 100_000;
 
 function explained(
   loads: readonly EndpointLoad[],
-  { key, ...more }: Partial<Situation> & { readonly key?: string } = {},
+  { key, ...more }: Partial<BalancingSituation> & { readonly key?: string } = {},
 ): Explanation {
   const situation = { policy: "random", objection: () => undefined, nowMs: NOW, ...more } as const;
   return explain({ ...situation, loads }, key);
@@ -147,11 +152,14 @@ test.each([
   { policy: "adaptive", scores: { likelySpeed: 0.1 }, by: "slow" },
   { policy: "least_request", scores: { likelySpeed: 0.1 }, by: undefined },
   { policy: "round_robin", scores: { reliability: 0.1 }, by: undefined },
-] as const)("$policy reports the reason $by for a candidate with $scores", ({ policy, scores, by }) => {
-  const loads = equalLoads(2).map((load, i) => (i === 0 ? Object.assign(load, scores) : load));
-  const { endpoints } = explained(loads, { policy });
-  expect(endpoints.map(({ reason }) => reason?.by)).toEqual([by, undefined]);
-});
+] as const)(
+  "$policy reports the reason $by for a candidate with $scores",
+  ({ policy, scores, by }) => {
+    const loads = equalLoads(2).map((load, i) => (i === 0 ? Object.assign(load, scores) : load));
+    const { endpoints } = explained(loads, { policy });
+    expect(endpoints.map(({ reason }) => reason?.by)).toEqual([by, undefined]);
+  },
+);
 
 test("adaptive uses the reports for each pick while they are fresh", () => {
   const share = (ageMs: number, loads = equalLoads(20)) => {
@@ -203,9 +211,12 @@ describe("an agent with default settings", () => {
     { wanted: "", policy: "adaptive" },
     { wanted: "of-the-future", policy: "adaptive" },
     { wanted: "round_robin?session=cookie:home", policy: "round_robin" },
-  ])("a new agent uses $policy when the service specifies $wanted, and excludes unix sockets", ({ wanted, policy }) => {
-    const found = explainNewAgent(endpoints, wanted, undefined);
-    expect(found.balancing.policy).toBe(policy);
-    expect(linesOf(found)).toEqual(["a 1.0 -", "b 0.0 unix-socket"]);
-  });
+  ])(
+    "a new agent uses $policy when the service specifies $wanted, and excludes unix sockets",
+    ({ wanted, policy }) => {
+      const found = explainNewAgent(endpoints, wanted, undefined);
+      expect(found.balancing.policy).toBe(policy);
+      expect(linesOf(found)).toEqual(["a 1.0 -", "b 0.0 unix-socket"]);
+    },
+  );
 });

@@ -3,14 +3,14 @@ import { hash32 } from "../model/hash.ts";
 import { invalidArgument } from "../model/violations.ts";
 import { type Level, selectLevels } from "./candidates.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
-import { type PickedBy, type PickShares, pickShares } from "./pick-shares.ts";
+import { type PickShares, type PickSimulationInput, pickShares } from "./pick-shares.ts";
 import type { PolicyName } from "./policy.ts";
 import { PolicyByLevel } from "./policy-by-level.ts";
 import { type Reason, whyAvoided, whyLastResort, whyNoCandidate } from "./reason.ts";
 import { type Subset, withSubsets } from "./subset.ts";
 
 /** The balancing state that determines where the next request to a service goes. */
-export interface Situation extends PickedBy {
+export interface BalancingSituation extends PickSimulationInput {
   /** The endpoints that the agent uses. Default: all. */
   readonly subset?: Subset | undefined;
   readonly loads: Iterable<EndpointLoad>;
@@ -43,7 +43,7 @@ function isForbidding(objection: Reason | undefined): boolean {
  * @param key the value that the policy hashes, such as the client's address; `undefined` for any client.
  * @throws MeshError INVALID_ARGUMENT if a key is given and the policy does not hash.
  */
-export function explain(situation: Situation, key: string | undefined): Explanation {
+export function explain(situation: BalancingSituation, key: string | undefined): Explanation {
   const { policy, objection, nowMs, subset } = situation;
   if (key !== undefined && policy !== "source_hash") throw uselessKey(policy);
   const loads = Array.from(situation.loads, (load) => copyOf(load, nowMs)).sort(byId);

@@ -22,7 +22,7 @@ const NEXT_TURN = 0x9e3779b9;
 const MAX_PASSED = 64;
 
 /** The endpoint with the lowest score so far. */
-export class Best {
+export class BestScoredEndpoint {
   load: EndpointLoad | undefined;
   /** The lowest score. Stored in an array, because V8 would allocate a number that a method returns. */
   readonly score = new Float64Array(1);
@@ -77,7 +77,7 @@ export class HashRing {
   }
 
   /** Replaces `best` by an endpoint with a lower score, if there is one that is not full. */
-  search(key: number, best: Best, bound: BoundedLoad | undefined): void {
+  search(key: number, best: BestScoredEndpoint, bound: BoundedLoad | undefined): void {
     const start = mix32(key ^ PLACE_SEED) >>> 1;
     let turnKey = key | 0;
     let turns = 0;

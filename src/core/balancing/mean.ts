@@ -32,7 +32,7 @@ export class LogTimeMean extends Mean {
 }
 
 /** Returns the signed amount by which a difference exceeds the tolerance, or 0 if it is within the tolerance. */
-export function beyond(difference: number, tolerance: number): number {
+export function excessOverTolerance(difference: number, tolerance: number): number {
   if (Math.abs(difference) <= tolerance) return 0;
   return difference > 0 ? difference - tolerance : difference + tolerance;
 }

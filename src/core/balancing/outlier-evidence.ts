@@ -23,7 +23,7 @@ const FAILING_FOR_MS = 4_000;
 const FORGETTING_MS = 30_000;
 
 /** The mean failure rates of the endpoints that could take over a failing endpoint's requests. */
-export interface Alternatives {
+export interface AlternativeFailureRates {
   readonly measuredRate: number;
   /** Also accounts for current failure streaks, which the measured average reflects only later. */
   readonly expectedRate: number;
@@ -38,7 +38,7 @@ export function alternativesAmong(
   usable: Iterable<EndpointLoad>,
   nowMs: number,
   except?: EndpointLoad,
-): Alternatives | undefined {
+): AlternativeFailureRates | undefined {
   let [measured, expected, count] = [0, 0, 0];
   for (const load of usable) {
     const { failuresInARow: row, failedAtMs, successRate } = load;
@@ -63,7 +63,7 @@ export function alternativesAmong(
  */
 export function failsUnusually(
   load: EndpointLoad,
-  { expectedRate }: Alternatives,
+  { expectedRate }: AlternativeFailureRates,
   isDrastic: boolean,
 ): boolean {
   const chance = expectedRate ** Math.min(load.failuresInARow, MAX_COUNTED_ROW);
@@ -71,6 +71,9 @@ export function failsUnusually(
 }
 
 /** Whether the ejections are harmful or useless. @param former the alternatives at the time of the first ejection */
-export function isEjectionHarmful(former: Alternatives, now: Alternatives | undefined): boolean {
+export function isEjectionHarmful(
+  former: AlternativeFailureRates,
+  now: AlternativeFailureRates | undefined,
+): boolean {
   return now === undefined || now.measuredRate > former.expectedRate + HARMFUL_RISE;
 }

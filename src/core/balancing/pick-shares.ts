@@ -19,7 +19,7 @@ const WARM_UP = 250;
 /** An arbitrary fixed seed, so that the same state gives the same result. */
 const SEED = 1;
 
-export interface PickedBy {
+export interface PickSimulationInput {
   readonly policy: PolicyName;
   readonly nowMs: number;
   /** The agent's locality. Default: unknown. */
@@ -38,7 +38,7 @@ export interface PickShares {
  * policies get random keys.
  */
 export function pickShares(
-  { policy: name, locality, nowMs }: PickedBy,
+  { policy: name, locality, nowMs }: PickSimulationInput,
   levels: readonly Level[],
 ): PickShares {
   const candidates = levels.flatMap(({ loads }) => loads);

@@ -32,15 +32,18 @@ function countsOf(picker: Picker, requests: number): Map<string, number> {
   return counts;
 }
 
-test.each(POLICY_NAMES)("%s: each level gets its share, divided evenly among its endpoints", (name) => {
-  const loads = newLoads();
-  lose(loads, "cd");
-  const counts = countsOf(new PolicyByLevel(name).update(selectLevels(loads)), 10_000);
-  expect([...counts.keys()].sort().join("")).toBe("abefgh");
-  // 60 % for two masters, 40 % for four backups. The tolerance is five standard deviations (each at most 46).
-  for (const id of "ab") expect(Math.abs((counts.get(id) ?? 0) - 3_000)).toBeLessThan(230);
-  for (const id of "efgh") expect(Math.abs((counts.get(id) ?? 0) - 1_000)).toBeLessThan(150);
-});
+test.each(POLICY_NAMES)(
+  "%s: each level gets its share, divided evenly among its endpoints",
+  (name) => {
+    const loads = newLoads();
+    lose(loads, "cd");
+    const counts = countsOf(new PolicyByLevel(name).update(selectLevels(loads)), 10_000);
+    expect([...counts.keys()].sort().join("")).toBe("abefgh");
+    // 60 % for two masters, 40 % for four backups. The tolerance is five standard deviations (each at most 46).
+    for (const id of "ab") expect(Math.abs((counts.get(id) ?? 0) - 3_000)).toBeLessThan(230);
+    for (const id of "efgh") expect(Math.abs((counts.get(id) ?? 0) - 1_000)).toBeLessThan(150);
+  },
+);
 
 test("with source_hash, clients keep their endpoint while others fail over, and all return after recovery", () => {
   const loads = newLoads();
@@ -63,15 +66,18 @@ test("with source_hash, clients keep their endpoint while others fail over, and 
 test.each([
   { lost: "a", late: "a" },
   { lost: "abc", late: "c" },
-])("a late load report from the unhealthy endpoint $late does not cause it to be picked", ({ lost, late }) => {
-  const loads = newLoads();
-  const policy = new PolicyByLevel("adaptive");
-  policy.update(selectLevels(loads));
-  lose(loads, lost);
-  const picker = policy.update(selectLevels(loads));
-  for (const load of loads) {
-    const inFlight = load.endpoint.id === late ? 0 : 5;
-    policy.reported(load, { inFlight, idleMs: 10, errorRate: 0 }, 0);
-  }
-  expect([...countsOf(picker, 100).keys()]).not.toContain(late);
-});
+])(
+  "a late load report from the unhealthy endpoint $late does not cause it to be picked",
+  ({ lost, late }) => {
+    const loads = newLoads();
+    const policy = new PolicyByLevel("adaptive");
+    policy.update(selectLevels(loads));
+    lose(loads, lost);
+    const picker = policy.update(selectLevels(loads));
+    for (const load of loads) {
+      const inFlight = load.endpoint.id === late ? 0 : 5;
+      policy.reported(load, { inFlight, idleMs: 10, errorRate: 0 }, 0);
+    }
+    expect([...countsOf(picker, 100).keys()]).not.toContain(late);
+  },
+);

@@ -1,7 +1,7 @@
 import type { Random } from "../model/random.ts";
 import { BoundedLoad, type BoundedLoadOptions } from "./bounded-load.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { Best, HashRing } from "./hash-ring.ts";
+import { BestScoredEndpoint, HashRing } from "./hash-ring.ts";
 import type { Policy } from "./policy.ts";
 import { weightOf, withoutZeroWeights } from "./weights.ts";
 
@@ -14,7 +14,7 @@ export class Rendezvous implements Policy {
   readonly #bound: BoundedLoad | undefined;
   /** One ring per group of endpoints whose weights differ by less than a factor of two. */
   #rings: readonly HashRing[] = [];
-  readonly #best = new Best();
+  readonly #best = new BestScoredEndpoint();
 
   /** @param bound the load limit; default: no limit */
   constructor(bound?: BoundedLoadOptions) {

@@ -1,7 +1,7 @@
 import type { Random } from "../model/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
-import { beyond, Mean } from "./mean.ts";
+import { excessOverTolerance, Mean } from "./mean.ts";
 import { claimsOwedTurns, passTurn } from "./owed-turns.ts";
 import { isOfSimilarWeight, weightOf, withoutZeroWeights } from "./weights.ts";
 
@@ -79,7 +79,7 @@ export class ReportPool {
     if (report.idleMs > 0) {
       const usualMs = this.#usualIdleMs.value || report.idleMs;
       slowness = Math.exp(
-        SLOWNESS_POWER * beyond(Math.log(report.idleMs / usualMs), TIME_TOLERANCE),
+        SLOWNESS_POWER * excessOverTolerance(Math.log(report.idleMs / usualMs), TIME_TOLERANCE),
       );
       this.#usualIdleMs.add(Math.min(report.idleMs, 2 * usualMs), REPORTS);
     }

@@ -45,13 +45,16 @@ test("a slow first response costs at most three quarters of the weight, and bare
   expect(second.speed).toBeLessThan(2);
 });
 
-test.each(["failure", "client_error"] as const)("a fast %s does not raise the endpoint's speed score", (outcome) => {
-  const { first, second, rounds } = aPair();
-  rounds(50, () => USUAL);
-  rounds(30, () => [outcome, 1]);
-  expect(first).toMatchObject({ speed: 1, isFailing: true });
-  expect(first.reliability / second.reliability).toBeLessThan(0.1);
-});
+test.each(["failure", "client_error"] as const)(
+  "a fast %s does not raise the endpoint's speed score",
+  (outcome) => {
+    const { first, second, rounds } = aPair();
+    rounds(50, () => USUAL);
+    rounds(30, () => [outcome, 1]);
+    expect(first).toMatchObject({ speed: 1, isFailing: true });
+    expect(first.reliability / second.reliability).toBeLessThan(0.1);
+  },
+);
 
 test("an endpoint that takes five times as long loses most of its weight", () => {
   const { first, second, rounds } = aPair();

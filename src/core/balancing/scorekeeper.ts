@@ -1,6 +1,6 @@
 import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { type EndpointLoad, LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
-import { beyond, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
+import { excessOverTolerance, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
 import { weightOf } from "./weights.ts";
 
 /** The window of an endpoint's scores, in turns of that endpoint. */
@@ -135,8 +135,14 @@ export class Scorekeeper {
     if (logTimes.count > 0 && this.#usualLogTime.count > 0) {
       const slower = logTimes.value - this.#usualLogTime.value;
       const error = Math.sqrt(this.#variance.value / logTimes.count);
-      load.likelySpeed = speedOf(beyond(slower, TIME_TOLERANCE + LIKELY * error), logTimes.count);
-      load.speed = speedOf(beyond(slower, 2 * TIME_TOLERANCE + CERTAIN * error), logTimes.count);
+      load.likelySpeed = speedOf(
+        excessOverTolerance(slower, TIME_TOLERANCE + LIKELY * error),
+        logTimes.count,
+      );
+      load.speed = speedOf(
+        excessOverTolerance(slower, 2 * TIME_TOLERANCE + CERTAIN * error),
+        logTimes.count,
+      );
     }
     if (errors.count === 0) return;
     const usual = this.#usualErrors.value;
@@ -149,7 +155,7 @@ export class Scorekeeper {
     const error = Math.sqrt((usual * (1 - usual)) / errors.count);
     // Always tolerate a single error, however rare errors are.
     const one = 1 / errors.count;
-    const more = beyond(excess, ERROR_TOLERANCE + Math.max(one, CERTAIN * error));
+    const more = excessOverTolerance(excess, ERROR_TOLERANCE + Math.max(one, CERTAIN * error));
     load.reliability = more === 0 ? 1 : (1 - more / (1 - usual + MIN_SUCCESSES)) ** 3;
     const isUnusual = excess > 0 || errors.value === 1;
     load.isFailing =

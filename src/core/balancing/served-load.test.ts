@@ -71,20 +71,17 @@ test.each([
   },
 );
 
-test.each([0, 30])(
-  "one long download, as response %i, barely changes idleMs",
-  (at) => {
-    const served = new ServedLoad(0);
-    let nowMs = 0;
-    for (let i = 0; i < at + FEW_SAMPLES; i++) {
-      const request = served.begin(nowMs);
-      nowMs += i === at ? 30_000 : 20;
-      served.end(request, "success", nowMs);
-    }
-    expect(served.report(nowMs).idleMs).toBeGreaterThan(20);
-    expect(served.report(nowMs).idleMs).toBeLessThan(26);
-  },
-);
+test.each([0, 30])("one long download, as response %i, barely changes idleMs", (at) => {
+  const served = new ServedLoad(0);
+  let nowMs = 0;
+  for (let i = 0; i < at + FEW_SAMPLES; i++) {
+    const request = served.begin(nowMs);
+    nowMs += i === at ? 30_000 : 20;
+    served.end(request, "success", nowMs);
+  }
+  expect(served.report(nowMs).idleMs).toBeGreaterThan(20);
+  expect(served.report(nowMs).idleMs).toBeLessThan(26);
+});
 
 test("client errors raise the error rate but do not affect idleMs", () => {
   const served = new ServedLoad(0);

@@ -14,16 +14,16 @@ export type CloseOccasion = (typeof CLOSE_OCCASIONS)[number];
 export const FAILBACK = "the instance is a backup, and its master is back";
 
 /** The endpoints of a service as one agent sees them. */
-export interface ServedBy {
+export interface ServiceCandidatesView {
   /** The endpoints that new requests may go to, the lowest priority number first. */
   readonly candidates: readonly EndpointLoad[];
   loadOf(id: string): EndpointLoad | undefined;
 }
 
 /** @returns why the connections to an endpoint (even an unlisted one) should be closed now; `""` to keep them. */
-export function whyUnwanted(
+export function reasonToCloseConnections(
   load: EndpointLoad,
-  service: ServedBy,
+  service: ServiceCandidatesView,
   occasions: readonly CloseOccasion[],
 ): string {
   const listed = service.loadOf(load.endpoint.id);

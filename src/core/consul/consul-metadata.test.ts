@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { tagsIn, tagsToMetadata } from "./consul-metadata.ts";
+import { tagsFromMetadata, tagsToMetadata } from "./consul-metadata.ts";
 
 const LONG = "l".repeat(300);
 
@@ -18,9 +18,9 @@ test.each([
 ])("tags survive conversion to metadata and back: case %#", (tags, values) => {
   const metadata = new Map(tagsToMetadata(tags));
   expect([...metadata.values()]).toEqual(values);
-  expect(tagsIn(metadata)).toEqual(tags);
+  expect(tagsFromMetadata(metadata)).toEqual(tags);
 });
 
 test("tags that a program wrote without escaping are read unchanged", () => {
-  expect(tagsIn(new Map([["consul-tags", "100%,v1"]]))).toEqual(["100%", "v1"]);
+  expect(tagsFromMetadata(new Map([["consul-tags", "100%,v1"]]))).toEqual(["100%", "v1"]);
 });

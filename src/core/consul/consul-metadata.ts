@@ -11,17 +11,17 @@ const PREFIX = "consul-";
 /** The metadata key for comma-separated tags. Tags that do not fit continue in `consul-tags-2` and so on. */
 const TAGS = "consul-tags";
 /** Metadata keys for the name and id as registered in Consul, set if Weir's name or id differs. */
-export const NAME = "consul-name";
-export const ID = "consul-id";
+export const CONSUL_NAME_KEY = "consul-name";
+export const CONSUL_ID_KEY = "consul-id";
 /** The metadata key for the replica that runs the instance's checks. */
-export const AGENT = "consul-agent";
+export const CONSUL_AGENT_KEY = "consul-agent";
 /** The metadata key for the comma-separated check states, set if they add detail to the instance's health. */
-export const CHECKS = "consul-checks";
+export const CONSUL_CHECKS_KEY = "consul-checks";
 
 /** A metadata flag, set if the name or tags do not fit into the metadata and are stored in `native` instead. */
-export const MORE = "consul-more";
+export const CONSUL_OVERFLOW_KEY = "consul-more";
 /** A metadata flag for a service without a port, which the mesh lists with a placeholder. */
-export const NO_PORT = "consul-no-port";
+export const CONSUL_NO_PORT_KEY = "consul-no-port";
 
 /** The prefix of the `native` field of instances that a Consul client registered. */
 export const NATIVE_PREFIX = "consul:";
@@ -42,7 +42,7 @@ export function tagsToMetadata(tags: readonly string[]): [string, string][] {
   return (all.match(PIECE) ?? []).map((piece, index) => [keyOfPiece(index), piece]);
 }
 
-export function tagsIn(metadata: Metadata): string[] {
+export function tagsFromMetadata(metadata: Metadata): string[] {
   let all = "";
   for (let index = 0; metadata.has(keyOfPiece(index)); index++) {
     all += metadata.get(keyOfPiece(index));
@@ -53,24 +53,26 @@ export function tagsIn(metadata: Metadata): string[] {
 type Labelled = Pick<Endpoint, "metadata" | "native">;
 
 /** Returns the name under which a Consul client registered the endpoint; `undefined` for other endpoints. */
-export function nameIn(endpoint: Labelled, service: string): string | undefined {
+export function registeredConsulNameOf(endpoint: Labelled, service: string): string | undefined {
   const { metadata } = endpoint;
   return (
-    overflowOf(endpoint)?.name ?? metadata.get(NAME) ?? (metadata.has(AGENT) ? service : undefined)
+    overflowOf(endpoint)?.name ??
+    metadata.get(CONSUL_NAME_KEY) ??
+    (metadata.has(CONSUL_AGENT_KEY) ? service : undefined)
   );
 }
 
 export function tagsOf(endpoint: Labelled): readonly string[] {
-  return overflowOf(endpoint)?.tags ?? tagsIn(endpoint.metadata);
+  return overflowOf(endpoint)?.tags ?? tagsFromMetadata(endpoint.metadata);
 }
 
 function overflowOf({ metadata, native }: Labelled): { name: string; tags: string[] } | undefined {
-  const isThere = metadata.has(MORE) && native?.startsWith(NATIVE_PREFIX);
+  const isThere = metadata.has(CONSUL_OVERFLOW_KEY) && native?.startsWith(NATIVE_PREFIX);
   return isThere ? JSON.parse(native?.slice(NATIVE_PREFIX.length) ?? "").definition : undefined;
 }
 
 /** Returns Consul's `Meta` for an instance: all metadata except the reserved `consul-` keys. */
-export function metaIn(metadata: Metadata): Record<string, string> {
+export function consulMetaFromMetadata(metadata: Metadata): Record<string, string> {
   return Object.fromEntries([...metadata].filter(([key]) => !isReserved(key)));
 }
 

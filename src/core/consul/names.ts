@@ -27,7 +27,7 @@ export function serviceNameOf(name: string): string {
 }
 
 /** Whether `serviceNameOf` drops letters of the name, which risks a collision: `订单-web` would become `web`. */
-export function losesLetters(name: string): boolean {
+export function hasNonAsciiCharacters(name: string): boolean {
   return /[^ -~]/.test(name);
 }
 

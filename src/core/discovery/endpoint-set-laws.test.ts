@@ -3,15 +3,15 @@ import { expect, test } from "vitest";
 import {
   A,
   B,
-  BASE,
   C,
   delta,
   digestOf,
+  EMPTY_SNAPSHOT,
   EPOCH,
   endpoint,
-  ids,
+  endpointIds,
+  endpointSetOf,
   removal,
-  setWith,
   snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 import type { Endpoint, Removal } from "../model/endpoint.ts";
@@ -51,7 +51,7 @@ class Source {
       else if (change.removal !== undefined) removals.set(change.id, change.removal);
     }
     return {
-      ...BASE,
+      ...EMPTY_SNAPSHOT,
       kind: "delta",
       fromVersion: version,
       version: this.version,
@@ -65,10 +65,10 @@ class Source {
   snapshot(chunkSize: number): EndpointsUpdate[] {
     const all = [...this.now.values()];
     const digest = digestOf(all);
-    if (all.length === 0) return [{ ...BASE, kind: "absent", version: this.version }];
+    if (all.length === 0) return [{ ...EMPTY_SNAPSHOT, kind: "absent", version: this.version }];
     const count = Math.ceil(all.length / chunkSize);
     return Array.from({ length: count }, (_, chunk) => ({
-      ...BASE,
+      ...EMPTY_SNAPSHOT,
       version: this.version,
       chunk,
       isLastChunk: chunk === count - 1,
@@ -131,7 +131,7 @@ test("a settled update always makes the agent's endpoint set equal to the server
 test("unsettled updates remove an endpoint only through an explicit removal", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.subarray(["a", "b", "c", "d"]), fc.boolean())), (rounds) => {
-      const set = setWith(A, B, C);
+      const set = endpointSetOf(A, B, C);
       const expected = new Set(["a", "b", "c"]);
       let version = 1;
       for (const [listed, isSnapshot] of rounds) {
@@ -147,7 +147,7 @@ test("unsettled updates remove an endpoint only through an explicit removal", ()
           set.apply(delta(version - 1, [], { removals, settled: false }), EPOCH);
           if (id !== undefined) expected.delete(id);
         }
-        expect(ids(set)).toEqual([...expected].sort());
+        expect(endpointIds(set)).toEqual([...expected].sort());
       }
     }),
   );

@@ -3,15 +3,15 @@ import {
   A,
   A_DRAINING,
   B,
-  BASE,
   C,
   delta,
   digestOf,
+  EMPTY_SNAPSHOT,
   EPOCH,
   endpoint,
-  ids,
+  endpointIds,
+  endpointSetOf,
   removal,
-  setWith,
   snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { EndpointSet } from "./endpoint-set.ts";
@@ -20,32 +20,32 @@ describe("an unusable endpoint", () => {
   const bad = endpoint("a", { port: 0 });
 
   test("an endpoint keeps its previous content after an unusable update, while digest and version advance", () => {
-    const set = setWith(A, B);
+    const set = endpointSetOf(A, B);
     const result = set.apply(delta(1, [bad, B], { upserts: [bad] }), EPOCH);
     expect(result.rejected).toEqual([{ id: "a", reason: "it has no port from 1 to 65535" }]);
     expect(result.digestMismatch).toBe(false);
-    expect(ids(set)).toEqual(["a", "b"]);
+    expect(endpointIds(set)).toEqual(["a", "b"]);
     expect(set.resumeToken()).toEqual({ epoch: EPOCH, version: 2, digest: digestOf([bad, B]) });
   });
 
   test("a new unusable endpoint is not routed to, and can be removed", () => {
-    const set = setWith(B);
+    const set = endpointSetOf(B);
     set.apply(delta(1, [bad, B], { upserts: [bad] }), EPOCH);
-    expect(ids(set)).toEqual(["b"]);
+    expect(endpointIds(set)).toEqual(["b"]);
     const result = set.apply(delta(2, [B], { removals: [removal("a")] }), EPOCH);
     expect(result.digestMismatch).toBe(false);
     expect(set.resumeToken()?.digest).toEqual(digestOf([B]));
   });
 
   test("an unusable update still drains the endpoint, and the drain is reported", () => {
-    const set = setWith(A);
+    const set = endpointSetOf(A);
     const worse = endpoint("a", { port: 0, state: "draining", revision: 1 });
     const result = set.apply(delta(1, [worse], { upserts: [worse] }), EPOCH);
-    expect(ids(set)).toEqual(["a:draining"]);
+    expect(endpointIds(set)).toEqual(["a:draining"]);
     expect(result.urgent).toBe(true);
     // A server that missed the drain does not undo it.
     set.apply(delta(2, [A], { upserts: [A] }), EPOCH);
-    expect(ids(set)).toEqual(["a:draining"]);
+    expect(endpointIds(set)).toEqual(["a:draining"]);
     expect(result.draining.map(({ id }) => id)).toEqual(["a"]);
   });
 });
@@ -55,12 +55,12 @@ describe("chunked snapshots", () => {
   const second = snapshot([B], { version: 5, chunk: 1, digest: digestOf([A, B]) });
 
   test("a chunked snapshot takes effect only with its last chunk", () => {
-    const set = setWith(C);
+    const set = endpointSetOf(C);
     expect(set.apply(first, EPOCH).outcome).toBe("collected");
-    expect(ids(set)).toEqual(["c"]);
+    expect(endpointIds(set)).toEqual(["c"]);
     expect(set.version).toBe(1);
     expect(set.apply(second, EPOCH)).toMatchObject({ outcome: "applied", digestMismatch: false });
-    expect(ids(set)).toEqual(["a", "b"]);
+    expect(endpointIds(set)).toEqual(["a", "b"]);
   });
 
   test.each([
@@ -68,10 +68,10 @@ describe("chunked snapshots", () => {
     { name: "the beginning is missing", updates: [second] },
     { name: "two versions mix", updates: [first, { ...second, version: 6 }] },
   ])("a chunked snapshot is out-of-step and changes nothing when $name", ({ updates }) => {
-    const set = setWith(C);
+    const set = endpointSetOf(C);
     const outcomes = updates.map((update) => set.apply(update, EPOCH).outcome);
     expect(outcomes.at(-1)).toBe("out-of-step");
-    expect(ids(set)).toEqual(["c"]);
+    expect(endpointIds(set)).toEqual(["c"]);
   });
 });
 
@@ -80,44 +80,44 @@ describe("the version and epoch of an endpoint set", () => {
     { name: "another version", from: 4, epoch: EPOCH },
     { name: "another epoch", from: 1, epoch: EPOCH + 1 },
   ])("a delta based on $name is out-of-step", ({ from, epoch }) => {
-    const set = setWith(A);
+    const set = endpointSetOf(A);
     const result = set.apply(delta(from, [A, B], { upserts: [B] }), epoch);
     expect(result).toMatchObject({ outcome: "out-of-step", changed: false });
-    expect(ids(set)).toEqual(["a"]);
+    expect(endpointIds(set)).toEqual(["a"]);
     expect(set.resumeToken()).toMatchObject({ epoch: EPOCH, version: 1 });
   });
 
   test("a resumed update moves the set to the server's version and epoch", () => {
-    const set = setWith(A);
-    set.apply({ ...BASE, kind: "resumed", version: 40 }, EPOCH + 1);
+    const set = endpointSetOf(A);
+    set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 40 }, EPOCH + 1);
     expect(set.resumeToken()).toMatchObject({ epoch: EPOCH + 1, version: 40 });
     expect(set.apply(delta(40, [A, B], { upserts: [B] }), EPOCH + 1).outcome).toBe("applied");
   });
 
   test("a resumed update lists the draining endpoints again, because the new server expects reports on them", () => {
-    const set = setWith(A_DRAINING, B);
-    const result = set.apply({ ...BASE, kind: "resumed", version: 2 }, EPOCH);
+    const set = endpointSetOf(A_DRAINING, B);
+    const result = set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 2 }, EPOCH);
     expect(result.draining).toEqual([A_DRAINING]);
   });
 });
 
 test("a removal deletes the endpoint with that id, even if the removed process was never seen", () => {
-  const set = setWith(A, B);
+  const set = endpointSetOf(A, B);
   const result = set.apply(
     delta(1, [B], { removals: [removal("a", "deregistered", "a-2")] }),
     EPOCH,
   );
   expect(result).toMatchObject({ changed: true, urgent: true });
-  expect(ids(set)).toEqual(["b"]);
+  expect(endpointIds(set)).toEqual(["b"]);
   expect(set.resumeToken()?.digest).toEqual(digestOf([B]));
 });
 
 test("removing a different process with the same id does not delete a held endpoint", () => {
-  const set = setWith(A, B);
+  const set = endpointSetOf(A, B);
   set.apply(snapshot([B], { version: 5, settled: false }), EPOCH + 1);
   const removals = [removal("a", "deregistered", "a-0")];
   set.apply({ ...delta(5, [B], { removals }), settled: false }, EPOCH + 1);
-  expect(ids(set)).toEqual(["a", "b"]);
+  expect(endpointIds(set)).toEqual(["a", "b"]);
 });
 
 test.each([
@@ -128,13 +128,13 @@ test.each([
   ({ settled, left }) => {
     const former = endpoint("a", { since: 1 });
     const newer = endpoint("a", { process: "a-2", since: 2, weight: 1 });
-    const set = setWith(former);
+    const set = endpointSetOf(former);
     set.apply(delta(1, [newer], { upserts: [newer] }), EPOCH);
     const behind = EPOCH + 1;
     set.apply({ ...snapshot([former], { version: 5 }), settled }, behind);
     expect(set.endpoints()).toEqual([newer]);
     set.apply({ ...delta(5, [], { removals: [removal("a")] }), settled }, behind);
-    expect(ids(set)).toEqual(left);
+    expect(endpointIds(set)).toEqual(left);
     // The lagging server then catches up with the newer process.
     set.apply({ ...delta(6, [newer], { upserts: [newer] }), settled }, behind);
     expect(set.endpoints()).toEqual([newer]);
@@ -142,7 +142,7 @@ test.each([
 );
 
 test("the first chunk of a snapshot requested after digest mismatches reports no mismatch", () => {
-  const set = setWith(A);
+  const set = endpointSetOf(A);
   const wrong = digestOf([C]);
   set.apply(delta(1, [], { digest: wrong }), EPOCH);
   expect(set.apply(delta(2, [], { digest: wrong }), EPOCH).digestMismatch).toBe(true);
@@ -154,7 +154,7 @@ test("the first chunk of a snapshot requested after digest mismatches reports no
 });
 
 test("digestMismatch is set from the second consecutive mismatch until a digest matches", () => {
-  const set = setWith(A);
+  const set = endpointSetOf(A);
   const wrong = digestOf([C]);
   const alarms = [
     set.apply(delta(1, [], { digest: wrong }), EPOCH),
@@ -172,11 +172,11 @@ test("a restored endpoint set resumes only if the token's digest matches", () =>
   const bad = new EndpointSet();
   bad.restore([A, B], { epoch: 3, version: 9, digest: digestOf([A]) });
   expect(bad.resumeToken()).toBeUndefined();
-  expect(ids(bad)).toEqual(["a", "b"]);
+  expect(endpointIds(bad)).toEqual(["a", "b"]);
 });
 
 test("an update without changes returns changed: false and keeps the same endpoints array", () => {
-  const set = setWith(A, B);
+  const set = endpointSetOf(A, B);
   const before = set.endpoints();
   const result = set.apply(snapshot([endpoint("a"), endpoint("b")], { version: 2 }), EPOCH);
   expect(result).toMatchObject({ changed: false, urgent: false });

@@ -3,14 +3,14 @@ import {
   A,
   A_DRAINING,
   B,
-  BASE,
   C,
   delta,
+  EMPTY_SNAPSHOT,
   EPOCH,
   endpoint,
-  ids,
+  endpointIds,
+  endpointSetOf,
   removal,
-  setWith,
   snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 
@@ -24,23 +24,23 @@ describe("settled updates are authoritative", () => {
     },
     {
       name: "absent empties the set at once",
-      update: { ...BASE, kind: "absent" as const, version: 2 },
+      update: { ...EMPTY_SNAPSHOT, kind: "absent" as const, version: 2 },
       left: [],
     },
     {
       name: "pending keeps the set",
-      update: { ...BASE, kind: "pending" as const, version: 0 },
+      update: { ...EMPTY_SNAPSHOT, kind: "pending" as const, version: 0 },
       left: ["a", "b"],
     },
     {
       name: "resumed keeps the set",
-      update: { ...BASE, kind: "resumed" as const, version: 9 },
+      update: { ...EMPTY_SNAPSHOT, kind: "resumed" as const, version: 9 },
       left: ["a", "b"],
     },
   ])("settled update: $name", ({ update, left }) => {
-    const set = setWith(A, B);
+    const set = endpointSetOf(A, B);
     const result = set.apply(update, EPOCH);
-    expect(ids(set)).toEqual(left);
+    expect(endpointIds(set)).toEqual(left);
     expect(result.held).toBe(false);
     expect(result.digestMismatch).toBe(false);
   });
@@ -56,7 +56,7 @@ describe("unsettled updates are merged into the set", () => {
     },
     {
       name: "absent removes nothing",
-      update: { ...BASE, kind: "absent" as const, version: 2, settled: false },
+      update: { ...EMPTY_SNAPSHOT, kind: "absent" as const, version: 2, settled: false },
       left: ["a", "b"],
       held: true,
     },
@@ -73,22 +73,22 @@ describe("unsettled updates are merged into the set", () => {
       held: false,
     },
   ])("unsettled update: $name", ({ update, left, held }) => {
-    const set = setWith(A, B);
+    const set = endpointSetOf(A, B);
     const result = set.apply(update, EPOCH);
-    expect(ids(set)).toEqual(left);
+    expect(endpointIds(set)).toEqual(left);
     expect(result.held).toBe(held);
   });
 
   test.each([
-    { settles: { ...BASE, kind: "resumed" as const, version: 2 }, by: "resumed" },
+    { settles: { ...EMPTY_SNAPSHOT, kind: "resumed" as const, version: 2 }, by: "resumed" },
     { settles: snapshot([C], { version: 3 }), by: "a snapshot" },
     { settles: delta(2, [C], {}), by: "a delta" },
   ])("held endpoints are removed by a settled update: $by", ({ settles }) => {
-    const set = setWith(A, B);
+    const set = endpointSetOf(A, B);
     set.apply(snapshot([C], { version: 2, settled: false }), EPOCH);
     expect(set.heldCount).toBe(2);
     const result = set.apply(settles, EPOCH);
-    expect(ids(set)).toEqual(["c"]);
+    expect(endpointIds(set)).toEqual(["c"]);
     expect(result).toMatchObject({
       held: false,
       urgent: true,
@@ -98,8 +98,8 @@ describe("unsettled updates are merged into the set", () => {
   });
 
   test("a held endpoint that is listed again is no longer held", () => {
-    const set = setWith(A);
-    set.apply({ ...BASE, kind: "absent", version: 2, settled: false }, EPOCH);
+    const set = endpointSetOf(A);
+    set.apply({ ...EMPTY_SNAPSHOT, kind: "absent", version: 2, settled: false }, EPOCH);
     expect(set.heldCount).toBe(1);
     const result = set.apply(delta(2, [A], { upserts: [A], settled: false }), EPOCH);
     expect(result).toMatchObject({ held: false, changed: false, digestMismatch: false });
@@ -116,28 +116,34 @@ describe("stale updates do not restore old state", () => {
       left: ["a"],
       because: "another process was never drained",
     },
-  ])("a drained endpoint is listed as healthy again ($because), and the set holds $left", ({ sent, left }) => {
-    const set = setWith(A_DRAINING);
-    const result = set.apply(snapshot([sent], { version: 2 }), EPOCH);
-    expect(ids(set)).toEqual(left);
-    expect(result.digestMismatch).toBe(false);
-  });
+  ])(
+    "a drained endpoint is listed as healthy again ($because), and the set holds $left",
+    ({ sent, left }) => {
+      const set = endpointSetOf(A_DRAINING);
+      const result = set.apply(snapshot([sent], { version: 2 }), EPOCH);
+      expect(endpointIds(set)).toEqual(left);
+      expect(result.digestMismatch).toBe(false);
+    },
+  );
 
   test.each([
     { reason: "deregistered" as const, left: [] },
     { reason: "evicted" as const, left: [] },
     { reason: "superseded" as const, left: [] },
     { reason: "expired" as const, left: ["a"] },
-  ])("a process is removed as $reason and then listed again, and the set holds $left", ({ reason, left }) => {
-    const set = setWith(A);
-    set.apply(delta(1, [], { removals: [removal("a", reason)] }), EPOCH);
-    set.apply(snapshot([A], { version: 1, settled: false }), EPOCH + 1);
-    expect(ids(set)).toEqual(left);
-  });
+  ])(
+    "a process is removed as $reason and then listed again, and the set holds $left",
+    ({ reason, left }) => {
+      const set = endpointSetOf(A);
+      set.apply(delta(1, [], { removals: [removal("a", reason)] }), EPOCH);
+      set.apply(snapshot([A], { version: 1, settled: false }), EPOCH + 1);
+      expect(endpointIds(set)).toEqual(left);
+    },
+  );
 
   test("a lagging replica does not bring back a replaced process", () => {
     const a2 = endpoint("a", { process: "a-2" });
-    const set = setWith(A);
+    const set = endpointSetOf(A);
     set.apply(delta(1, [], { removals: [removal("a", "superseded")] }), EPOCH);
     set.apply(delta(2, [a2], { upserts: [a2] }), EPOCH);
     set.apply(snapshot([A], { settled: false }), EPOCH + 1);
@@ -145,11 +151,11 @@ describe("stale updates do not restore old state", () => {
   });
 
   test("a lagging replica does not restore the predecessor of a process that came and went within one update", () => {
-    const set = setWith(A, B);
+    const set = endpointSetOf(A, B);
     set.apply(delta(1, [B], { removals: [removal("a", "deregistered", "a-2")] }), EPOCH);
-    expect(ids(set)).toEqual(["b"]);
+    expect(endpointIds(set)).toEqual(["b"]);
     set.apply(snapshot([A, B], { version: 2, settled: false }), EPOCH);
-    expect(ids(set)).toEqual(["b"]);
+    expect(endpointIds(set)).toEqual(["b"]);
   });
 
   describe("an id used by two processes", () => {
@@ -158,7 +164,7 @@ describe("stale updates do not restore old state", () => {
     const behind = { version: 5, settled: false };
 
     test("the set keeps the newer process of an id while an unsettled replica lists the older process", () => {
-      const set = setWith(newer, B);
+      const set = endpointSetOf(newer, B);
       const result = set.apply(snapshot([older, B], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer, B]);
       expect(result).toMatchObject({ changed: false, held: true, digestMismatch: false });
@@ -168,7 +174,7 @@ describe("stale updates do not restore old state", () => {
     });
 
     test("a newer process is no longer held once the lagging replica lists it", () => {
-      const set = setWith(newer);
+      const set = endpointSetOf(newer);
       set.apply(snapshot([older], behind), EPOCH + 1);
       const more = { upserts: [newer], settled: false };
       expect(set.apply(delta(5, [newer], more), EPOCH + 1).held).toBe(false);
@@ -178,17 +184,20 @@ describe("stale updates do not restore old state", () => {
     test.each([
       { name: "the older one leaves there", removed: "a-1", left: [newer] },
       { name: "the newer one leaves there", removed: "a-2", left: [] },
-    ])("a lagging replica removes one of two processes with the same id: $name", ({ removed, left }) => {
-      const set = setWith(newer);
-      set.apply(snapshot([older], behind), EPOCH + 1);
-      const removals = [removal("a", "deregistered", removed)];
-      const result = set.apply(delta(5, [], { removals, settled: false }), EPOCH + 1);
-      expect(set.endpoints()).toEqual(left);
-      expect(result).toMatchObject({ held: left.length > 0, digestMismatch: false });
-    });
+    ])(
+      "a lagging replica removes one of two processes with the same id: $name",
+      ({ removed, left }) => {
+        const set = endpointSetOf(newer);
+        set.apply(snapshot([older], behind), EPOCH + 1);
+        const removals = [removal("a", "deregistered", removed)];
+        const result = set.apply(delta(5, [], { removals, settled: false }), EPOCH + 1);
+        expect(set.endpoints()).toEqual(left);
+        expect(result).toMatchObject({ held: left.length > 0, digestMismatch: false });
+      },
+    );
 
     test("the set switches to the newer process of an id immediately, even on an unsettled update", () => {
-      const set = setWith(older);
+      const set = endpointSetOf(older);
       set.apply(snapshot([newer], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer]);
       // Afterwards, not even a settled replica restores the older process.
@@ -197,44 +206,44 @@ describe("stale updates do not restore old state", () => {
     });
 
     test("the set remembers a drain of an id's older process that a lagging replica reported", () => {
-      const set = setWith(newer);
+      const set = endpointSetOf(newer);
       const drained = endpoint("a", { process: "a-1", since: 1, state: "draining", revision: 3 });
       set.apply(snapshot([drained], behind), EPOCH + 1);
       set.apply(snapshot([older], { version: 6 }), EPOCH + 2);
-      expect(ids(set)).toEqual(["a:draining"]);
+      expect(endpointIds(set)).toEqual(["a:draining"]);
     });
 
     test("the set remembers that the drain of an id's older process was undone", () => {
-      const set = setWith(newer);
+      const set = endpointSetOf(newer);
       const drained = endpoint("a", { process: "a-1", since: 1, state: "draining", revision: 1 });
       const undrained = endpoint("a", { process: "a-1", since: 1, revision: 2 });
       set.apply(snapshot([drained], behind), EPOCH + 1);
       set.apply(delta(5, [undrained], { upserts: [undrained], settled: false }), EPOCH + 1);
       // A server that lost its disk restarts operator revisions at 0.
       set.apply(snapshot([older], { version: 6 }), EPOCH + 2);
-      expect(ids(set)).toEqual(["a"]);
+      expect(endpointIds(set)).toEqual(["a"]);
     });
 
     test("the set follows the latest update when servers do not report which process is newer", () => {
-      const set = setWith(endpoint("a", { process: "a-2" }));
+      const set = endpointSetOf(endpoint("a", { process: "a-2" }));
       set.apply(snapshot([older], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([older]);
     });
   });
 
   test("a process evicted by a replica with an older operator revision is not restored by a later snapshot", () => {
-    const set = setWith(endpoint("a", { revision: 2 }));
+    const set = endpointSetOf(endpoint("a", { revision: 2 }));
     // This update comes from a replica that lost its disk and restarted operator revisions at 0.
     set.apply(snapshot([endpoint("a", { port: 81 })], { version: 4 }), EPOCH + 1);
     expect(set.endpoints()).toMatchObject([{ operatorRevision: 2, ports: [{ port: 81 }] }]);
     set.apply(delta(4, [], { removals: [removal("a", "evicted")] }), EPOCH + 1);
     set.apply(snapshot([endpoint("a", { revision: 2 })], { version: 6 }), EPOCH + 2);
-    expect(ids(set)).toEqual([]);
+    expect(endpointIds(set)).toEqual([]);
   });
 
   test("an upsert wins over a removal of the same id in one update", () => {
     const a2 = endpoint("a", { process: "a-2" });
-    const set = setWith(A);
+    const set = endpointSetOf(A);
     const removals = [removal("a", "superseded", "a-1")];
     set.apply(delta(1, [a2], { upserts: [a2], removals }), EPOCH);
     expect(set.endpoints()).toEqual([a2]);
@@ -243,9 +252,9 @@ describe("stale updates do not restore old state", () => {
   });
 
   test("a process that expired and returned within one update stays selectable", () => {
-    const set = setWith(A);
+    const set = endpointSetOf(A);
     set.apply(delta(1, [A], { upserts: [A], removals: [removal("a", "deregistered")] }), EPOCH);
     set.apply(snapshot([A], { version: 3 }), EPOCH);
-    expect(ids(set)).toEqual(["a"]);
+    expect(endpointIds(set)).toEqual(["a"]);
   });
 });

@@ -134,7 +134,7 @@ export class EndpointSet {
     return this.#result("applied", effects);
   }
 
-  #replace(collected: Collected, freshness: Freshness, effects: Effects): void {
+  #replace(collected: CollectedSnapshot, freshness: Freshness, effects: Effects): void {
     this.#unlistExcept(new Set(collected.upserts.map(({ id }) => id)));
     this.#merge(collected, freshness, effects);
   }
@@ -340,7 +340,7 @@ function newestOf(former: Endpoint | undefined, endpoint: Endpoint): Endpoint {
 }
 
 /** The joined content of the chunks received so far. */
-export interface Collected {
+export interface CollectedSnapshot {
   readonly upserts: readonly Endpoint[];
   readonly removals: readonly Removal[];
 }
@@ -366,7 +366,7 @@ class SnapshotChunks {
   }
 
   /** @returns `undefined` when an earlier chunk is missing, or the limit is exceeded */
-  add(update: EndpointsUpdate): Collected | undefined {
+  add(update: EndpointsUpdate): CollectedSnapshot | undefined {
     if (update.chunk === 0) {
       this.#collecting = { version: update.version, nextChunk: 0, upserts: [], removals: [] };
     }

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import {
   B,
-  BASE,
   delta,
+  EMPTY_SNAPSHOT,
   type EndpointOverrides,
   EPOCH,
   endpoint,
-  ids,
+  endpointIds,
+  endpointSetOf,
   removal,
-  setWith,
   snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 import type { EndpointSet } from "./endpoint-set.ts";
@@ -81,22 +81,28 @@ test.each([
     offered: endpoint("a"),
     expected: "healthy 100 80",
   },
-])("an endpoint set keeps the newest state when an unsettled replica offers $name", ({ known, offered, lacksResources = false, expected }) => {
-  const set = setWith(known);
-  const { held, digestMismatch } = set.apply(
-    snapshot([offered], { ...LAGGING, lacksResources }),
-    EPOCH + 1,
-  );
-  expect(content(set)).toEqual([expected]);
-  expect([held, digestMismatch]).toEqual([expected !== content(setWith(offered))[0], false]);
+])(
+  "an endpoint set keeps the newest state when an unsettled replica offers $name",
+  ({ known, offered, lacksResources = false, expected }) => {
+    const set = endpointSetOf(known);
+    const { held, digestMismatch } = set.apply(
+      snapshot([offered], { ...LAGGING, lacksResources }),
+      EPOCH + 1,
+    );
+    expect(content(set)).toEqual([expected]);
+    expect([held, digestMismatch]).toEqual([
+      expected !== content(endpointSetOf(offered))[0],
+      false,
+    ]);
 
-  // Once the replica settles, its state wins, because the newer state must have been lost.
-  set.apply({ ...BASE, kind: "resumed", version: 9 }, EPOCH + 1);
-  expect([content(set), set.heldCount]).toEqual([content(setWith(offered)), 0]);
-});
+    // Once the replica settles, its state wins, because the newer state must have been lost.
+    set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 9 }, EPOCH + 1);
+    expect([content(set), set.heldCount]).toEqual([content(endpointSetOf(offered)), 0]);
+  },
+);
 
 test("health changes apply while the weight from a lagging replica is ignored", () => {
-  const set = setWith(endpoint("a", { weight: 7 }));
+  const set = endpointSetOf(endpoint("a", { weight: 7 }));
   for (const state of ["healthy", "unhealthy"] as const)
     set.apply(
       snapshot([endpoint("a", { state })], { ...LAGGING, lacksResources: true }),
@@ -111,17 +117,17 @@ test.each([
   { how: "expired", update: delta(1, [B], EXPIRY) },
   { how: "been omitted", update: snapshot([B], { version: 2 }) },
 ])("a process that has $how is added again only with a newer content version", ({ update }) => {
-  const set = setWith(a(2), B);
+  const set = endpointSetOf(a(2), B);
   set.apply(update, EPOCH);
   set.apply(snapshot([a(2), B], LAGGING), EPOCH + 1);
-  expect(ids(set)).toEqual(["b"]);
+  expect(endpointIds(set)).toEqual(["b"]);
   set.apply(delta(9, [a(3), B], { upserts: [a(3)], settled: false }), EPOCH + 1);
-  expect([ids(set), set.heldCount]).toEqual([["a", "b"], 0]);
+  expect([endpointIds(set), set.heldCount]).toEqual([["a", "b"], 0]);
 });
 
 test("the expiry of an older lease does not remove a process that has registered again", () => {
-  const set = setWith(a(3), B);
+  const set = endpointSetOf(a(3), B);
   set.apply(snapshot([a(2), B], LAGGING), EPOCH + 1);
   set.apply(delta(9, [B], { ...EXPIRY, settled: false }), EPOCH + 1);
-  expect(ids(set)).toEqual(["a", "b"]);
+  expect(endpointIds(set)).toEqual(["a", "b"]);
 });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Endpoint } from "../model/endpoint.ts";
 import type { ServiceKey } from "../model/names.ts";
 import { compileRules } from "../routing/service-rules.ts";
-import { byRollout } from "./split-shares.ts";
+import { withRolloutWeights } from "./split-shares.ts";
 
 const to = { version: "v2" };
 
@@ -17,5 +17,5 @@ test.each([
   [{ to, retired: [to] }, [100, 100, 0]],
 ])("the rollout %j gives the weights %j", (rollout, weights) => {
   const rules = compileRules("default/a" as ServiceKey, {}, rollout, {} as never);
-  expect(byRollout(ENDPOINTS, rules).map(({ weight }) => weight)).toEqual(weights);
+  expect(withRolloutWeights(ENDPOINTS, rules).map(({ weight }) => weight)).toEqual(weights);
 });

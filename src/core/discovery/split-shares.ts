@@ -58,7 +58,7 @@ export function sharesOf(
 }
 
 /** Applies a rollout's weights: 0 for a retired version, at most 10,000. @param rules compiled from the rollout only */
-export function byRollout(
+export function withRolloutWeights(
   endpoints: readonly Endpoint[],
   rules: ServiceRules | undefined,
 ): readonly Endpoint[] {

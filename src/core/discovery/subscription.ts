@@ -10,7 +10,7 @@ export const MAX_UNACKED_UPDATES = 64;
 export const MAX_UNACKED_BYTES = 1024 * 1024;
 
 /** A sent update, tracked until the agent acknowledges it. Shared by all receivers of the update. */
-export interface Sent {
+export interface UnackedUpdate {
   readonly type: "service" | "endpoints";
   readonly version: number;
   readonly chunk: number;
@@ -60,7 +60,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   chunks: PendingChunks | undefined;
   /** Requests in flight to leaving processes, by registration id. Set only in simple mode, after the first list. */
   declare busy: ReadonlyMap<string, number> | undefined;
-  #sent: Sent[] | undefined;
+  #sent: UnackedUpdate[] | undefined;
 
   constructor(watcher: Owner, view: ServiceView) {
     this.watcher = watcher;
@@ -99,7 +99,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     return this.#sent !== undefined;
   }
 
-  sent(update: Sent, nowMs: number): void {
+  sent(update: UnackedUpdate, nowMs: number): void {
     const { watcher } = this;
     if (!watcher.isDataPlane) return;
     if (watcher.unackedCount === 0) watcher.progressAtMs = nowMs;
@@ -147,7 +147,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   }
 }
 
-function isCovered(update: Sent, { type, version, chunk }: Nonce): boolean {
+function isCovered(update: UnackedUpdate, { type, version, chunk }: Nonce): boolean {
   if (update.type !== type) return false;
   return update.version < version || (update.version === version && update.chunk <= chunk);
 }

@@ -98,11 +98,11 @@ export function pendingAgents(input: BarrierInput): PendingAgent[] {
       detail: "no other instance can take its requests, so agents still pick it; start one first",
     });
   }
-  return [...pending, ...unsettled(replicaId, input.settlesInMs)];
+  return [...pending, ...pendingWhileUnsettled(replicaId, input.settlesInMs)];
 }
 
 /** Returns a blocking entry for a replica that has not settled, or an empty list once it has. */
-export function unsettled(replicaId: string, settlesInMs: number): PendingAgent[] {
+export function pendingWhileUnsettled(replicaId: string, settlesInMs: number): PendingAgent[] {
   if (settlesInMs === 0) return [];
   const detail = `the server started a moment ago and may not know all agents; it settles in ${seconds(settlesInMs)}`;
   return [{ agentId: replicaId, kind: "not-settled", detail }];
@@ -114,7 +114,7 @@ function isConnected({ isWaiting, lostForMs }: ServiceAgent): boolean {
 }
 
 /** Whether nothing blocks the drain, so that the process may be killed. */
-export function isSafe(pending: readonly PendingAgent[]): boolean {
+export function isDrainSafe(pending: readonly PendingAgent[]): boolean {
   return pending.every(({ kind }) => kind === "assumed-idle");
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { afterProbe, type ProbeState, UNPROVEN } from "./probe-state.ts";
+import { afterProbe, type ProbeState, UNPROVEN_PROBE_STATE } from "./probe-state.ts";
 
 const UP: ProbeState = { isHealthy: true, isProven: true, contrary: 0 };
 
@@ -29,7 +29,7 @@ describe("probe state of an instance that starts", () => {
     { probes: "xxxxxx.", healthy: true, because: "failures while starting are forgotten" },
     { probes: ".xx", healthy: true, because: "afterwards the thresholds apply" },
   ])("a starting instance after the probes $probes: $because", ({ probes, healthy }) => {
-    expect(healthAfter(probes, UNPROVEN)).toBe(healthy);
+    expect(healthAfter(probes, UNPROVEN_PROBE_STATE)).toBe(healthy);
   });
 });
 

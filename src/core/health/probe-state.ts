@@ -24,14 +24,18 @@ export interface ProbeState {
 }
 
 /** Unhealthy until the first success, so that a process that is still starting receives no requests. */
-export const UNPROVEN: ProbeState = Object.freeze({
+export const UNPROVEN_PROBE_STATE: ProbeState = Object.freeze({
   isHealthy: false,
   isProven: false,
   contrary: 0,
 });
 
 /** The initial state of an instance that is known to be healthy before its first probe. */
-export const PROVEN: ProbeState = Object.freeze({ isHealthy: true, isProven: true, contrary: 0 });
+export const HEALTHY_PROBE_STATE: ProbeState = Object.freeze({
+  isHealthy: true,
+  isProven: true,
+  contrary: 0,
+});
 
 /** Returns the state after one more probe result. */
 export function afterProbe(

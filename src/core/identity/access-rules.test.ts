@@ -69,4 +69,6 @@ test.each([
   '{"mode":"x"}',
   "[]",
   "{",
-])("the Access spec %s is rejected rather than partly applied", (json) => expect(readAccessSpec(json)).toBeUndefined());
+])("the Access spec %s is rejected rather than partly applied", (json) =>
+  expect(readAccessSpec(json)).toBeUndefined(),
+);

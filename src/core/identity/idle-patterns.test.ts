@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { idlePatterns } from "./idle-patterns.ts";
+import { ineffectivePatternWarnings } from "./idle-patterns.ts";
 
 test.each([
   ["/users/{id}", 1],
@@ -8,16 +8,18 @@ test.each([
   ["/users/*", 0],
   ["/v1/users:search", 0],
 ])("the path %s gets %i warnings", (path, count) => {
-  expect(idlePatterns({ allow: [{ anonymous: true, paths: [path] }] }, "weir")).toHaveLength(count);
+  expect(
+    ineffectivePatternWarnings({ allow: [{ anonymous: true, paths: [path] }] }, "weir"),
+  ).toHaveLength(count);
 });
 
 test("a caller from another trust domain causes a warning if the mesh's trust domain is known", () => {
   const callers = ["web", "spiffe://weir/reader/ann", "spiffe://prod/ns/shop/svc/cart"];
-  expect(idlePatterns({ allow: [{ callers }] }, "weir")).toEqual([
+  expect(ineffectivePatternWarnings({ allow: [{ callers }] }, "weir")).toEqual([
     expect.stringContaining("spiffe://prod/ns/shop/svc/cart never matches"),
   ]);
-  expect([idlePatterns({ allow: [{ callers }] }, undefined), idlePatterns({}, "weir")]).toEqual([
-    [],
-    [],
-  ]);
+  expect([
+    ineffectivePatternWarnings({ allow: [{ callers }] }, undefined),
+    ineffectivePatternWarnings({}, "weir"),
+  ]).toEqual([[], []]);
 });

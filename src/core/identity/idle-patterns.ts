@@ -8,7 +8,7 @@ const TEMPLATE = /[{}<>[\]^]|\/:|\*.|\/\.\*$/;
  * Returns warnings for the paths and callers in an Access spec that cannot match as the author intended.
  * @param trustDomain the mesh's trust domain; `undefined` if unknown
  */
-export function idlePatterns(
+export function ineffectivePatternWarnings(
   { allow = [] }: AccessSpec,
   trustDomain: string | undefined,
 ): string[] {

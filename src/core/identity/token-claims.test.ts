@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { claimText, hasRequiredClaim, whyNotValid } from "./token-claims.ts";
+import { claimText, hasRequiredClaim, whyTokenInvalid } from "./token-claims.ts";
 
 const RULE = { issuer: "a", audiences: ["shop", "admin"] };
 const GOOD = { iss: "a", aud: "shop", exp: 1_000 };
@@ -20,7 +20,7 @@ test.each([
   [{ nbf: 131 }, "is not valid yet"],
   [{ nbf: "0" }, "is not valid yet"],
 ])("validates a token with the claims %o at second 100, with 30 s of skew", (claims, why) => {
-  expect(whyNotValid({ ...GOOD, ...claims }, RULE, 100_000, 30_000)).toBe(why);
+  expect(whyTokenInvalid({ ...GOOD, ...claims }, RULE, 100_000, 30_000)).toBe(why);
 });
 
 test.each([

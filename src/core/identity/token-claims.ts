@@ -11,7 +11,7 @@ export const SCOPE_CLAIMS: readonly string[] = ["scope", "scp"];
  * 7519, 4.1, and RFC 9068, 4. `client_id` counts as the audience only in Amazon Cognito access tokens, because in other
  * tokens it names the sender.
  */
-export function whyNotValid(
+export function whyTokenInvalid(
   {
     iss,
     client_id: clientId,

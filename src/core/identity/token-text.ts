@@ -57,13 +57,13 @@ export function isAccountHolder(holder: string): boolean {
 }
 
 /** Returns the error for a join that would replace an existing identity with a different identity. */
-export function forAnotherIdentity(tokenFor: string, present: string): MeshError {
+export function identityMismatchError(tokenFor: string, present: string): MeshError {
   const remedy =
     "give each program a folder of its own with --state-dir or --identity, or remove the present identity's folder";
   const message = `the token is for another identity: ${tokenFor} would replace ${present}; ${remedy}`;
   return new MeshError("INVALID_ARGUMENT", message, conditionDetail("TOKEN_FOR_ANOTHER_IDENTITY"));
 }
 
-export function isForAnotherIdentity(error: unknown): boolean {
+export function isIdentityMismatchError(error: unknown): boolean {
   return hasCondition(error, "TOKEN_FOR_ANOTHER_IDENTITY");
 }

@@ -67,7 +67,7 @@ export const NO_IDENTITY = "none";
 export const DEFAULT_CLUSTER_STATE = ".weir/server";
 
 /** One replica's view of the certificates and tokens that will expire unless an operator acts. */
-export interface CaFacts {
+export interface CaExpiryStatus {
   readonly rootExpiresAtMs: number;
   readonly isOwnRoot: boolean;
   readonly bearerTokens: readonly {

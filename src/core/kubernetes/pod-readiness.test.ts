@@ -23,7 +23,10 @@ test.each([
   [status(true, false, "True"), "not-ready", "logs"],
   [status(true, true, "Unknown"), "gated", "balancer"],
   [status(true, true, "True"), "ready", "the pod ready"],
-])("pod readiness depends on containers, sidecars and gates, but not on the agent: case %#", (given, state, named) => {
-  const pod = { metadata: { name: "p" }, spec, status: given } as RunningPod;
-  expect(readinessOfPod(pod)).toEqual({ state, detail: expect.stringContaining(named) });
-});
+])(
+  "pod readiness depends on containers, sidecars and gates, but not on the agent: case %#",
+  (given, state, named) => {
+    const pod = { metadata: { name: "p" }, spec, status: given } as RunningPod;
+    expect(readinessOfPod(pod)).toEqual({ state, detail: expect.stringContaining(named) });
+  },
+);

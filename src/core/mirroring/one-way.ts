@@ -12,13 +12,13 @@ const RETRY_MS = 2_000;
 export type Listing = ReadonlyMap<string, string>;
 
 /** The desired entries of the target, by name. `undefined` marks an entry that the source explicitly excludes. */
-export type Wanted = ReadonlyMap<string, string | undefined>;
+export type DesiredEntries = ReadonlyMap<string, string | undefined>;
 
 /** Which entries are compared: all, or only those known to differ. */
 export type Scope = "all" | "known";
 
 /** The names of the entries to write to and remove from the target. */
-export interface Steps {
+export interface MirrorSteps {
   readonly writes: readonly string[];
   readonly removals: readonly string[];
 }
@@ -57,7 +57,7 @@ export class OneWayMirror {
    * Replaces the desired entries.
    * @param isGapless whether the source was watched without interruption, so missing entries were really removed
    */
-  list(wanted: Wanted, isGapless: boolean): void {
+  list(wanted: DesiredEntries, isGapless: boolean): void {
     for (const [name, text] of wanted)
       if (!this.#wanted.has(name) || this.#wanted.get(name) !== text) this.#news(name);
     for (const [name, former] of this.#wanted) {
@@ -92,7 +92,7 @@ export class OneWayMirror {
    * @param limit the maximum number of steps; the rest follow in the next call, removals last
    * @param scope `known` skips the search for new differences, so its cost is independent of the list's length
    */
-  steps(present: Listing, nowMs: number, limit: number, scope: Scope = "all"): Steps {
+  steps(present: Listing, nowMs: number, limit: number, scope: Scope = "all"): MirrorSteps {
     for (const [name, { overtakenUntilMs = 0 }] of this.#differences)
       if (this.#wanted.get(name) === present.get(name) && overtakenUntilMs <= nowMs)
         this.#differences.delete(name);

@@ -2,7 +2,7 @@ import { DRAINING, endpointClass } from "../balancing/endpoint-class.ts";
 import type { Endpoint } from "../model/endpoint.ts";
 
 /** Selects the endpoints to export to registries without health or priorities: the masters, or else the backups. */
-export function serving(endpoints: readonly Endpoint[]): Endpoint[] {
+export function endpointsToMirror(endpoints: readonly Endpoint[]): Endpoint[] {
   const usable = endpoints.filter(
     (endpoint) => endpointClass(endpoint) < DRAINING && endpoint.address.kind !== "unix",
   );

@@ -51,6 +51,6 @@ const MAX_CAPABILITIES = 128;
 const NAME = /^[a-z0-9][a-z0-9.-]{0,63}$/;
 
 /** Returns a peer's capability list without malformed names. Unknown names are kept, so that operators see them. */
-export function announced(names: readonly string[]): string[] {
+export function sanitizeCapabilities(names: readonly string[]): string[] {
   return names.slice(0, MAX_CAPABILITIES).filter((name) => NAME.test(name));
 }

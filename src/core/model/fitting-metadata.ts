@@ -7,7 +7,7 @@ type Pair = readonly [string, string];
  * Adds each valid pair to the metadata, in order, if it fits within the limits. Used for registries with higher limits
  * than the mesh, whose clients get the remaining pairs from `Instance.native`.
  */
-export function withFitting(
+export function addMetadataWithinLimits(
   metadata: Map<string, string>,
   pairs: Iterable<Pair>,
 ): Map<string, string> {

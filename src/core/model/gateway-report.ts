@@ -31,7 +31,7 @@ export const REPORT_LIFE_MS = 15_000;
 export const REPORT_LIMITS = { certificates: 100, name: 300, problem: 500, note: 262_144 } as const;
 
 /** Truncates the certificate list and its texts to `REPORT_LIMITS`, earliest expiry first. */
-export function reportable(all: readonly CertificateState[]): CertificateState[] {
+export function truncateCertificateStates(all: readonly CertificateState[]): CertificateState[] {
   return all
     .toSorted((a, b) => a.expiresAtMs - b.expiresAtMs)
     .slice(0, REPORT_LIMITS.certificates)

@@ -10,7 +10,7 @@ const MAX_VALUES = 10_000;
  * Checks a JSON text's depth and value count before it is parsed.
  * @returns a description of the exceeded limit; `undefined` if within the limits, even for invalid JSON
  */
-export function jsonExcess(text: string, maxValues = MAX_VALUES): string | undefined {
+export function exceededJsonLimit(text: string, maxValues = MAX_VALUES): string | undefined {
   const isSmall = text.length < maxValues && hasFew(text, "{") && hasFew(text, "[");
   return isSmall ? undefined : excessOf(text, maxValues);
 }
@@ -31,7 +31,7 @@ function excessOf(text: string, maxValues: number): string | undefined {
 
 /** Enforces the JSON limits. Call before parsing a request body. @throws MeshError INVALID_ARGUMENT that names the limit */
 export function limitJson(body: string, maxValues?: number): void {
-  const description = jsonExcess(body, maxValues);
+  const description = exceededJsonLimit(body, maxValues);
   if (description !== undefined) throw invalidArgument([{ field: "body", description }]);
 }
 

@@ -10,9 +10,12 @@ test.each([
   ["127.0.0.1", "", "a1", false],
   ["127.0.0.1", "b2", "", false],
   ["127.0.0.1", "of-a-user", "a1", false],
-])("the address %s of machine '%s' is a foreign loopback address on machine '%s': %s", (value, theirs, ours, isForeign) => {
-  const registrationId = withMachineTag("p1", theirs) as RegistrationId;
-  expect(isForeignLoopback({ address: { kind: "ip", value }, registrationId }, ours)).toBe(
-    isForeign,
-  );
-});
+])(
+  "the address %s of machine '%s' is a foreign loopback address on machine '%s': %s",
+  (value, theirs, ours, isForeign) => {
+    const registrationId = withMachineTag("p1", theirs) as RegistrationId;
+    expect(isForeignLoopback({ address: { kind: "ip", value }, registrationId }, ours)).toBe(
+      isForeign,
+    );
+  },
+);

@@ -35,7 +35,7 @@ export function proxyVariables(
 ): Record<string, string> {
   const { direct = [], takesTls, command = [], javaVariable = "JAVA_TOOL_OPTIONS" } = options;
   if (env["http_proxy"] !== undefined || env["HTTP_PROXY"] !== undefined) return {};
-  const excepted = exceptions(env, [...NEVER_PROXIED, ...direct]);
+  const excepted = noProxyVariablesWith(env, [...NEVER_PROXIED, ...direct]);
   // Node's own fetch and http honour these variables only with this setting.
   const plain = {
     NODE_USE_ENV_PROXY: env["NODE_USE_ENV_PROXY"] ?? "1",
@@ -54,13 +54,13 @@ export function proxyVariables(
  * Makes calls to these host names bypass proxies other than the agent, which cannot resolve mesh names.
  * @returns the environment variables to set, and advice if the user must act
  */
-export function pastOtherProxies(
+export function bypassOtherProxies(
   env: Environment,
   names: readonly string[],
   command: readonly string[],
 ): { variables: Record<string, string>; advice: string | undefined } {
   const options = javaOptionsOf(env, command);
-  const variables = exceptions(env, names);
+  const variables = noProxyVariablesWith(env, names);
   if (!JAVA_PROXY.test(options)) return { variables, advice: undefined };
   const list = names.join("|");
   if (options.includes("nonProxyHosts")) {
@@ -82,7 +82,7 @@ function javaOptionsOf(env: Environment, command: readonly string[]): string {
 }
 
 /** Returns `no_proxy` and `NO_PROXY` with the hosts appended. */
-export function exceptions(
+export function noProxyVariablesWith(
   env: Environment,
   hosts: readonly string[],
 ): { no_proxy: string; NO_PROXY: string } {
@@ -93,7 +93,7 @@ export function exceptions(
 }
 
 /** Returns the `no_proxy` entry, if any, that makes one of these names bypass all proxies. */
-export function exceptionFor(env: Environment, names: readonly string[]): string | undefined {
+export function findNoProxyEntry(env: Environment, names: readonly string[]): string | undefined {
   return noProxyOf(env)
     .split(/[,\s]+/)
     .find((entry) => {

@@ -34,7 +34,7 @@ export const REFUSED_BY = "x-weir-refused-by";
 const REFUSAL_CAUSE = /^(?:access|overload|(?:limit|rule):[\w.()-]{1,70})$/;
 
 /** Parses the cause of a refusal. @param cause an untrusted header value */
-export function refusalBy(cause: string): RequestResult | undefined {
+export function parseRefusalCause(cause: string): RequestResult | undefined {
   return REFUSAL_CAUSE.test(cause) ? { outcome: "refused", cause } : undefined;
 }
 
@@ -57,6 +57,6 @@ export function resultText({ outcome, cause }: RequestResult): string {
   return outcome === "refused" ? `refused by ${cause}` : cause;
 }
 
-export function noOutcomes(): OutcomeCounts {
+export function emptyOutcomeCounts(): OutcomeCounts {
   return { success: 0, client_error: 0, server_error: 0, refused: 0, abandoned: 0, no_response: 0 };
 }

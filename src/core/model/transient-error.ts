@@ -14,7 +14,7 @@ export function isTransient(error: unknown): error is MeshError {
 }
 
 /** Combines the failures at all replicas into one error. Repeated advice is kept only once, at its last position. */
-export function allFailed(failures: readonly MeshError[]): MeshError {
+export function combineReplicaFailures(failures: readonly MeshError[]): MeshError {
   const { code = "UNREACHABLE" } = failures.find((one) => one.code !== "UNREACHABLE") ?? {};
   const clauses = failures.flatMap(({ message }) => message.split("; "));
   const distinct = clauses.filter((clause, i) => clauses.lastIndexOf(clause) === i);

@@ -3,7 +3,7 @@ import { echo } from "./text.ts";
 import { checkAddress } from "./validate-address.ts";
 import { checkMetadata } from "./validate-metadata.ts";
 import { checkInstanceId, checkName, checkRegistrationId } from "./validate-names.ts";
-import { addWithin, type Violations, violation } from "./violations.ts";
+import { addNestedViolations, type Violations, violation } from "./violations.ts";
 
 /** Three renewal intervals of 5 s: one lost packet or one long pause does not remove an instance. */
 export const DEFAULT_LEASE_MS = 15_000;
@@ -53,7 +53,7 @@ export function instanceViolations(
     );
   }
   found = checkRegistrationId(found, "registration_id", instance.registrationId);
-  return addWithin(undefined, path, found);
+  return addNestedViolations(undefined, path, found);
 }
 
 /** Adds the violations of a locality; an empty part is valid and means unknown. */
@@ -61,7 +61,7 @@ export function checkLocality(found: Violations, field: string, locality: Locali
   let inner = checkLocalityPart(undefined, "region", locality.region);
   inner = checkLocalityPart(inner, "zone", locality.zone);
   inner = checkLocalityPart(inner, "sub_zone", locality.subZone);
-  return addWithin(found, field, inner);
+  return addNestedViolations(found, field, inner);
 }
 
 function checkLocalityPart(found: Violations, field: string, part: string): Violations {
@@ -83,7 +83,7 @@ function checkPorts(found: Violations, { ports, address }: Instance): Violations
       const rule = "is used by two ports; give each its own name";
       inner = violation(inner, "name", `${echo(name)} ${rule}`);
     }
-    if (inner !== undefined) all = addWithin(all, `ports[${index}]`, inner);
+    if (inner !== undefined) all = addNestedViolations(all, `ports[${index}]`, inner);
   });
   return all;
 }

@@ -21,7 +21,11 @@ export function violation(found: Violations, field: string, description: string)
 }
 
 /** Adds the violations of a nested message, prefixing their fields with `path`. Allocates nothing if there are none. */
-export function addWithin(found: Violations, path: string, inner: Violations): Violations {
+export function addNestedViolations(
+  found: Violations,
+  path: string,
+  inner: Violations,
+): Violations {
   if (inner === undefined) return found;
   let all = found;
   for (const { field, description } of inner) all = violation(all, `${path}.${field}`, description);

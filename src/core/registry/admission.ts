@@ -4,10 +4,10 @@ import type { RegistrationId, ServiceKey } from "../model/names.ts";
 import type { ValidInstance } from "../model/validate-instance.ts";
 import {
   compareProcesses,
-  FOR_GOOD,
+  FINAL_GENERATION,
   type InstanceState,
   type ProcessState,
-  served,
+  servedProcessOf,
 } from "./instance-state.ts";
 import type { InstanceRecord, RegisteredService } from "./record.ts";
 
@@ -53,7 +53,7 @@ export type RegisterResult =
   | RegisterRefusal;
 
 /** A registration request, with the known state of its instance. */
-export interface Candidate {
+export interface RegistrationCandidate {
   readonly key: ServiceKey;
   readonly instance: Instance;
   readonly registrationId: RegistrationId;
@@ -69,7 +69,7 @@ function generationOf({ generation }: Instance, known: ProcessState | undefined)
 }
 
 /** Fills in the registration id and generation. Reuses the registry's existing name strings to save memory. */
-export function completed(
+export function withRegistryFields(
   instance: Instance,
   { namespace, name }: RegisteredService,
   registrationId: RegistrationId,
@@ -96,12 +96,12 @@ export function completed(
 }
 
 /** Returns a refusal if the registration conflicts with the instance's known state; otherwise `undefined`. */
-export function conflictOf(candidate: Candidate): RegisterRefusal | undefined {
+export function conflictOf(candidate: RegistrationCandidate): RegisterRefusal | undefined {
   const { key, instance, registrationId, state, firstHlc } = candidate;
   const name = `${key}/${instance.id}`;
   const known = state.find((process) => process.registrationId === registrationId);
-  const holder = served(state);
-  if (known?.end?.generation === FOR_GOOD) {
+  const holder = servedProcessOf(state);
+  if (known?.end?.generation === FINAL_GENERATION) {
     const { reason } = known.end;
     const kind = reason === "superseded" ? "superseded" : "ended";
     return { kind, message: endedMessage(name, reason, holder) };
@@ -123,7 +123,7 @@ export function conflictOf(candidate: Candidate): RegisterRefusal | undefined {
 }
 
 /** Returns a refusal if one more instance would exceed a limit; otherwise `undefined`. */
-export function limitOf(
+export function limitRefusalOf(
   registry: { readonly instanceCount: number; readonly usedServiceCount: number },
   limits: RegistryLimits,
   key: ServiceKey,

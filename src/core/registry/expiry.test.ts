@@ -52,11 +52,14 @@ const stateOf = (i: number, service = "default/svc-0") =>
 beforeEach(() => fleet(100));
 
 describe("imported pods whose controller is down", () => {
-  test.each([2, 60])("%i of 100 imported pods stay as suspects without their controller, and do not block other expiries", (count) => {
-    fleet(100, 100, count);
-    run(1_000, 900_000, count + 1);
-    expect([removed, stateOf(0), guard.frozenScopes()]).toEqual([[`i${count}`], "suspect", []]);
-  });
+  test.each([2, 60])(
+    "%i of 100 imported pods stay as suspects without their controller, and do not block other expiries",
+    (count) => {
+      fleet(100, 100, count);
+      run(1_000, 900_000, count + 1);
+      expect([removed, stateOf(0), guard.frozenScopes()]).toEqual([[`i${count}`], "suspect", []]);
+    },
+  );
 
   test("imported pods without a controller expire when their port is closed, or after a day", () => {
     fleet(100, 100, 2);
@@ -197,9 +200,12 @@ describe("a pause of this process", () => {
     { last: { nowMs: 0, wallMs: 0 }, now: { nowMs: 1_000, wallMs: 1_000 }, paused: false },
     { last: { nowMs: 0, wallMs: 0 }, now: { nowMs: 3_001, wallMs: 3_001 }, paused: true },
     { last: { nowMs: 0, wallMs: 0 }, now: { nowMs: 1_000, wallMs: 600_000 }, paused: true },
-  ])("a gap of $now.nowMs ms monotonic and $now.wallMs ms wall time is a pause: $paused", ({ last, now, paused }) => {
-    expect(wasPaused(last, now)).toBe(paused);
-  });
+  ])(
+    "a gap of $now.nowMs ms monotonic and $now.wallMs ms wall time is a pause: $paused",
+    ({ last, now, paused }) => {
+      expect(wasPaused(last, now)).toBe(paused);
+    },
+  );
 
   test("rearmAll restarts every lease after a pause", () => {
     run(0, 5_000, 100);

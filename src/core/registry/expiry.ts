@@ -1,6 +1,6 @@
 import { CLUSTER_KEY } from "../model/kubernetes-metadata.ts";
 import type { ServiceKey } from "../model/names.ts";
-import { believedRefusals, replacedAtAddress } from "./death-evidence.ts";
+import { confirmedClosedPortRecords, replacedAtAddress } from "./death-evidence.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 import type { Registry } from "./registry.ts";
 import type { ScopeCount, SelfPreservation } from "./self-preservation.ts";
@@ -29,7 +29,7 @@ export const EXPIRY_REASONS = ["silent", "refused", "replaced"] as const;
 export type ExpiryReason = (typeof EXPIRY_REASONS)[number];
 
 /** Number of registrations that expired in a round, by reason. */
-export type Expired = Readonly<Record<ExpiryReason, number>>;
+export type ExpiryCounts = Readonly<Record<ExpiryReason, number>>;
 
 /** The time of a round on the monotonic and on the wall clock. */
 export interface RoundTime {
@@ -62,7 +62,7 @@ export function expireDue(
   guard: SelfPreservation,
   time: RoundTime,
   hold?: ExpiryHold,
-): Expired {
+): ExpiryCounts {
   registry.unowned.beginRound(time.nowMs);
   const due = registry.leases.takeDue(time.nowMs);
   const expired = { silent: 0, refused: 0, replaced: 0 };
@@ -77,7 +77,7 @@ export function expireDue(
     return expired;
   }
   review(registry, guard, due, time.nowMs);
-  const believed = believedRefusals(registry, guard, condemned);
+  const believed = confirmedClosedPortRecords(registry, guard, condemned);
   for (const record of believed) end(registry, guard, record, time);
   expired.refused += believed.length;
   const others = condemned.filter(({ isGone }) => !isGone);

@@ -1,7 +1,7 @@
 import type { Origin } from "../model/origin.ts";
 import {
   type Attachment,
-  FOR_GOOD,
+  FINAL_GENERATION,
   type InstanceState,
   join,
   type ProcessState,
@@ -36,7 +36,7 @@ export function guessAbout(
 }
 
 /** Returns a state in which the owner overrides a guess; `undefined` if the owner has also lost the client. */
-export function reclaimed(
+export function reclaimFromGuess(
   { process, group }: InstanceRecord,
   guess: ProcessState,
   self: Origin,
@@ -69,5 +69,7 @@ export function isRepeatedSince(
   repeatedHlc: number,
 ): boolean {
   const end = state.find(({ registrationId }) => registrationId === process.registrationId)?.end;
-  return end?.generation === FOR_GOOD && repeatedHlc > Math.max(end.hlc, state[0]?.firstHlc ?? 0);
+  return (
+    end?.generation === FINAL_GENERATION && repeatedHlc > Math.max(end.hlc, state[0]?.firstHlc ?? 0)
+  );
 }

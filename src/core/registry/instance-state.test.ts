@@ -4,13 +4,13 @@ import { describe, expect, test } from "vitest";
 import { aProcess } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../model/names.ts";
 import {
-  FOR_GOOD,
+  FINAL_GENERATION,
+  hasAttachmentEnded,
   type InstanceState,
-  isOver,
   join,
   type ProcessState,
-  served,
-  superseding,
+  servedProcessOf,
+  supersedeOlderProcesses,
 } from "./instance-state.ts";
 
 const few = fc.nat(2);
@@ -25,7 +25,7 @@ const aState = fc
       decision: fc.record({ revision: few, isDraining: fc.boolean() }),
       end: fc.option(
         fc.record({
-          generation: fc.constantFrom(0, 1, 2, FOR_GOOD),
+          generation: fc.constantFrom(0, 1, 2, FINAL_GENERATION),
           adoption: few,
           reason: fc.constantFrom("expired" as const, "evicted" as const),
           hlc: few,
@@ -41,7 +41,7 @@ const aState = fc
       const [generation = 0, adoption = 0, owner = 0, revision = 0] = attached ?? [];
       const known = { firstHlc, decision, end, adoption, revision, owner: `o${owner}` };
       const process = aProcess({ registrationId, generation, weight: revision }, known);
-      const isLive = attached !== undefined && !isOver(generation, adoption, end);
+      const isLive = attached !== undefined && !hasAttachmentEnded(generation, adoption, end);
       return isLive ? process : { ...process, attachment: undefined };
     });
     return join([], state);
@@ -78,29 +78,34 @@ describe("two processes with the same instance id", () => {
 
   test("the newer process is served and the older is superseded, regardless of merge order", () => {
     for (const state of [join([old], [next]), join([next], [old])]) {
-      expect(served(state)).toBe(next);
-      const [, former] = superseding(state);
-      expect(former).toMatchObject({ end: { generation: FOR_GOOD, reason: "superseded" } });
+      expect(servedProcessOf(state)).toBe(next);
+      const [, former] = supersedeOlderProcesses(state);
+      expect(former).toMatchObject({ end: { generation: FINAL_GENERATION, reason: "superseded" } });
       expect(former?.attachment).toBeUndefined();
     }
   });
 
   test("with equal registration times, the registration id decides which process is served", () => {
     const twin = { ...old, firstHlc: 2 };
-    expect(served(join([twin], [next]))).toBe(twin);
-    expect(served(join([next], [twin]))).toBe(twin);
+    expect(servedProcessOf(join([twin], [next]))).toBe(twin);
+    expect(servedProcessOf(join([next], [twin]))).toBe(twin);
   });
 
   test("the older process does not return when the newer process ends", () => {
-    const end = { generation: FOR_GOOD, adoption: 0, reason: "deregistered", hlc: 9 } as const;
+    const end = {
+      generation: FINAL_GENERATION,
+      adoption: 0,
+      reason: "deregistered",
+      hlc: 9,
+    } as const;
     const over = join([next], [{ ...next, attachment: undefined, end }]);
-    expect(served(superseding(join([old], over)))).toBeUndefined();
+    expect(servedProcessOf(supersedeOlderProcesses(join([old], over)))).toBeUndefined();
   });
 
   test("a process that registered twice after a lost response is ordered by its first registration", () => {
     const again = { ...old, firstHlc: 3 };
-    expect(served(join([again], [next]))).toBe(again);
-    expect(served(join(join([again], [next]), [old]))).toBe(next);
+    expect(servedProcessOf(join([again], [next]))).toBe(again);
+    expect(servedProcessOf(join(join([again], [next]), [old]))).toBe(next);
   });
 });
 
@@ -108,11 +113,11 @@ describe("merging the states of one process", () => {
   test("the latest attachment wins, and an attachment newer than the end revives the process", () => {
     const end = { generation: 2, adoption: 0, reason: "expired", hlc: 5 } as const;
     const over = { ...aProcess({ generation: 2 }), attachment: undefined, end };
-    expect(served(join([aProcess({ generation: 1 })], [over]))).toBeUndefined();
-    expect(served(join([aProcess({ generation: 2 })], [over]))).toBeUndefined();
+    expect(servedProcessOf(join([aProcess({ generation: 1 })], [over]))).toBeUndefined();
+    expect(servedProcessOf(join([aProcess({ generation: 2 })], [over]))).toBeUndefined();
     const adopted = aProcess({ generation: 2 }, { adoption: 1 });
-    expect(served(join([adopted], [over]))?.attachment).toBe(adopted.attachment);
-    expect(served(join([over], [aProcess({ generation: 3 })]))).toBeDefined();
+    expect(servedProcessOf(join([adopted], [over]))?.attachment).toBe(adopted.attachment);
+    expect(servedProcessOf(join([over], [aProcess({ generation: 3 })]))).toBeDefined();
   });
 
   test("the latest operator decision wins, and a drain wins a tie", () => {

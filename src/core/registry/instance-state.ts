@@ -25,7 +25,7 @@ export interface Decision {
 }
 
 /** Marks all attachments up to this generation and adoption as ended. */
-export interface End {
+export interface ProcessEnd {
   /** The last ended generation. `FINAL_GENERATION` means that the process may not attach again. */
   readonly generation: number;
   readonly adoption: number;
@@ -34,7 +34,7 @@ export interface End {
   readonly hlc: number;
 }
 
-export const FOR_GOOD = Number.MAX_SAFE_INTEGER;
+export const FINAL_GENERATION = Number.MAX_SAFE_INTEGER;
 
 /** The replicated state of one process of an instance. Each field grows monotonically, whichever replica writes it. */
 export interface ProcessState {
@@ -44,7 +44,7 @@ export interface ProcessState {
   /** The latest attachment; `undefined` if it has ended or is unknown. */
   readonly attachment: Attachment | undefined;
   readonly decision: Decision;
-  readonly end: End | undefined;
+  readonly end: ProcessEnd | undefined;
 }
 
 /** A process with a live attachment, which agents can route to. */
@@ -56,7 +56,7 @@ export type InstanceState = readonly ProcessState[];
 export const UNDECIDED: Decision = { revision: 0, isDraining: false };
 
 /** Returns the process that agents use: the newest process, unless it has ended. Older processes are superseded. */
-export function served(state: InstanceState): ServedProcess | undefined {
+export function servedProcessOf(state: InstanceState): ServedProcess | undefined {
   const newest = state[0];
   return newest?.attachment === undefined ? undefined : (newest as ServedProcess);
 }
@@ -81,14 +81,14 @@ export function join(ours: InstanceState, theirs: InstanceState): InstanceState 
 }
 
 /** Marks every process except the newest as superseded, so that it cannot attach again. */
-export function superseding(state: InstanceState): InstanceState {
+export function supersedeOlderProcesses(state: InstanceState): InstanceState {
   if (state.length < 2) return state;
   const [newest] = state;
   const isReplaced = (process: ProcessState) =>
-    process !== newest && process.end?.generation !== FOR_GOOD;
+    process !== newest && process.end?.generation !== FINAL_GENERATION;
   if (newest === undefined || !state.some(isReplaced)) return state;
-  const end: End = {
-    generation: FOR_GOOD,
+  const end: ProcessEnd = {
+    generation: FINAL_GENERATION,
     adoption: 0,
     reason: "superseded",
     hlc: newest.firstHlc,
@@ -107,7 +107,11 @@ export function compareProcesses(
 }
 
 /** Whether an attachment of this generation and adoption has ended. */
-export function isOver(generation: number, adoption: number, end: End | undefined): boolean {
+export function hasAttachmentEnded(
+  generation: number,
+  adoption: number,
+  end: ProcessEnd | undefined,
+): boolean {
   return end !== undefined && (generation - end.generation || adoption - end.adoption) <= 0;
 }
 
@@ -116,7 +120,8 @@ function joinProcess(a: ProcessState, b: ProcessState): ProcessState {
   const decision = compareDecisions(a.decision, b.decision) >= 0 ? a.decision : b.decision;
   const end = compareEnds(a.end, b.end) >= 0 ? a.end : b.end;
   const latest = compareAttachments(a.attachment, b.attachment) >= 0 ? a.attachment : b.attachment;
-  const isGone = latest !== undefined && isOver(latest.instance.generation, latest.adoption, end);
+  const isGone =
+    latest !== undefined && hasAttachmentEnded(latest.instance.generation, latest.adoption, end);
   const attachment = isGone ? undefined : latest;
   const isOurs = firstHlc === a.firstHlc && decision === a.decision && end === a.end;
   if (isOurs && attachment === a.attachment) return a;
@@ -140,7 +145,7 @@ function compareDecisions(a: Decision, b: Decision): number {
   return a.revision - b.revision || Number(a.isDraining) - Number(b.isDraining);
 }
 
-function compareEnds(a: End | undefined, b: End | undefined): number {
+function compareEnds(a: ProcessEnd | undefined, b: ProcessEnd | undefined): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
   return (
     a.generation - b.generation ||

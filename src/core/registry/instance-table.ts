@@ -1,6 +1,11 @@
 import type { InstanceId, ServiceKey } from "../model/names.ts";
 import type { ReadonlySortedMap } from "../model/sorted-keys.ts";
-import { type InstanceState, type ServedProcess, served, superseding } from "./instance-state.ts";
+import {
+  type InstanceState,
+  type ServedProcess,
+  servedProcessOf,
+  supersedeOlderProcesses,
+} from "./instance-state.ts";
 import {
   InstanceRecord,
   type RecordLeases,
@@ -47,9 +52,9 @@ export class InstanceTable {
 
   /** Replaces the state of an instance, and notifies the listener of changes that affect agents. */
   put(key: ServiceKey, id: InstanceId, joined: InstanceState, groupFor: GroupFor): void {
-    const state = superseding(joined);
+    const state = supersedeOlderProcesses(joined);
     const record = this.services.get(key)?.records.get(id);
-    const process = served(state);
+    const process = servedProcessOf(state);
     const isSameProcess = record?.process.registrationId === process?.registrationId;
     if (record !== undefined && process !== undefined && isSameProcess) {
       this.#update(record, process, state, groupFor(process, record) ?? record.group);

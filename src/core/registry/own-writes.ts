@@ -2,7 +2,7 @@ import type { RemovalReason } from "../model/endpoint.ts";
 import type { Instance } from "../model/instance.ts";
 import type { Origin } from "../model/origin.ts";
 import type { RegisterInput } from "./admission.ts";
-import { type Attachment, FOR_GOOD, type ProcessState } from "./instance-state.ts";
+import { type Attachment, FINAL_GENERATION, type ProcessState } from "./instance-state.ts";
 import type { InstanceRecord } from "./record.ts";
 
 /** Builds this replica's attachment for a registration, with a higher version than the previous attachment. */
@@ -42,7 +42,7 @@ export function revisionAfter(former: Attachment | undefined, self: Origin): num
   return isOwn ? former.revision + 1 : 0;
 }
 
-export function endedAs(
+export function endedProcessState(
   { process, instance, adoption }: InstanceRecord,
   reason: RemovalReason,
   hlc: number,
@@ -50,6 +50,6 @@ export function endedAs(
   const last =
     reason === "expired"
       ? { generation: instance.generation, adoption }
-      : { generation: FOR_GOOD, adoption: 0 };
+      : { generation: FINAL_GENERATION, adoption: 0 };
   return { ...process, attachment: undefined, end: { ...last, reason, hlc } };
 }

@@ -82,13 +82,16 @@ test("a superseded process that returns stays older than a process that started 
 test.each([
   [1, 2],
   [2, 1],
-])("the later of two superseded processes gets the id, when version %d registers before %d", (...order) => {
-  const one = new Replica("one");
-  for (const version of [1, 2, 3]) one.register(version, version);
-  one.deregister(4);
-  for (const version of [...order, ...order]) one.register(version, 5);
-  expect(one.version).toBe(2);
-});
+])(
+  "the later of two superseded processes gets the id, when version %d registers before %d",
+  (...order) => {
+    const one = new Replica("one");
+    for (const version of [1, 2, 3]) one.register(version, version);
+    one.deregister(4);
+    for (const version of [...order, ...order]) one.register(version, 5);
+    expect(one.version).toBe(2);
+  },
+);
 
 test("a superseded process that this replica never knew can register once its successor has ended", () => {
   const one = new Replica("one");

@@ -4,10 +4,10 @@ import { machineOf, withMachineTag } from "../model/machine-tag.ts";
 import type { RegistrationId, ServiceKey } from "../model/names.ts";
 import {
   compareProcesses,
-  FOR_GOOD,
+  FINAL_GENERATION,
   type InstanceState,
   type ProcessState,
-  served,
+  servedProcessOf,
 } from "./instance-state.ts";
 import { MAX_FORMER } from "./record.ts";
 
@@ -33,7 +33,7 @@ export interface Identity {
   readonly returnsAtHlc?: number;
 }
 
-export interface Claim {
+export interface RegistrationClaim {
   /** The time of the process's first registration, as claimed by the client. */
   readonly firstHlc: number | undefined;
   /** Whether all replicas are reachable. If not, a silent process may be attached to another replica. */
@@ -49,10 +49,10 @@ export function identityOf(
   key: ServiceKey,
   instance: Instance,
   state: InstanceState,
-  claim: Claim,
+  claim: RegistrationClaim,
 ): Identity {
   const { registrationId } = instance;
-  const holder = served(state);
+  const holder = servedProcessOf(state);
   if (registrationId === "") {
     const isRepeated =
       holder?.registrationId.startsWith(DERIVED) === true &&
@@ -81,7 +81,11 @@ export function identityOf(
 }
 
 /** Whether a later process, known only from an operator decision in the journal, may be live at an unreachable replica. */
-function mayBeAttachedElsewhere(newest: ProcessState, startHlc: number, claim: Claim): boolean {
+function mayBeAttachedElsewhere(
+  newest: ProcessState,
+  startHlc: number,
+  claim: RegistrationClaim,
+): boolean {
   const { attachment, end, registrationId, firstHlc } = newest;
   if (attachment !== undefined || end !== undefined) return false;
   return (startInId(registrationId) ?? firstHlc) >= startHlc && !claim.hearsAll();
@@ -91,14 +95,14 @@ function mayBeAttachedElsewhere(newest: ProcessState, startHlc: number, claim: C
 function startOfSuperseded(
   registrationId: RegistrationId,
   state: InstanceState,
-  claim: Claim,
+  claim: RegistrationClaim,
 ): number | undefined {
   const [newest] = state;
   const own = state.find((process) => process.registrationId === registrationId);
   const firstHlc = own?.firstHlc ?? claim.firstHlc;
   if (newest === undefined || firstHlc === undefined) return undefined;
   const isSuperseded =
-    own?.end?.generation === FOR_GOOD
+    own?.end?.generation === FINAL_GENERATION
       ? own.end.reason === "superseded"
       : compareProcesses({ firstHlc, registrationId }, newest) < 0;
   return isSuperseded ? (startInId(registrationId) ?? firstHlc) : undefined;

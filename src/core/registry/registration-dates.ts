@@ -1,7 +1,7 @@
 import type { RegisterInput, RegisterRefusal } from "./admission.ts";
 import { type HybridClock, hlcAt } from "./hlc.ts";
 import type { ProcessState } from "./instance-state.ts";
-import type { Claim } from "./process-order.ts";
+import type { RegistrationClaim } from "./process-order.ts";
 import type { InstanceRecord } from "./record.ts";
 import type { OtherReplicas, RegistryOptions } from "./registry-options.ts";
 
@@ -30,7 +30,7 @@ export class RegistrationDates {
     { firstRegisteredHlc, unansweredMs }: RegisterInput,
     time: { readonly wallMs: number },
     newest: ProcessState | undefined,
-  ): Claim {
+  ): RegistrationClaim {
     const claimed =
       firstRegisteredHlc ??
       (unansweredMs === undefined ? undefined : hlcAt(time.wallMs - unansweredMs));

@@ -5,7 +5,7 @@ import type { RegistrationId, ServiceKey } from "../model/names.ts";
 import type { ValidInstance } from "../model/validate-instance.ts";
 import { DEFAULT_REGISTRY_LIMITS, type RegisterInput } from "./admission.ts";
 import { hlcAt } from "./hlc.ts";
-import { FOR_GOOD, type ProcessState } from "./instance-state.ts";
+import { FINAL_GENERATION, type ProcessState } from "./instance-state.ts";
 import { LeaseGroup } from "./lease.ts";
 import { identityOf } from "./process-order.ts";
 import type { InstanceRecord } from "./record.ts";
@@ -98,7 +98,12 @@ describe("registering", () => {
 
   test("a manual registration finds a free id after one successor has ended several registrations", () => {
     const byHand = anInstance({ registrationId: named(""), generation: 0 });
-    const end = { generation: FOR_GOOD, adoption: 0, reason: "superseded", hlc: 5 } as const;
+    const end = {
+      generation: FINAL_GENERATION,
+      adoption: 0,
+      reason: "superseded",
+      hlc: 5,
+    } as const;
     const state: ProcessState[] = [];
     for (let i = 0; i < 4; i++) {
       const claim = { firstHlc: undefined, hearsAll: () => true };
@@ -138,12 +143,15 @@ describe("registering", () => {
   test.each([
     { limits: { maxInstances: 1 }, subject: "instances" },
     { limits: { maxInstancesPerService: 1 }, subject: "default/orders" },
-  ])("a rejected registration names the limit that was reached: $subject", ({ limits, subject }) => {
-    registry = newRegistry({ ...DEFAULT_REGISTRY_LIMITS, ...limits });
-    registered(anInstance());
-    expect(register(anInstance({ id: "b" }))).toMatchObject({ kind: "limit", subject });
-    expect(registered(anInstance({ weight: 7 })).instance.weight).toBe(7);
-  });
+  ])(
+    "a rejected registration names the limit that was reached: $subject",
+    ({ limits, subject }) => {
+      registry = newRegistry({ ...DEFAULT_REGISTRY_LIMITS, ...limits });
+      registered(anInstance());
+      expect(register(anInstance({ id: "b" }))).toMatchObject({ kind: "limit", subject });
+      expect(registered(anInstance({ weight: 7 })).instance.weight).toBe(7);
+    },
+  );
 });
 
 describe("ended registrations", () => {
@@ -254,7 +262,7 @@ describe("merging another replica's state", () => {
     reason: "expired" | "deregistered",
     of: ProcessState = aProcess(),
   ): ProcessState => {
-    const generation = reason === "expired" ? 1 : FOR_GOOD;
+    const generation = reason === "expired" ? 1 : FINAL_GENERATION;
     return {
       ...of,
       attachment: undefined,
@@ -306,7 +314,7 @@ describe("merging another replica's state", () => {
 
   test("a merged end that is older than the retention time leaves no tombstone", () => {
     const hlc = hlcAt(WALL_MS - 2 * DEFAULT_RETENTION_MS);
-    const end = { generation: FOR_GOOD, adoption: 0, reason: "evicted", hlc } as const;
+    const end = { generation: FINAL_GENERATION, adoption: 0, reason: "evicted", hlc } as const;
     merge({ ...aProcess(), attachment: undefined, end });
     expect(registry.tombstones.size).toBe(0);
   });

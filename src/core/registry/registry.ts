@@ -10,30 +10,30 @@ import {
 import type { Origin } from "../model/origin.ts";
 import type { ValidInstance } from "../model/validate-instance.ts";
 import {
-  completed,
   conflictOf,
   DEFAULT_REGISTRY_LIMITS,
-  limitOf,
+  limitRefusalOf,
   type RegisterInput,
   type RegisterResult,
   type RegistryLimits,
+  withRegistryFields,
 } from "./admission.ts";
-import { guessAbout, isRepeatedSince, reclaimed } from "./guesses.ts";
+import { guessAbout, isRepeatedSince, reclaimFromGuess } from "./guesses.ts";
 import { HybridClock } from "./hlc.ts";
 import {
   type Attachment,
-  type End,
-  FOR_GOOD,
+  FINAL_GENERATION,
   type InstanceState,
   join,
+  type ProcessEnd,
   type ProcessState,
   type ServedProcess,
-  served,
+  servedProcessOf,
   UNDECIDED,
 } from "./instance-state.ts";
 import { InstanceTable } from "./instance-table.ts";
 import { DEFAULT_LEASE_MS, LeaseGroup, LeaseWheel } from "./lease.ts";
-import { attachmentOf, endedAs, hasHigherEpoch, revisionAfter } from "./own-writes.ts";
+import { attachmentOf, endedProcessState, hasHigherEpoch, revisionAfter } from "./own-writes.ts";
 import { identityOf } from "./process-order.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 import { RegistrationDates } from "./registration-dates.ts";
@@ -57,7 +57,10 @@ export type LeaseResult = "renewed" | "not-found" | "superseded" | "evicted";
  * Returns a registration's lease group: the session's group, or a single-member group for a unary call.
  * @param present the record that currently holds the id
  */
-export type LeaseFor = (leaseMs: number, present: InstanceRecord | undefined) => RecordLeases;
+export type LeaseGroupProvider = (
+  leaseMs: number,
+  present: InstanceRecord | undefined,
+) => RecordLeases;
 
 /** Monotonic and wall time. */
 export interface RegistryTime {
@@ -127,7 +130,7 @@ export class Registry {
    */
   register(
     input: RegisterInput,
-    groupFor: LeaseFor,
+    groupFor: LeaseGroupProvider,
     time: RegistryTime,
     atHlc?: number,
   ): RegisterResult {
@@ -145,11 +148,11 @@ export class Registry {
     const refusal =
       conflictOf({ key, instance, registrationId, state, firstHlc }) ??
       this.dates.refusalOf(input, known, time) ??
-      (record === undefined ? limitOf(this.#table, this.#limits, key, service) : undefined);
+      (record === undefined ? limitRefusalOf(this.#table, this.#limits, key, service) : undefined);
     if (refusal !== undefined) return refusal;
 
     const to = service ?? this.#table.directory.add(key, instance.namespace, instance.service);
-    const attached = completed(instance, to, registrationId, known);
+    const attached = withRegistryFields(instance, to, registrationId, known);
     const group = groupFor(instance.leaseMs, record);
     // An unchanged repeat, which is how manual registrations renew, only moves the record to the new lease.
     if (record?.isOwn === true && record.holds(attached, defaults, input.isProvisional))
@@ -191,8 +194,8 @@ export class Registry {
     if (registrationId === "") return "not-found";
     const state = this.stateOf(service, instanceId);
     const end = state.find((process) => process.registrationId === registrationId)?.end;
-    const isOut = end?.generation === FOR_GOOD && end.reason !== "deregistered";
-    return isOut || served(state) !== undefined ? "superseded" : "not-found";
+    const isOut = end?.generation === FINAL_GENERATION && end.reason !== "deregistered";
+    return isOut || servedProcessOf(state) !== undefined ? "superseded" : "not-found";
   }
 
   /** Whether an operator has evicted the registration. */
@@ -273,7 +276,7 @@ export class Registry {
 
   /** Ends a registration. Only an expired registration may return, with a higher generation. */
   remove(record: InstanceRecord, reason: RemovalReason, wallMs: number, atHlc?: number): void {
-    const over = endedAs(record, reason, atHlc ?? this.hlc.tick(wallMs));
+    const over = endedProcessState(record, reason, atHlc ?? this.hlc.tick(wallMs));
     this.#write(record.service.key, record.id, [over, ...record.former]);
   }
 
@@ -284,10 +287,15 @@ export class Registry {
   endUnseen({ service, instanceId, registrationId }: LeaseKey, wallMs: number): boolean {
     if (registrationId === "") return false;
     const hlc = this.hlc.tick(wallMs);
-    const end: End = { generation: FOR_GOOD, adoption: 0, reason: "deregistered", hlc };
+    const end: ProcessEnd = {
+      generation: FINAL_GENERATION,
+      adoption: 0,
+      reason: "deregistered",
+      hlc,
+    };
     const state = this.stateOf(service, instanceId);
     const known = state.find((process) => process.registrationId === registrationId);
-    if (known?.end?.generation === FOR_GOOD) return false;
+    if (known?.end?.generation === FINAL_GENERATION) return false;
     const unseen = { registrationId, firstHlc: 0, attachment: undefined, decision: UNDECIDED, end };
     this.#write(service, instanceId, join(state, [unseen]));
     return true;
@@ -306,7 +314,7 @@ export class Registry {
     group?: RecordLeases,
   ): { readonly isNews: boolean; readonly isOutdated: boolean } {
     const ours = this.stateOf(service, id);
-    const isOver = ours.length === 0 && served(theirs) === undefined;
+    const isOver = ours.length === 0 && servedProcessOf(theirs) === undefined;
     if (isOver && isForgotten(theirs, time.wallMs, this.retentionMs))
       return { isNews: false, isOutdated: false };
     for (const { firstHlc, end } of theirs)
@@ -319,7 +327,7 @@ export class Registry {
 
   /** Drops a record owned by another replica, once no replica holds it. */
   drop(record: InstanceRecord, { wallMs }: RegistryTime): void {
-    const over = [endedAs(record, "expired", this.hlc.tick(wallMs)), ...record.former];
+    const over = [endedProcessState(record, "expired", this.hlc.tick(wallMs)), ...record.former];
     this.#table.put(record.service.key, record.id, over, () => undefined);
   }
 
@@ -357,7 +365,7 @@ export class Registry {
     const record = this.services.get(service)?.records.get(id);
     const own = record?.isOwn === true ? record : undefined;
     const guess = own && guessAbout(own, joined);
-    const fact = own && guess && reclaimed(own, guess, this.#self, time.nowMs);
+    const fact = own && guess && reclaimFromGuess(own, guess, this.#self, time.nowMs);
     const state = fact === undefined ? joined : join(joined, [fact]);
     this.#table.put(
       service,

@@ -1,13 +1,17 @@
 import { expect, test } from "vitest";
-import { aProcess, aRegistry, merged } from "../../../test/support/registry/registry.ts";
+import {
+  aProcess,
+  aRegistry,
+  mergeInstanceState,
+} from "../../../test/support/registry/registry.ts";
 
 test("the table digest is the same whether a replica applied each change or only the final state", () => {
   const [follower, newcomer] = [aRegistry({}), aRegistry({})];
   const first = aProcess({ generation: 1 }, { owner: "other" });
   const later = aProcess({ generation: 2 }, { owner: "other" });
-  merged(follower, first);
-  merged(newcomer, later);
+  mergeInstanceState(follower, first);
+  mergeInstanceState(newcomer, later);
   expect(follower.digest.sums).not.toEqual(newcomer.digest.sums);
-  merged(follower, later);
+  mergeInstanceState(follower, later);
   expect(follower.digest.sums).toEqual(newcomer.digest.sums);
 });

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import type { InstanceId, RegistrationId, ServiceKey } from "../model/names.ts";
 import { hlcAt } from "./hlc.ts";
-import { FOR_GOOD, type InstanceState, UNDECIDED } from "./instance-state.ts";
+import { FINAL_GENERATION, type InstanceState, UNDECIDED } from "./instance-state.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import { TableDigest } from "./table-digest.ts";
-import { isForgotten, MAX_TOMBSTONES, MAX_UNSEEN, Tombstones } from "./tombstones.ts";
+import { isForgotten, MAX_TOMBSTONES, MAX_UNSEEN_TOMBSTONES, Tombstones } from "./tombstones.ts";
 
 const service = "default/orders" as ServiceKey;
 const WALL_MS = 1_700_000_000_000;
@@ -12,7 +12,12 @@ const idOf = (i: number | string): InstanceId => `i${i}` as InstanceId;
 
 /** Returns the state of an instance that ended at the given wall time. */
 function ended(atMs: number, firstHlc = 1): InstanceState {
-  const end = { generation: FOR_GOOD, adoption: 0, reason: "evicted", hlc: hlcAt(atMs) } as const;
+  const end = {
+    generation: FINAL_GENERATION,
+    adoption: 0,
+    reason: "evicted",
+    hlc: hlcAt(atMs),
+  } as const;
   const registrationId = "r" as RegistrationId;
   return [{ registrationId, firstHlc, attachment: undefined, decision: UNDECIDED, end }];
 }
@@ -43,7 +48,7 @@ test("tombstones of unknown registrations do not evict real tombstones", () => {
   tombstones.set(service, idOf("evicted"), ended(WALL_MS));
   for (let i = 0; i < MAX_TOMBSTONES + 10; i++) tombstones.set(service, idOf(i), ended(WALL_MS, 0));
   expect(tombstones.get(service, idOf("evicted"))).toBeDefined();
-  expect(tombstones.size).toBeLessThanOrEqual(MAX_UNSEEN + 1);
+  expect(tombstones.size).toBeLessThanOrEqual(MAX_UNSEEN_TOMBSTONES + 1);
   expect(tombstones.get(service, idOf(MAX_TOMBSTONES + 9))).toBeDefined();
 });
 

@@ -11,7 +11,7 @@ export const MAX_TOMBSTONES = 100_000;
  * The separate limit on tombstones for registrations that no replica has seen. Any caller can create these, so they
  * must not evict real tombstones.
  */
-export const MAX_UNSEEN = 10_000;
+export const MAX_UNSEEN_TOMBSTONES = 10_000;
 
 /** The state of an ended instance, kept so that a late message or a stale copy cannot revive its processes. */
 export interface Tombstone {
@@ -58,7 +58,9 @@ export class Tombstones {
   set(service: ServiceKey, id: InstanceId, state: InstanceState): void {
     this.delete(service, id);
     const isUnseen = state.every(({ firstHlc }) => firstHlc === 0);
-    const [kept, limit] = isUnseen ? [this.#unseen, MAX_UNSEEN] : [this.#ended, MAX_TOMBSTONES];
+    const [kept, limit] = isUnseen
+      ? [this.#unseen, MAX_UNSEEN_TOMBSTONES]
+      : [this.#ended, MAX_TOMBSTONES];
     kept.set(`${service}/${id}`, { service, id, state });
     this.#digest.toggle(service, id, state[0]);
     this.#countById.set(id, (this.#countById.get(id) ?? 0) + 1);

@@ -1,6 +1,10 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { aLease, anInstance } from "../../../test/support/registry/builders.ts";
-import { aProcess, aRegistry, merged } from "../../../test/support/registry/registry.ts";
+import {
+  aProcess,
+  aRegistry,
+  mergeInstanceState,
+} from "../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../model/names.ts";
 import { expireDue, rearmAll } from "./expiry.ts";
 import { LeaseGroup } from "./lease.ts";
@@ -18,7 +22,7 @@ let removed: string[];
 function adopted(count: number): InstanceRecord[] {
   return Array.from({ length: count }, (_, i) => {
     const of = { id: `i${i}`, registrationId: `r${i}` as RegistrationId };
-    const record = merged(registry, aProcess(of, { owner: "gone" }));
+    const record = mergeInstanceState(registry, aProcess(of, { owner: "gone" }));
     registry.adopt(record, registry.unowned.group, 0);
     registry.suspect(record, 0);
     return record;

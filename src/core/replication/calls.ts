@@ -3,31 +3,31 @@ import type { Origin } from "../model/origin.ts";
 import type { LeaseKey } from "../registry/registry.ts";
 
 /** The maximum number of leases per call. At up to about 300 bytes each, they stay far below the bus's message limit. */
-export const MAX_RENEWED = 500;
+export const MAX_LEASES_PER_CALL = 500;
 
 /** A call from one replica to another. The replica that received the client's request has already authorized it. */
 export interface Call {
   readonly type: "call";
   /** The calling replica. */
   readonly origin: Origin;
-  readonly ask: Ask;
+  readonly ask: ReplicaCallRequest;
 }
 
 export interface CallReply {
   readonly type: "call-reply";
   /** The answering replica. */
   readonly origin: Origin;
-  readonly answer: Answer;
+  readonly answer: ReplicaCallAnswer;
 }
 
-export type Ask =
+export type ReplicaCallRequest =
   | { readonly kind: "renew"; readonly leases: readonly LeaseKey[] }
   | { readonly kind: "pending"; readonly question: PendingQuestion };
 
 /** The result of renewing one lease. `done`: renewed. `not-owner`: another replica owns the lease. */
 export type LeaseOutcome = "done" | "not-found" | "superseded" | "not-owner";
 
-export type Answer =
+export type ReplicaCallAnswer =
   | { readonly kind: "renew"; readonly outcomes: readonly LeaseOutcome[] }
   | ({ readonly kind: "pending" } & PendingAnswer)
   | { readonly kind: "failure"; readonly message: string };

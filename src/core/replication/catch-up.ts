@@ -1,6 +1,6 @@
 import type { Random } from "../model/random.ts";
 import { Backoff } from "../resilience/backoff.ts";
-import type { PullChunk, PullRequest, PullWant } from "./messages.ts";
+import type { PullChunk, PullRequest, PullSelection } from "./messages.ts";
 import { PullSession, type SessionState } from "./pull-session.ts";
 import type { PullSlots } from "./pull-slots.ts";
 
@@ -10,11 +10,11 @@ const SLOT_WAIT_MS = 50;
 /** Schedules and runs the pulls of missing state from one peer, one session at a time. */
 export class CatchUp {
   /** Sessions opened since the start, by kind. */
-  readonly counts: Record<PullWant["kind"], number> = { changes: 0, differences: 0 };
+  readonly counts: Record<PullSelection["kind"], number> = { changes: 0, differences: 0 };
   readonly #backoff: Backoff;
   readonly #slots: PullSlots;
   readonly #wake: (dueMs: number) => void;
-  #need: { readonly kind: PullWant["kind"]; readonly dueMs: number } | undefined;
+  #need: { readonly kind: PullSelection["kind"]; readonly dueMs: number } | undefined;
   #session: PullSession | undefined;
 
   /** @param wake schedules a call of `tick` at the given time */
@@ -34,7 +34,7 @@ export class CatchUp {
   }
 
   /** Schedules a pull; `differences` supersedes `changes`. If a session is running, the pull waits for its end. */
-  want(kind: PullWant["kind"], dueMs: number): void {
+  schedulePull(kind: PullSelection["kind"], dueMs: number): void {
     const isMore = this.#need?.kind === "changes" && kind === "differences";
     if (this.#need === undefined || isMore) this.#need = { kind, dueMs };
     this.#wake(this.#need.dueMs);
@@ -50,7 +50,7 @@ export class CatchUp {
   /** @param request builds the first request of a session. @returns the requests to send now */
   tick(
     nowMs: number,
-    request: (kind: PullWant["kind"], session: number) => PullRequest | undefined,
+    request: (kind: PullSelection["kind"], session: number) => PullRequest | undefined,
   ): readonly PullRequest[] {
     if (this.#session?.isExhausted(nowMs) === true) this.failed(nowMs);
     const need = this.#need;
@@ -62,7 +62,7 @@ export class CatchUp {
         if (this.#slots.take()) {
           this.#session = new PullSession(first);
           this.counts[need.kind]++;
-        } else this.want(need.kind, nowMs + SLOT_WAIT_MS);
+        } else this.schedulePull(need.kind, nowMs + SLOT_WAIT_MS);
       }
     }
     if (this.#session === undefined) {
@@ -96,7 +96,7 @@ export class CatchUp {
     this.#end();
     const { kind } = session.request.want;
     const wait = this.#backoff.nextMs();
-    this.want(state === "too-old" ? "differences" : kind, nowMs + wait);
+    this.schedulePull(state === "too-old" ? "differences" : kind, nowMs + wait);
   }
 
   #end(): void {

@@ -38,7 +38,7 @@ export class ChangeLog {
    * @returns the batches, which must be published immediately and in order
    */
   append(entries: Iterable<StateEntry>): ChangeBatch[] {
-    return cut(entries, this.limits).map((batch) => {
+    return splitIntoBatches(entries, this.limits).map((batch) => {
       const prevSeq = this.#seq;
       for (const entry of batch) this.#ring[++this.#seq % LOG_ENTRIES] = entry;
       return { type: "changes", origin: this.origin, prevSeq, seq: this.#seq, entries: batch };
@@ -59,7 +59,10 @@ export class ChangeLog {
 }
 
 /** Splits entries into batches that respect the limits. */
-export function cut(entries: Iterable<StateEntry>, limits: BatchLimits): StateEntry[][] {
+export function splitIntoBatches(
+  entries: Iterable<StateEntry>,
+  limits: BatchLimits,
+): StateEntry[][] {
   const batches: StateEntry[][] = [];
   let batch: StateEntry[] = [];
   let bytes = 0;

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
 import { aLease } from "../../../test/support/registry/builders.ts";
-import { aProcess, aRegistry, merged } from "../../../test/support/registry/registry.ts";
+import {
+  aProcess,
+  aRegistry,
+  mergeInstanceState,
+} from "../../../test/support/registry/registry.ts";
 import type { InstanceRecord } from "../registry/record.ts";
 import { DEFAULT_RETENTION_MS } from "../registry/retention.ts";
 import { differencesFrom } from "./differences.ts";
@@ -8,7 +12,8 @@ import { differencesFrom } from "./differences.ts";
 const WALL_MS = 1_700_000_000_000;
 const aTable = (...ids: string[]) => {
   const registry = aRegistry();
-  for (const id of ids) merged(registry, aProcess({ id, registrationId: `r-${id}` as never }));
+  for (const id of ids)
+    mergeInstanceState(registry, aProcess({ id, registrationId: `r-${id}` as never }));
   return registry;
 };
 

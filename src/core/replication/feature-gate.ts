@@ -22,7 +22,7 @@ export interface GateFacts {
 }
 
 /** @returns `undefined` when every replica has the capability. */
-export function waitingFor(
+export function findWaitingFeature(
   capability: ReplicaCapability,
   { members, isListComplete }: GateFacts,
 ): WaitingFeature | undefined {

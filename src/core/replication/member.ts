@@ -61,7 +61,7 @@ export class Member {
   }
 
   /** Measures the round-trip time from the heartbeat's echo. Call this after `recordHeartbeat`. */
-  timed(heartbeat: Heartbeat, { replicaId, epoch }: Origin, nowMs: number): void {
+  measureRoundTrip(heartbeat: Heartbeat, { replicaId, epoch }: Origin, nowMs: number): void {
     if (heartbeat !== this.#heartbeat) return;
     const own = heartbeat.received.find(
       (one) => one.replicaId === replicaId && one.epoch === epoch,
@@ -75,7 +75,7 @@ export class Member {
   }
 
   /** @returns the resulting state change; heartbeats of an earlier epoch are ignored */
-  heard(
+  recordHeartbeat(
     heartbeat: Heartbeat,
     nowMs: number,
     wallMs: number,
@@ -83,7 +83,7 @@ export class Member {
     const { epoch } = this.#heartbeat.origin;
     if (heartbeat.origin.epoch < epoch) return undefined;
     const isRestart = heartbeat.origin.epoch > epoch;
-    // // Ignore a delayed heartbeat that was sent before the member left.
+    // Ignore a delayed heartbeat that was sent before the member left.
     if (this.state === "left" && !isRestart) return undefined;
     const before = this.state;
     this.#heartbeat = heartbeat;

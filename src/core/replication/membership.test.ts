@@ -22,7 +22,7 @@ function take(changes: readonly MembershipChange[]): void {
 function beat(replicaId: string, epoch = 1, of: Partial<Heartbeat> = {}): void {
   const received = [{ ...SELF, seq: 0, heardEpoch: SELF.epoch, silentMs: 100 }];
   const heartbeat = aHeartbeat(replicaId, epoch, { received, ...of });
-  take(members.heard(heartbeat, nowMs, WALL));
+  take(members.handleHeartbeat(heartbeat, nowMs, WALL));
 }
 
 /** Advances the clock by `seconds`, during which the listed replicas send heartbeats. */
@@ -68,14 +68,20 @@ describe("a silent replica", () => {
   });
 
   test("a leave message takes effect immediately, and delayed heartbeats do not undo it", () => {
-    take(members.left({ type: "control", origin: { replicaId: "d", epoch: 1 }, kind: "leave" }));
-    take(members.left({ type: "control", origin: { replicaId: "d", epoch: 1 }, kind: "leave" }));
+    take(
+      members.handleLeave({ type: "control", origin: { replicaId: "d", epoch: 1 }, kind: "leave" }),
+    );
+    take(
+      members.handleLeave({ type: "control", origin: { replicaId: "d", epoch: 1 }, kind: "leave" }),
+    );
     beat("d");
     expect(told).toEqual(["left d"]);
     expect(stateOf("d")).toBe("left");
     beat("d", 2);
     expect(told).toEqual(["left d", "restarted d"]);
-    take(members.left({ type: "control", origin: { replicaId: "d", epoch: 1 }, kind: "leave" }));
+    take(
+      members.handleLeave({ type: "control", origin: { replicaId: "d", epoch: 1 }, kind: "leave" }),
+    );
     expect(stateOf("d")).toBe("alive");
   });
 
@@ -132,9 +138,9 @@ describe("a replica that may be unhealthy itself", () => {
     expect(told).toEqual([]);
     pass(7, "b", "c");
     expect(members.health.score).toBe(1);
-    members.health.late(999);
+    members.health.recordLag(999);
     expect(members.health.score).toBe(1);
-    members.health.late(1_500);
+    members.health.recordLag(1_500);
     expect(members.health.patience).toBe(3);
   });
 
@@ -227,11 +233,14 @@ describe("the witness", () => {
   test.each([
     ["here", false],
     ["unknown", true],
-  ] as const)("with witness %s, an even split is isolated after 25 s: %s", (witness, isIsolated) => {
-    members.witness = witness;
-    pass(25, "b");
-    expect(members.isIsolated).toBe(isIsolated);
-  });
+  ] as const)(
+    "with witness %s, an even split is isolated after 25 s: %s",
+    (witness, isIsolated) => {
+      members.witness = witness;
+      pass(25, "b");
+      expect(members.isIsolated).toBe(isIsolated);
+    },
+  );
 
   test("a replica that has never seen a peer becomes isolated when the JetStream quorum is lost", () => {
     members = new Membership(SELF, 0);

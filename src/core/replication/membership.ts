@@ -3,7 +3,7 @@ import type { ReplicaState } from "../model/replica-state.ts";
 import { DEFAULT_RETENTION_MS } from "../registry/retention.ts";
 import { adopterOf } from "./adopter.ts";
 import { Member, type MemberView } from "./member.ts";
-import type { Control, Heartbeat } from "./messages.ts";
+import type { Heartbeat, ReplicaControlMessage } from "./messages.ts";
 import { OwnHealth } from "./own-health.ts";
 
 /** Five lost heartbeats. */
@@ -54,7 +54,7 @@ export type MembershipChange =
  * The location of JetStream's quorum. `here`: the leader is this replica or a reachable peer. `elsewhere`: this side of
  * NATS has no quorum, or the leader is unreachable. `unknown`: no leader exists, as without JetStream.
  */
-export type Witness = "here" | "elsewhere" | "unknown";
+export type QuorumWitness = "here" | "elsewhere" | "unknown";
 
 /**
  * Failure detection by heartbeats. No replica is declared dead while this one is cut off, was just paused, or
@@ -67,7 +67,7 @@ export class Membership {
   #isBusConnected = true;
   #isIsolated = false;
   /** Set before each `tick`. */
-  witness: Witness = "unknown";
+  witness: QuorumWitness = "unknown";
   /** Set before each `tick`: peers from the previous run, which count as silent until any peer sends a heartbeat. */
   unmetCount = 0;
   /** Whether this run has ever received a peer's heartbeat, or been in the JetStream leader's partition. */
@@ -109,7 +109,7 @@ export class Membership {
   }
 
   /** Records that this replica has moved to a higher epoch. */
-  raised(epoch: number): void {
+  setOwnEpoch(epoch: number): void {
     this.#self = { ...this.#self, epoch };
   }
 
@@ -134,24 +134,24 @@ export class Membership {
   }
 
   /** @param wallMs this replica's wall clock, used to compute the sender's clock offset */
-  heard(heartbeat: Heartbeat, nowMs: number, wallMs: number): MembershipChange[] {
+  handleHeartbeat(heartbeat: Heartbeat, nowMs: number, wallMs: number): MembershipChange[] {
     const { origin } = heartbeat;
     if (origin.replicaId === this.#self.replicaId) return this.#heardTwin(origin.epoch, nowMs);
     const member = this.#members.get(origin.replicaId);
     if (member !== undefined) {
-      const kind = member.heard(heartbeat, nowMs, wallMs);
-      member.timed(heartbeat, this.#self, nowMs);
+      const kind = member.recordHeartbeat(heartbeat, nowMs, wallMs);
+      member.measureRoundTrip(heartbeat, this.#self, nowMs);
       return kind === undefined ? [] : [{ kind, member: origin }];
     }
     if (this.#members.size >= MAX_MEMBERS) return [];
     const joined = new Member(heartbeat, nowMs, wallMs);
-    joined.timed(heartbeat, this.#self, nowMs);
+    joined.measureRoundTrip(heartbeat, this.#self, nowMs);
     this.#members.set(origin.replicaId, joined);
     return [{ kind: "joined", member: origin }];
   }
 
   /** Handles a peer's leave message. The peer's clients have already moved to other replicas. */
-  left({ origin }: Control): MembershipChange[] {
+  handleLeave({ origin }: ReplicaControlMessage): MembershipChange[] {
     const member = this.#members.get(origin.replicaId);
     if (member?.leave(origin.epoch) !== true) return [];
     return [{ kind: "left", member: origin }];
@@ -172,8 +172,8 @@ export class Membership {
     const lateMs = nowMs - this.#lastTickMs - MEMBERSHIP_TICK_MS;
     const changes: MembershipChange[] = [];
     this.#lastTickMs = nowMs;
-    this.health.late(lateMs);
-    if (this.isUnheard(nowMs)) this.health.unheard();
+    this.health.recordLag(lateMs);
+    if (this.isUnheard(nowMs)) this.health.recordLostHeartbeats();
     this.health.tick();
     if (lateMs > PAUSED_AFTER_MS - MEMBERSHIP_TICK_MS) {
       this.#rearm(nowMs);
@@ -212,7 +212,7 @@ export class Membership {
     const [liveCount, silentCount] = [live.length + unmet, silent.length + unmet];
     const isMostSilent = this.#isBusConnected && silentCount * 2 > liveCount;
     if (!isMostSilent) this.#majorityHeardMs = nowMs;
-    // // In an even split only one half keeps the leader: a leader without a quorum steps down within `DEAD_AFTER_MS`.
+    // In an even split only one half keeps the leader: a leader without a quorum steps down within `DEAD_AFTER_MS`.
     const hasWonTie = this.witness === "here" && silentCount * 2 === liveCount + 1;
     const doubtMs = hasWonTie ? DEAD_AFTER_MS : MAX_ISOLATION_MS;
     const isElsewhere = this.witness === "elsewhere";

@@ -11,7 +11,7 @@ export type ReplicationMessage =
   | Heartbeat
   | PullRequest
   | PullChunk
-  | Control
+  | ReplicaControlMessage
   | Call
   | CallReply;
 
@@ -76,7 +76,7 @@ export interface MemberFlags {
  * The data that a pull requests. `changes`: all changes after a sequence number. `differences`: all instances in the
  * buckets whose checksums differ from `sums`.
  */
-export type PullWant =
+export type PullSelection =
   | { readonly kind: "changes"; readonly afterSeq: number }
   | { readonly kind: "differences"; readonly sums: Int32Array };
 
@@ -88,7 +88,7 @@ export interface PullRequest {
   readonly requester: string;
   /** Unique among the requester's sessions. */
   readonly session: number;
-  readonly want: PullWant;
+  readonly want: PullSelection;
   /** The zero-based chunk index. */
   readonly chunk: number;
 }
@@ -113,7 +113,7 @@ export interface PullChunk {
 }
 
 /** Sent once. `leave`: the sender is shutting down, and its clients have already moved to other replicas. */
-export interface Control {
+export interface ReplicaControlMessage {
   readonly type: "control";
   readonly origin: Origin;
   readonly kind: "leave";

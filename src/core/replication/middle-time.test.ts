@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { middleWallMs } from "./middle-time.ts";
+import { medianWallMs } from "./middle-time.ts";
 
 const HOUR = 3_600_000;
 
@@ -14,5 +14,5 @@ test.each([
   { what: "of two the later one: its own", offsets: [-HOUR], off: 0 },
   { what: "of five, two are ahead", offsets: [HOUR, HOUR, 1, -1], off: 1 },
 ])("the cluster's wall clock is the median: $what", ({ offsets, off }) => {
-  expect(middleWallMs(1_000, offsets)).toBe(1_000 + off);
+  expect(medianWallMs(1_000, offsets)).toBe(1_000 + off);
 });

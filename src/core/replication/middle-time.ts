@@ -5,7 +5,7 @@
  * processes with the same id.
  * @param offsetsMs the offsets of the other live replicas' wall clocks from the local clock
  */
-export function middleWallMs(ownWallMs: number, offsetsMs: readonly number[]): number {
+export function medianWallMs(ownWallMs: number, offsetsMs: readonly number[]): number {
   const offsets = [0, ...offsetsMs].sort((a, b) => a - b);
   return ownWallMs + (offsets[Math.floor(offsets.length / 2)] ?? 0);
 }

@@ -21,7 +21,7 @@ export class OwnHealth {
   }
 
   /** Raises the score if the event loop lagged by more than `LATE_MS`. */
-  late(lagMs: number): void {
+  recordLag(lagMs: number): void {
     if (lagMs > LATE_MS) this.#worse();
   }
 
@@ -31,7 +31,7 @@ export class OwnHealth {
   }
 
   /** Raises the score when reachable peers report that they do not receive this replica's heartbeats. */
-  unheard(): void {
+  recordLostHeartbeats(): void {
     this.#worse();
   }
 

@@ -1,6 +1,6 @@
 import type { Origin } from "../model/origin.ts";
 import type { OriginPosition } from "../model/version-vector.ts";
-import { type BatchLimits, cut } from "./change-log.ts";
+import { type BatchLimits, splitIntoBatches } from "./change-log.ts";
 import type { PullChunk, PullRequest, PullStatus, StateEntry } from "./messages.ts";
 
 /** Small enough to let other messages pass between two chunks, and below NATS's default limit of 1 MiB. */
@@ -48,11 +48,11 @@ export class PullServer {
     const known = this.#sessions.get(key);
     if (known !== undefined) return this.#chunkOf(request, known, nowMs);
     if (request.chunk !== 0) return this.#refusal(request, "unknown-session");
-    // // Read the positions first, so that the entries cover at least these positions.
+    // Read the positions first, so that the entries cover at least these positions.
     const positions = this.#source.known();
     const entries = this.#source.entriesFor(request.want);
     if (entries === undefined) return this.#refusal(request, "too-old");
-    const chunks = entries.length === 0 ? [[]] : cut(entries, this.limits);
+    const chunks = entries.length === 0 ? [[]] : splitIntoBatches(entries, this.limits);
     const opened = { chunks, known: positions, usedMs: nowMs };
     // A session of one chunk is not kept: a repeated request is answered from the present state.
     if (chunks.length > 1) this.#keep(key, opened, nowMs);

@@ -8,7 +8,7 @@ const batch = (prevSeq: number, seq: number, epoch = 1): ChangeBatch => ({
 
 function loaded(sequence: number): ReceivedChanges {
   const received = new ReceivedChanges("a");
-  received.covered({ replicaId: "a", epoch: 1, sequence });
+  received.markMergedUpTo({ replicaId: "a", epoch: 1, sequence });
   return received;
 }
 
@@ -17,7 +17,7 @@ test("batches are held back until the initial full comparison has finished", () 
   expect(received.batch(batch(3, 4))).toEqual([]);
   expect(received.batch(batch(4, 6))).toEqual([]);
   expect(received.isLoaded).toBe(false);
-  expect(received.covered({ replicaId: "a", epoch: 1, sequence: 4 })).toEqual([batch(4, 6)]);
+  expect(received.markMergedUpTo({ replicaId: "a", epoch: 1, sequence: 4 })).toEqual([batch(4, 6)]);
   expect(received.position.sequence).toBe(6);
 });
 
@@ -32,9 +32,9 @@ test("batches are applied once and in order, even if the bus repeats or reorders
 
 test("a new epoch resets the position, and messages of the previous epoch are ignored", () => {
   const received = loaded(9);
-  expect(received.heardOf(2, 1)).toBe(true);
+  expect(received.recordReportedPosition(2, 1)).toBe(true);
   expect(received).toMatchObject({ isLoaded: false, lag: 1 });
   expect(received.batch(batch(9, 10, 1))).toEqual([]);
-  expect(received.covered({ replicaId: "a", epoch: 1, sequence: 12 })).toEqual([]);
+  expect(received.markMergedUpTo({ replicaId: "a", epoch: 1, sequence: 12 })).toEqual([]);
   expect(received.isLoaded).toBe(false);
 });

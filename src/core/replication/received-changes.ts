@@ -37,7 +37,7 @@ export class ReceivedChanges {
   }
 
   /** Records a report that the peer's log has reached `seq`. @returns whether `epoch` is the latest epoch */
-  heardOf(epoch: number, seq: number): boolean {
+  recordReportedPosition(epoch: number, seq: number): boolean {
     if (epoch > this.epoch) this.#begin(epoch);
     if (epoch === this.epoch) this.#heardSeq = Math.max(this.#heardSeq, seq);
     return epoch === this.epoch;
@@ -45,7 +45,7 @@ export class ReceivedChanges {
 
   /** @returns the batches to apply now, in this order */
   batch(batch: ChangeBatch): readonly ChangeBatch[] {
-    if (!this.heardOf(batch.origin.epoch, batch.seq)) return NOTHING;
+    if (!this.recordReportedPosition(batch.origin.epoch, batch.seq)) return NOTHING;
     if (!this.#isLoaded || batch.prevSeq > this.#seq) {
       this.#parked.add(batch);
       return NOTHING;
@@ -56,8 +56,8 @@ export class ReceivedChanges {
   }
 
   /** Records that a pull merged all changes up to this position. @returns the parked batches that can follow */
-  covered({ epoch, sequence }: OriginPosition): readonly ChangeBatch[] {
-    if (!this.heardOf(epoch, sequence)) return NOTHING;
+  markMergedUpTo({ epoch, sequence }: OriginPosition): readonly ChangeBatch[] {
+    if (!this.recordReportedPosition(epoch, sequence)) return NOTHING;
     this.#isLoaded = true;
     this.#seq = Math.max(this.#seq, sequence);
     return this.#unparked();

@@ -2,7 +2,7 @@ import { echo } from "../model/text.ts";
 import { DEAD_AFTER_MS } from "./membership.ts";
 
 /** A replica on this cluster's subjects that speaks another version of the protocol. */
-export interface Stray {
+export interface IncompatibleReplica {
   readonly replicaId: string;
   readonly protocolVersion: number;
 }
@@ -11,11 +11,14 @@ export interface Stray {
 const MAX_STRAYS = 100;
 
 /** Tracks running replicas with an incompatible protocol. A silent replica stays listed until its clients have moved. */
-export class Strays {
-  readonly #heard = new Map<string, { readonly stray: Stray; readonly atMs: number }>();
+export class IncompatibleReplicas {
+  readonly #heard = new Map<
+    string,
+    { readonly stray: IncompatibleReplica; readonly atMs: number }
+  >();
 
   /** @returns whether the replica was newly added */
-  heard(stray: Stray, nowMs: number): boolean {
+  heard(stray: IncompatibleReplica, nowMs: number): boolean {
     this.#forget(nowMs);
     const isNew = !this.#heard.has(stray.replicaId);
     if (isNew && this.#heard.size >= MAX_STRAYS) return false;
@@ -23,7 +26,7 @@ export class Strays {
     return isNew;
   }
 
-  list(nowMs: number): Stray[] {
+  list(nowMs: number): IncompatibleReplica[] {
     this.#forget(nowMs);
     return Array.from(this.#heard.values(), ({ stray }) => stray);
   }
@@ -35,6 +38,9 @@ export class Strays {
 }
 
 /** Returns the warning for operators about an incompatible replica. */
-export function strayText({ replicaId, protocolVersion }: Stray): string {
+export function describeIncompatibleReplica({
+  replicaId,
+  protocolVersion,
+}: IncompatibleReplica): string {
   return `the replica ${echo(replicaId)} speaks version ${protocolVersion} of the replication protocol and is ignored: its instances and agents are unknown here. Upgrade it, stop it, or give it another --cluster`;
 }

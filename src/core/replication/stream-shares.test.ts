@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
-import { farewellMoves, isUneven, shortfall, surplusMoves } from "./stream-shares.ts";
+import { isUneven, planShutdownMoves, shortfall, surplusMoves } from "./stream-shares.ts";
 
 const takers = (counts: readonly number[]) =>
   counts.map((count, i) => ({ replicaId: `${i}`, count }));
@@ -11,10 +11,13 @@ test.each([
   { own: 1, others: [0, 0], uneven: false, lacking: 2 / 3 },
   { own: 2, others: [0], uneven: true, lacking: 1 },
   { own: 9, others: [], uneven: false, lacking: 0 },
-])("$own clients here and $others on peers count as uneven: $uneven", ({ own, others, uneven, lacking }) => {
-  expect(isUneven(own, takers(others))).toBe(uneven);
-  expect(shortfall(own, takers(others))).toBeCloseTo(lacking);
-});
+])(
+  "$own clients here and $others on peers count as uneven: $uneven",
+  ({ own, others, uneven, lacking }) => {
+    expect(isUneven(own, takers(others))).toBe(uneven);
+    expect(shortfall(own, takers(others))).toBeCloseTo(lacking);
+  },
+);
 
 test("replicas that rebalance simultaneously reach an even load, and move only their surplus clients", () => {
   const random = seededRandom(1);
@@ -37,8 +40,8 @@ test("the number of moved clients does not exceed the limit", () => {
 });
 
 test("a stopping replica moves its clients to the least loaded peers first", () => {
-  expect(farewellMoves(3, takers([10, 0]))).toEqual(["1", "1", "1"]);
-  expect(farewellMoves(4, takers([5, 5]))).toEqual(["0", "0", "1", "1"]);
-  expect(farewellMoves(4, [])).toEqual([]);
-  expect(farewellMoves(0, takers([0]))).toEqual([]);
+  expect(planShutdownMoves(3, takers([10, 0]))).toEqual(["1", "1", "1"]);
+  expect(planShutdownMoves(4, takers([5, 5]))).toEqual(["0", "0", "1", "1"]);
+  expect(planShutdownMoves(4, [])).toEqual([]);
+  expect(planShutdownMoves(0, takers([0]))).toEqual([]);
 });

@@ -7,7 +7,7 @@ export type StreamKind = (typeof STREAM_KINDS)[number];
 export type StreamCounts = Readonly<Record<StreamKind, number>>;
 
 /** A peer that can accept clients, and its current number of clients of one stream kind. */
-export interface Taker {
+export interface PeerClientCount {
   readonly replicaId: string;
   readonly count: number;
 }
@@ -16,15 +16,15 @@ export interface Taker {
 const ENOUGH_SHARE = 0.9;
 
 /** Whether a replica has so few clients that moving some is worth their reconnects. */
-export function isUneven(own: number, others: readonly Taker[]): boolean {
+export function isUneven(own: number, others: readonly PeerClientCount[]): boolean {
   const counts = [own, ...others.map(({ count }) => count)];
   const least = Math.min(...counts);
-  return least < ENOUGH_SHARE * meanOf(own, others) && Math.max(...counts) - least > 1;
+  return least < ENOUGH_SHARE * meanClientCount(own, others) && Math.max(...counts) - least > 1;
 }
 
 /** Returns the total number of clients that the peers need to reach an even share. */
-export function shortfall(own: number, others: readonly Taker[]): number {
-  const mean = meanOf(own, others);
+export function shortfall(own: number, others: readonly PeerClientCount[]): number {
+  const mean = meanClientCount(own, others);
   return others.reduce((sum, { count }) => sum + Math.max(0, mean - count), 0);
 }
 
@@ -33,23 +33,31 @@ export function shortfall(own: number, others: readonly Taker[]): number {
  * deficit, so replicas that decide simultaneously fill all deficits without coordination, and no client moves twice.
  * @returns one replica id per client to move, at most `limit`
  */
-export function surplusMoves(own: number, others: readonly Taker[], limit: number): string[] {
-  const mean = meanOf(own, others);
+export function surplusMoves(
+  own: number,
+  others: readonly PeerClientCount[],
+  limit: number,
+): string[] {
+  const mean = meanClientCount(own, others);
   return apportion(Math.min(limit, own - Math.ceil(mean)), mean, others);
 }
 
 /** Chooses a destination replica for every client of a replica that is stopping. */
-export function farewellMoves(own: number, others: readonly Taker[]): string[] {
+export function planShutdownMoves(own: number, others: readonly PeerClientCount[]): string[] {
   if (others.length === 0) return [];
-  return apportion(own, (meanOf(own, others) * (others.length + 1)) / others.length, others);
+  return apportion(
+    own,
+    (meanClientCount(own, others) * (others.length + 1)) / others.length,
+    others,
+  );
 }
 
 /** The even share of each replica. */
-export function meanOf(own: number, others: readonly Taker[]): number {
+export function meanClientCount(own: number, others: readonly PeerClientCount[]): number {
   return others.reduce((sum, { count }) => sum + count, own) / (others.length + 1);
 }
 
-function apportion(moveCount: number, level: number, others: readonly Taker[]): string[] {
+function apportion(moveCount: number, level: number, others: readonly PeerClientCount[]): string[] {
   const gaps = others.map(({ count }) => Math.max(0, level - count));
   const total = gaps.reduce((sum, gap) => sum + gap, 0);
   const moves: string[] = [];

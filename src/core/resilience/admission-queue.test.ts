@@ -140,7 +140,7 @@ test("a lasting overload keeps the queue at one quota, but a burst or a pause lo
   run(100, 24);
   arrive(24);
   expect(queue.stats.waiting).toBe(POLICY.perTurn);
-  // // Shedding ends when the queue has been empty for a quarter of a second.
+  // Shedding ends when the queue has been empty for a quarter of a second.
   run(30);
   rejected.length = 0;
   arrive(2_000);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ejectionMs, failuresInARow } from "./ejection-time.ts";
+import { countConsecutiveFailures, ejectionMs } from "./ejection-time.ts";
 
 test.each([
   { failures: 1, random: 0, ms: 1_000 },
@@ -13,7 +13,7 @@ test.each([
 });
 
 test("a failure soon after an ejection ends counts as consecutive, and a later one resets the count", () => {
-  expect(failuresInARow(3, 29_999)).toBe(4);
-  expect(failuresInARow(3, 30_000)).toBe(1);
-  expect(failuresInARow(0, Number.POSITIVE_INFINITY)).toBe(1);
+  expect(countConsecutiveFailures(3, 29_999)).toBe(4);
+  expect(countConsecutiveFailures(3, 30_000)).toBe(1);
+  expect(countConsecutiveFailures(0, Number.POSITIVE_INFINITY)).toBe(1);
 });

@@ -27,6 +27,6 @@ export function ejectionMs(failures: number, random: Random): number {
  * @param former the failures before the last ejection ended; 0 if the endpoint never failed
  * @param sinceReturnMs the time since that ejection ended
  */
-export function failuresInARow(former: number, sinceReturnMs: number): number {
+export function countConsecutiveFailures(former: number, sinceReturnMs: number): number {
   return sinceReturnMs < LONGEST_EJECTION_MS ? former + 1 : 1;
 }

@@ -74,7 +74,7 @@ export function grpcCodeOfStatus(httpStatus: number): number {
  * The gRPC status of an HTTP response without `grpc-status`, as sent by servers and proxies that speak HTTP
  * only. Source: grpc/doc/http-grpc-status-mapping.md.
  */
-export function grpcCodeOfAnswer(httpStatus: number): number {
+export function grpcCodeOfPlainHttpResponse(httpStatus: number): number {
   switch (httpStatus) {
     case 400:
       return GRPC_INTERNAL;

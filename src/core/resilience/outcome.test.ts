@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { AttemptOutcome } from "../model/attempt-outcome.ts";
-import { grpcCodeOfAnswer } from "./grpc-status.ts";
+import { grpcCodeOfPlainHttpResponse } from "./grpc-status.ts";
 import { type AttemptEnd, outcomeOfAttempt, outcomeOfCall } from "./outcome.ts";
 
 test.each([
@@ -76,6 +76,6 @@ test.each([
 ] as const)(
   "a call that is answered with HTTP %i and no grpc-status is a %s",
   (status, outcome) => {
-    expect(outcomeOfCall(grpcCodeOfAnswer(status))).toBe(outcome);
+    expect(outcomeOfCall(grpcCodeOfPlainHttpResponse(status))).toBe(outcome);
   },
 );

@@ -60,7 +60,7 @@ export function resultOfStatus(status: number): RequestResult {
 }
 
 export function resultOfCall(code: number): RequestResult {
-  // // The caller, the agents and the server all enforce the deadline, and any of them may report it first.
+  // The caller, the agents and the server all enforce the deadline, and any of them may report it first.
   if (code === GRPC_DEADLINE_EXCEEDED) return TIMED_OUT;
   const result = resultOfStatus(httpStatusOf(code));
   return result.cause === "" ? result : { outcome: result.outcome, cause: grpcStatusName(code) };

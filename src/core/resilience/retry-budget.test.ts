@@ -58,7 +58,7 @@ describe("retry budget", () => {
           requests += step.requests;
           for (let i = 0; i < step.requests; i++) budget.deposit(nowMs);
           retries += withdrawAll(budget, nowMs);
-          // // The window slides in one-second steps, so a retry may expire up to one second early.
+          // The window slides in one-second steps, so a retry may expire up to one second early.
           const windows = 1 + nowMs / 9_000;
           expect(retries).toBeLessThanOrEqual(requests / 5 + 10 * windows);
         }

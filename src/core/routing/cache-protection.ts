@@ -3,7 +3,7 @@
 type Header = readonly [name: string, value: string];
 
 /** Prevents shared caching of a response to which the mesh adds a session cookie. */
-export const PRIVATE: Header = ["cache-control", "private"];
+export const CACHE_CONTROL_PRIVATE: Header = ["cache-control", "private"];
 
 /** Lets shared caches store a response without its cookie. Source: RFC 9111, 5.2.2.7 and 7.3. */
 export const PRIVATE_COOKIE: Header = ["cache-control", 'private="set-cookie"'];
@@ -18,12 +18,12 @@ const SHARING_DIRECTIVE = /^\s*(?:public|s-maxage=.*)\s*$/i;
 
 /** Whether the header is one of the mesh's own cache protection constants, compared by identity. */
 export function isCacheProtection(header: Header): boolean {
-  return header === PRIVATE || header === PRIVATE_COOKIE || header === VARY_ORIGIN;
+  return header === CACHE_CONTROL_PRIVATE || header === PRIVATE_COOKIE || header === VARY_ORIGIN;
 }
 
 /** If the headers include `CACHE_CONTROL_PRIVATE`, removes the headers and directives that allow shared caching. */
-export function withoutSharing(headers: readonly Header[]): readonly Header[] {
-  if (!headers.includes(PRIVATE)) return headers;
+export function withoutSharedCaching(headers: readonly Header[]): readonly Header[] {
+  if (!headers.includes(CACHE_CONTROL_PRIVATE)) return headers;
   return headers.flatMap((header): Header[] => {
     const [name, value] = header;
     if (CDN_HEADERS.has(name)) return [];

@@ -1,14 +1,14 @@
 import { hash32 } from "../model/hash.ts";
 import type { ServiceKey } from "../model/names.ts";
 import type { Random } from "../model/random.ts";
-import { bothChanges, type MessageChanges, redirectLocation } from "./message-changes.ts";
+import { combineMessageChanges, type MessageChanges, redirectLocation } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
 import type { RedirectSpec } from "./route-spec.ts";
 import { type ChoiceFacts, chooseRule, type RoutedTarget, type RuleChoice } from "./rule-choice.ts";
 import {
-  bothFilters,
   type Guard,
   type Handling,
+  mergeFilterLists,
   type Rule,
   type ServiceRules,
 } from "./service-rules.ts";
@@ -53,7 +53,7 @@ export interface Decision extends RoutedTarget {
  * for one hop, so that rules cannot loop. If the backend is a subset of another service, only its rollout applies.
  * @param target `undefined` for a TCP connection, to which only the Route's top-level backends apply
  */
-export function decide<Request extends RouteRequest>(
+export function decideRoute<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,
   target: RoutedTarget | undefined,
@@ -117,7 +117,7 @@ function decideOne<Request extends RouteRequest>(
   const { visitorField } = rule.split;
   if (key === "" && visitorField !== undefined && facts.takesCookies?.(request)) {
     key = drawVisitorKey(rule.split, facts);
-    const changes = bothChanges(handling.changes, visitorCookie(visitorField, key));
+    const changes = combineMessageChanges(handling.changes, visitorCookie(visitorField, key));
     handling = { ...handling, changes };
   }
   const backend = refusal ?? backendOf(rules, rule, key, facts);
@@ -144,7 +144,7 @@ function handlingOf(
 ): Handling {
   const own =
     guards?.reduceRight((inner, guard) => guard.protect(inner), rule.handling) ?? rule.handling;
-  return earlier === undefined ? own : joined(earlier.handling, own);
+  return earlier === undefined ? own : mergeHandling(earlier.handling, own);
 }
 
 /** Returns an error backend if the request must be rejected: its path is ambiguous, or its filters cannot be applied. */
@@ -195,14 +195,14 @@ function backendOf<Request>(
 }
 
 /** Merges the handling of two rules. The second rule wins, because it is closer to the instances. */
-function joined(first: Handling, second: Handling): Handling {
+function mergeHandling(first: Handling, second: Handling): Handling {
   return {
     timeoutMs: second.timeoutMs ?? first.timeoutMs,
     attemptTimeoutMs: second.attemptTimeoutMs ?? first.attemptTimeoutMs,
     retries: second.retries ?? first.retries,
-    changes: bothChanges(first.changes, second.changes),
+    changes: combineMessageChanges(first.changes, second.changes),
     mirror: second.mirror ?? first.mirror,
     fault: second.fault ?? first.fault,
-    filters: bothFilters(first.filters, second.filters),
+    filters: mergeFilterLists(first.filters, second.filters),
   };
 }

@@ -19,7 +19,7 @@ export type ErrorPages = (
 ) => ErrorPage | undefined;
 
 /** Replaces the placeholders in the body of an error page. */
-export function filledPage(body: string, status: number, reason: string): string {
+export function renderErrorPage(body: string, status: number, reason: string): string {
   return body.replaceAll("{{status}}", String(status)).replaceAll("{{reason}}", reason);
 }
 
@@ -44,7 +44,7 @@ export function compileErrorPages(
     const { body, contentType = "text/html; charset=utf-8" } = page;
     return {
       contentType,
-      text: filledPage(body, status, reason),
+      text: renderErrorPage(body, status, reason),
     };
   };
 }

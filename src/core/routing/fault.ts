@@ -9,7 +9,7 @@ export interface Fault {
 }
 
 /** A pseudo-status: the injected delay exceeds the attempt's remaining time. */
-export const LATE = -1;
+export const FAULT_TIMED_OUT = -1;
 
 /**
  * Randomly decides the fault for one attempt. @param leftMs the attempt's remaining time
@@ -21,6 +21,6 @@ export function drawFault(
   random: Random,
 ): { readonly delayMs: number; readonly status: number } {
   const delayMs = random() < fault.delayShare ? fault.delayMs : 0;
-  if (delayMs >= leftMs) return { delayMs: Math.max(0, leftMs), status: LATE };
+  if (delayMs >= leftMs) return { delayMs: Math.max(0, leftMs), status: FAULT_TIMED_OUT };
   return { delayMs, status: random() < fault.abortShare ? fault.abortStatus : 0 };
 }

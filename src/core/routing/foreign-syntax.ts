@@ -9,7 +9,7 @@ const FOREIGN: readonly (readonly [pattern: RegExp, advice: string])[] = [
 ];
 
 /** Returns a message for each construct of another regex engine that JavaScript would treat as literal text. */
-export function foreignSyntax(matches: readonly MatchSpec[] = []): string[] {
+export function findForeignRegexSyntax(matches: readonly MatchSpec[] = []): string[] {
   const texts = matches.flatMap(({ path, headers = {}, query = {} }) => [
     path,
     ...Object.values(headers),
@@ -35,19 +35,19 @@ export function withoutForeignSyntax(match: MatchSpec): MatchSpec {
     Object.fromEntries(
       Object.entries(fields).map(([name, text]) => [
         name,
-        typeof text === "string" ? text : respelled(text),
+        typeof text === "string" ? text : rewriteForeignRegex(text),
       ]),
     );
   const { path, headers, query } = match;
   return {
     ...match,
-    path: path && respelled(path),
+    path: path && rewriteForeignRegex(path),
     headers: ofFields(headers),
     query: ofFields(query),
   };
 }
 
-function respelled(text: TextSpec): TextSpec {
+function rewriteForeignRegex(text: TextSpec): TextSpec {
   if (text.regex === undefined || faultsOf(text).length === 0) return text;
   const regex = text.regex.replace(
     /\\([pPAzZQEhHRKGXae]|x(?=\{))|\\./g,

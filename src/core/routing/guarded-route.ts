@@ -1,7 +1,7 @@
 import type { CorsSpec } from "./filter-spec.ts";
 import { withoutForeignSyntax } from "./foreign-syntax.ts";
 import { rulesWithClosedGuards, unavailableRule } from "./guards-as-rules.ts";
-import { FILTER_FIELDS, guardsOf } from "./route-fields.ts";
+import { FILTER_FIELDS, mandatoryFiltersOf } from "./route-fields.ts";
 import type { BackendSpec, HeaderSpec, RouteSpec, RuleSpec } from "./route-spec.ts";
 
 /** Downgrades a Route for callers that lack some or all filters. Protected requests fail instead of passing unchecked. */
@@ -15,7 +15,7 @@ const CREDENTIALS = ["authorization", "cookie"];
 const COMMON_FIELDS = [...FILTER_FIELDS, "requestHeaders", "responseHeaders", "mergeSlashes"];
 
 export function hasGuards({ rules = [], guards = [] }: RouteSpec): boolean {
-  return guards.length > 0 || rules.some((rule) => guardsOf(rule).length > 0);
+  return guards.length > 0 || rules.some((rule) => mandatoryFiltersOf(rule).length > 0);
 }
 
 /** Whether the Route has fields that a release without the capability `route-guards` rejects. */
@@ -38,7 +38,7 @@ export function withoutGuardFields(route: RouteSpec): RouteSpec {
     if (rule.jwt?.requiredClaims !== undefined) return unavailableRule(rule);
     return {
       ...rule,
-      // // A rule that replaces a guard copies the matches of unguarded rules, whose schema is less strict.
+      // A rule that replaces a guard copies the matches of unguarded rules, whose schema is less strict.
       matches: rule.response ? rule.matches?.map(withoutForeignSyntax) : rule.matches,
       cors: withoutAppOrigins(rule.cors),
       jwt: rule.jwt && { ...rule.jwt, otherIssuers: undefined },
@@ -67,7 +67,7 @@ export function hasFilterFields(route: RouteSpec): boolean {
 }
 
 /** Whether `withoutGuards` replaced this rule with one that fails all its requests. */
-export function isClosed({ backends }: RuleSpec): boolean {
+export function isFailClosedRule({ backends }: RuleSpec): boolean {
   return backends === CLOSED;
 }
 
@@ -106,7 +106,7 @@ export function withoutGuards(route: RouteSpec): RouteSpec {
     whenEmpty: "fail",
   });
   const rules = rulesWithClosedGuards(route)?.map((rule) =>
-    guardsOf(rule).length > 0 ? close(rule) : rule,
+    mandatoryFiltersOf(rule).length > 0 ? close(rule) : rule,
   );
   return {
     ...without(route, ["guards", "errorPages"]),

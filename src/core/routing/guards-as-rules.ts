@@ -35,7 +35,7 @@ export function rulesWithClosedGuards({
 }: RouteSpec): RouteSpec["rules"] {
   if (guards.length === 0) return given;
   const rules = (given ?? []).map((rule, i) => ({ ...rule, name: ruleName(rule, i) }));
-  // // The empty match represents the requests that match no rule.
+  // The empty match represents the requests that match no rule.
   const rivals = [{}, ...rules.flatMap(({ matches = [] }) => matches)].map(areaOf);
   const closed: RuleSpec[] = [];
   let addedLength = 0;

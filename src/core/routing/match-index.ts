@@ -1,10 +1,10 @@
 import {
   type Field,
   hostName,
-  inPrecedence,
   type Match,
   type RouteRequest,
   readField,
+  sortByPrecedence,
 } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 
@@ -17,7 +17,7 @@ export class MatchIndex<Target> {
   readonly #byHost = new Map<string, PathIndex<Target>>();
 
   constructor(matches: readonly Match<Target>[]) {
-    this.matches = inPrecedence(matches);
+    this.matches = sortByPrecedence(matches);
     for (const [host, those] of Map.groupBy(this.matches, (match) => match.host)) {
       if (host === "*") this.#anyHost = new PathIndex(those);
       else this.#byHost.set(host.replace("*", ""), new PathIndex(those));
@@ -85,7 +85,7 @@ class SamePath<Target> {
   readonly #ranks: ReadonlyMap<Match<Target>, number> | undefined;
 
   constructor(matches: readonly Match<Target>[]) {
-    const field = matches.length > MAX_SCANNED ? mostTellingField(matches) : undefined;
+    const field = matches.length > MAX_SCANNED ? mostSelectiveField(matches) : undefined;
     this.#field = field;
     this.#ranks = field && new Map(matches.map((match, rank) => [match, rank]));
     for (const match of matches) {
@@ -109,7 +109,7 @@ class SamePath<Target> {
 }
 
 /** Returns the field with the most distinct exact values. */
-function mostTellingField(matches: readonly Match<unknown>[]): Field | undefined {
+function mostSelectiveField(matches: readonly Match<unknown>[]): Field | undefined {
   const exact = matches.flatMap(({ conditions }) => conditions.filter(({ text }) => text.exact));
   const groups = [...Map.groupBy(exact, ({ source, name }) => `${source} ${name}`).values()];
   const counted = groups.map((group) => ({

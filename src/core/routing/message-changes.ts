@@ -1,4 +1,4 @@
-import { isCacheProtection, withoutSharing } from "./cache-protection.ts";
+import { isCacheProtection, withoutSharedCaching } from "./cache-protection.ts";
 import { hostName } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import type { HeaderSpec, RedirectSpec, RewriteSpec } from "./route-spec.ts";
@@ -28,26 +28,26 @@ export function headerChanges(spec: HeaderSpec | undefined): HeaderChanges | und
   if (spec === undefined) return undefined;
   const { set = {}, add = {}, remove = [] } = spec;
   const added = [...Object.entries(set), ...Object.entries(add)];
-  return changesOf(
+  return buildHeaderChanges(
     new Set([...remove, ...Object.keys(set)].map((name) => name.toLowerCase())),
     added.map(([name, value]) => [name.toLowerCase(), value]),
   );
 }
 
 /** Combines the changes of two rules. Requests get `first` and then `second`; responses get the reverse order. */
-export function bothChanges(
+export function combineMessageChanges(
   first: MessageChanges | undefined,
   second: MessageChanges | undefined,
 ): MessageChanges | undefined {
   if (first === undefined || second === undefined) return first ?? second;
   return {
     host: second.host ?? first.host,
-    request: inTurn(first.request, second.request),
-    response: inTurn(second.response, first.response),
+    request: combineHeaderChanges(first.request, second.request),
+    response: combineHeaderChanges(second.response, first.response),
   };
 }
 
-export function inTurn(
+export function combineHeaderChanges(
   first: HeaderChanges | undefined,
   second: HeaderChanges | undefined,
 ): HeaderChanges | undefined {
@@ -58,14 +58,14 @@ export function inTurn(
   const more = [...second.removed].filter((name) => !first.removed.has(name));
   const removed = more.length === 0 ? first.removed : new Set([...first.removed, ...more]);
   if (kept.length === 0) return { ...second, removed };
-  const added = withoutSharing([...kept, ...second.added]);
+  const added = withoutSharedCaching([...kept, ...second.added]);
   const leading = added.filter(
     (one) => first.leading?.includes(one) || second.leading?.includes(one),
   );
-  return changesOf(removed, added, leading);
+  return buildHeaderChanges(removed, added, leading);
 }
 
-export function changesOf(
+export function buildHeaderChanges(
   removed: ReadonlySet<string>,
   added: HeaderList,
   leading: HeaderList = [],
@@ -89,7 +89,7 @@ export function withDefaults(headers: HeaderList, defaults: HeaderList = []): He
     isCacheProtection(header)
       ? !headers.includes(header)
       : headers.every((one) => subjectOf(one) !== subjectOf(header));
-  return withoutSharing([...headers, ...defaults.filter(isMissing)]);
+  return withoutSharedCaching([...headers, ...defaults.filter(isMissing)]);
 }
 
 function subjectOf([name, value]: HeaderList[number]): string {
@@ -117,7 +117,7 @@ export function redirectLocation(
   const { scheme = from.scheme, host = hostName(from.host) } = redirect;
   const ownPort = redirect.scheme === undefined ? (/:\d+$/.exec(from.host)?.[0] ?? "") : "";
   const port = redirect.port === undefined ? ownPort : `:${redirect.port}`;
-  // // Without a host, clients would read a path that starts with two slashes as a host name.
+  // Without a host, clients would read a path that starts with two slashes as a host name.
   if (host === "") return from.path.replace(/^[/\\]+/, "/");
   return `${scheme}://${host}${port === DEFAULT_PORTS[scheme] ? "" : port}${from.path}`;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { OTHER } from "../model/operation.ts";
+import { OTHER_OPERATION } from "../model/operation.ts";
 import { operationOf } from "./operation.ts";
 
 test.each([
@@ -31,5 +31,5 @@ test("a gRPC call is named after its method, and a request without a usable name
     operationOf("http", "OPTIONS", "*"),
     operationOf("http", "get1", "/"),
     operationOf("http", "GET", `/${"a".repeat(60)}`.repeat(3)),
-  ]).toEqual(Array(4).fill(OTHER));
+  ]).toEqual(Array(4).fill(OTHER_OPERATION));
 });

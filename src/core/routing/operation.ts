@@ -1,4 +1,4 @@
-import { MAX_OPERATION_LENGTH, OTHER } from "../model/operation.ts";
+import { MAX_OPERATION_LENGTH, OTHER_OPERATION } from "../model/operation.ts";
 import type { Decision } from "./decide.ts";
 import type { Traffic } from "./port-choice.ts";
 import { withoutQuery } from "./request-target.ts";
@@ -29,7 +29,7 @@ export function operationOf(traffic: Traffic, method: string, target: string): s
   latest.traffic = traffic;
   latest.method = method;
   latest.target = target;
-  latest.name = name.length > MAX_OPERATION_LENGTH ? OTHER : name;
+  latest.name = name.length > MAX_OPERATION_LENGTH ? OTHER_OPERATION : name;
   return latest.name;
 }
 
@@ -41,12 +41,13 @@ export function operationOfRule({ rule }: Decision): string | undefined {
 }
 
 function callName(path: string): string {
-  return GRPC_PATH.test(path) ? path.slice(1) : OTHER;
+  return GRPC_PATH.test(path) ? path.slice(1) : OTHER_OPERATION;
 }
 
 /** Replaces the ids in a path with `:id`. Uses one pass without `split`, because it runs for every request. */
 function requestName(method: string, path: string): string {
-  if (path.charCodeAt(0) !== SLASH || (method !== "GET" && !METHOD.test(method))) return OTHER;
+  if (path.charCodeAt(0) !== SLASH || (method !== "GET" && !METHOD.test(method)))
+    return OTHER_OPERATION;
   let name = `${method} `;
   let copiedTo = 0;
   for (let start = 1, count = 1; start <= path.length; count++) {

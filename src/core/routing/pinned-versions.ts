@@ -6,7 +6,7 @@ import { serviceNamed } from "./split.ts";
 /** Finds Routes that select a version themselves and thereby bypass a rollout's traffic share. */
 
 /** @returns an error message if the service's own Route overrides the rollout for all requests */
-export function whyOverruled(
+export function explainRolloutOverride(
   service: ServiceKey,
   { backends = [] }: RouteSpec,
   { to }: Pick<RolloutTraffic, "to">,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Port, Protocol } from "../model/instance.ts";
-import { choosePort, spokenOn, type Traffic } from "./port-choice.ts";
+import { choosePort, protocolToUse, type Traffic } from "./port-choice.ts";
 
 const PORTS: Readonly<Record<string, Port>> = {
   metrics: { name: "metrics", port: 1, protocol: "tcp" },
@@ -42,9 +42,12 @@ test.each([
   { traffic: "http", registered: "http2", spoken: "http2" },
   { traffic: "grpc", registered: "http1", spoken: "grpc" },
   { traffic: "tcp", registered: "tcp", spoken: "tcp" },
-] as const)("$traffic traffic on a port registered as $registered uses $spoken", ({ traffic, registered, spoken }) => {
-  expect(spokenOn({ name: "main", port: 7, protocol: registered }, traffic)).toBe(spoken);
-});
+] as const)(
+  "$traffic traffic on a port registered as $registered uses $spoken",
+  ({ traffic, registered, spoken }) => {
+    expect(protocolToUse({ name: "main", port: 7, protocol: registered }, traffic)).toBe(spoken);
+  },
+);
 
 function portsOf(names: string): Port[] {
   return names.split(" ").map((name) => PORTS[name] ?? raise(name));

@@ -5,7 +5,7 @@ import type { Instance, Port, Protocol } from "../model/instance.ts";
 export type Traffic = "http" | "grpc" | "tcp";
 
 /** The protocols that can carry each kind of traffic, the best first. */
-const WANTED: Readonly<Record<Traffic, readonly Protocol[]>> = {
+const PREFERRED_PROTOCOLS: Readonly<Record<Traffic, readonly Protocol[]>> = {
   http: ["http1", "http2", "grpc"],
   grpc: ["grpc", "http2"],
   tcp: ["tcp"],
@@ -25,7 +25,7 @@ export function choosePort(
   if (name !== undefined) return ports.find((port) => port.name === name);
   const first = ports[0];
   if (ports.length === 1) return first;
-  for (const wanted of WANTED[traffic]) {
+  for (const wanted of PREFERRED_PROTOCOLS[traffic]) {
     const port = ports.find(({ protocol }) => protocol === wanted);
     if (port !== undefined) return port;
   }
@@ -33,7 +33,7 @@ export function choosePort(
 }
 
 /** The protocol to use on a port. gRPC servers accept HTTP/2 only, whatever protocol their port registered. */
-export function spokenOn(port: Port, traffic: Traffic): Protocol {
+export function protocolToUse(port: Port, traffic: Traffic): Protocol {
   return traffic === "grpc" ? "grpc" : port.protocol;
 }
 
@@ -66,7 +66,7 @@ export function portNameFor(
   const called = portNumbered(endpoint, calledPort);
   if (called === undefined) return undefined;
   // A gRPC client that calls the number of an HTTP/1.1 port can only be served by the gRPC port.
-  const carries = ({ protocol }: Port): boolean => WANTED[traffic].includes(protocol);
+  const carries = ({ protocol }: Port): boolean => PREFERRED_PROTOCOLS[traffic].includes(protocol);
   return called.protocol === "tcp" || carries(called) || !ports.some(carries)
     ? called.name
     : undefined;

@@ -26,15 +26,18 @@ test.each([
   ["a repeated last step", { 0: FULL, 10: HALF, 30: FULL }, 90],
   ["a promotion that another rollout follows", { 0: HALF, 10: PROMOTED, 20: NEXT }, 70],
   ["a promotion before the process started", { 40: PROMOTED }, 60],
-])("only the replaced version keeps its sessions, for one drain period after %s", (_, states, endMs) => {
-  const sessions = after(states);
-  expect(IDS.filter((id) => sessions.keeps(id, endMs - 1))).toEqual(["v1"]);
-  expect(sessions.keeps("v1", endMs)).toBe(false);
-  expect([sessions.nextEndMs(40), sessions.nextEndMs(endMs)]).toEqual([endMs, undefined]);
-});
+])(
+  "only the replaced version keeps its sessions, for one drain period after %s",
+  (_, states, endMs) => {
+    const sessions = after(states);
+    expect(IDS.filter((id) => sessions.keepsSessions(id, endMs - 1))).toEqual(["v1"]);
+    expect(sessions.keepsSessions("v1", endMs)).toBe(false);
+    expect([sessions.nextEndMs(40), sessions.nextEndMs(endMs)]).toEqual([endMs, undefined]);
+  },
+);
 
 test("an aborted version keeps no sessions, even when the next rollout begins", () => {
-  expect(after({ 0: HALF, 10: ABORTED }).keeps("v2", 10)).toBe(false);
+  expect(after({ 0: HALF, 10: ABORTED }).keepsSessions("v2", 10)).toBe(false);
   const next = { ...NEXT, retired: ABORTED.retired };
-  expect(after({ 0: HALF, 10: ABORTED, 20: next }).keeps("v2", 20)).toBe(false);
+  expect(after({ 0: HALF, 10: ABORTED, 20: next }).keepsSessions("v2", 20)).toBe(false);
 });

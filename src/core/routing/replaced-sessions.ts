@@ -42,7 +42,7 @@ export class ReplacedSessions {
   }
 
   /** Whether an instance has lost its traffic share but may still serve its existing sessions. */
-  keeps(id: string, nowMs: number): boolean {
+  keepsSessions(id: string, nowMs: number): boolean {
     const endMs = this.#endsMs.get(id) ?? nowMs;
     return endMs !== HAS_SHARE && endMs > nowMs;
   }

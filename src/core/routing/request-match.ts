@@ -96,7 +96,7 @@ const PATH_KINDS = ["exact", "regex", "prefix"];
  * Sorts matches by precedence: host, path, method, most headers, most query parameters, caller, then input order.
  * Source: Gateway API, HTTPRouteRule.matches, which leaves the rank of regular expressions open.
  */
-export function inPrecedence<Target>(matches: readonly Match<Target>[]): Match<Target>[] {
+export function sortByPrecedence<Target>(matches: readonly Match<Target>[]): Match<Target>[] {
   const keyed = matches.map((match) => {
     const { host, pathKind, path, conditions } = match;
     const counts = ["method", "header", "query", "caller"].map(

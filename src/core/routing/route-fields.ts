@@ -58,7 +58,7 @@ export const FILTER_FIELDS = Object.keys(FILTERS) as readonly FilterField[];
 const GUARD_FIELDS = FILTER_FIELDS.filter((field) => FILTERS[field].envoy === "closes");
 
 /** Returns the rule's filters that are mandatory: a caller that cannot apply them must fail the request. */
-export function guardsOf(spec: RuleSpec): FilterField[] {
+export function mandatoryFiltersOf(spec: RuleSpec): FilterField[] {
   return GUARD_FIELDS.filter((field) => spec[field] !== undefined);
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { foreignSyntax } from "./foreign-syntax.ts";
+import { findForeignRegexSyntax } from "./foreign-syntax.ts";
 import type { RuleSpec, TextSpec } from "./route-spec.ts";
 import { chooseRule } from "./rule-choice.ts";
 import { compileRules } from "./service-rules.ts";
@@ -25,9 +25,12 @@ test.each([
   [{ exact: "/a/b" }, "/a//b", "/a/b"],
   [{ regex: "/a/.*" }, "/a/b//c", "/a/b//c"],
   [{ regex: "/a/[a-z]+" }, "/a//b", "/a/b"],
-])("repeated slashes are merged only in the part that the rule %o matched: %s", (path, target, expected) => {
-  expect(sent(path, target)).toBe(expected);
-});
+])(
+  "repeated slashes are merged only in the part that the rule %o matched: %s",
+  (path, target, expected) => {
+    expect(sent(path, target)).toBe(expected);
+  },
+);
 
 test.each([
   [{ prefix: "/b%c3%bcro" }, "/b%C3%bcro/x", "/b%C3%BCro/x"],
@@ -54,5 +57,5 @@ test.each([
   ["\\A/a", "\\A"],
   ["/\\d+\\\\p{2}[a:]", undefined],
 ])("syntax of other regex engines is detected in %s", (regex, named) => {
-  expect(foreignSyntax([{ headers: { a: { regex } } }])[0]?.split(" ")[0]).toBe(named);
+  expect(findForeignRegexSyntax([{ headers: { a: { regex } } }])[0]?.split(" ")[0]).toBe(named);
 });

@@ -1,8 +1,14 @@
 import { mergedSlashes, normalPathWithSlashes } from "../model/normal-path.ts";
 import { rewrittenPath } from "./message-changes.ts";
-import { inPrecedence, type Match, type RouteRequest } from "./request-match.ts";
+import { type Match, type RouteRequest, sortByPrecedence } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
-import { hasDotSegment, loosePaths, withGroups, withOneRoot, withOwnSlashes } from "./rule-path.ts";
+import {
+  hasDotSegment,
+  loosePaths,
+  mergeSlashesInMatchedPart,
+  substituteCaptureGroups,
+  withSingleLeadingSlash,
+} from "./rule-path.ts";
 import type { Guard, Rule, ServiceRules } from "./service-rules.ts";
 
 /** A path with its query, and the prefix that earlier routes removed from it. */
@@ -46,7 +52,7 @@ export function chooseRule<Request extends RouteRequest>(
   const kept = normalPathWithSlashes(sent);
   if (kept === undefined) {
     if (isGuarded) return { match: undefined, path: target, isAmbiguous: true };
-    return rewritten(find(rules, rules.index, request, target, facts), target, false);
+    return applyRewrite(find(rules, rules.index, request, target, facts), target, false);
   }
   const [merged, query] = [mergedSlashes(kept), target.slice(sent.length)];
   const match = find(rules, rules.normalIndex, request, merged + query, facts);
@@ -57,8 +63,8 @@ export function chooseRule<Request extends RouteRequest>(
   )
     return { match: undefined, path: target, isAmbiguous: true };
   const isMerged = kept === merged || rules.spec.mergeSlashes === true;
-  const path = isMerged ? merged : withOwnSlashes(match ?? ANY_PATH, kept, merged);
-  const choice = rewritten(match, path + query, true);
+  const path = isMerged ? merged : mergeSlashesInMatchedPart(match ?? ANY_PATH, kept, merged);
+  const choice = applyRewrite(match, path + query, true);
   if (rules.guards.length === 0) return choice;
   return {
     ...choice,
@@ -70,7 +76,7 @@ export function chooseRule<Request extends RouteRequest>(
 function isEvaded(guard: Match<Rule> | undefined, match: Match<Rule> | undefined): boolean {
   if (guard === undefined) return false;
   if (match === undefined) return true;
-  return guard.target !== match.target && inPrecedence([match, guard])[0] === guard;
+  return guard.target !== match.target && sortByPrecedence([match, guard])[0] === guard;
 }
 
 /** Returns the method that a CORS preflight request asks about; `""` for other requests. */
@@ -96,15 +102,20 @@ function find<Request extends RouteRequest>(
   return index.find(request, path, caller);
 }
 
-function rewritten(match: Match<Rule> | undefined, target: string, isNormal: boolean): RuleChoice {
+function applyRewrite(
+  match: Match<Rule> | undefined,
+  target: string,
+  isNormal: boolean,
+): RuleChoice {
   const { redirect, rewrite = redirect } = match?.target.spec ?? {};
   if (match === undefined || rewrite === undefined)
     return { match, path: target, isAmbiguous: false };
   const { pattern } = match;
   const { path: template } = rewrite;
-  const filled = pattern && template ? withGroups(template, pattern, target) : template;
+  const filled =
+    pattern && template ? substituteCaptureGroups(template, pattern, target) : template;
   const isFilled = filled !== template;
   const path = rewrittenPath(target, match.path, isFilled ? { path: filled } : rewrite);
   const isAmbiguous = isFilled && redirect === undefined && hasDotSegment(path);
-  return { match, path: isNormal ? withOneRoot(path) : path, isAmbiguous };
+  return { match, path: isNormal ? withSingleLeadingSlash(path) : path, isAmbiguous };
 }

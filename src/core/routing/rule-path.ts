@@ -20,12 +20,12 @@ export function normalMatch(match: MatchSpec): MatchSpec {
  * Builds the path to forward. Slashes are merged in the matched part, so that the service reads that part as the rule
  * did. The rest keeps its slashes, which may belong to a key or a signed URL.
  */
-export function withOwnSlashes(
+export function mergeSlashesInMatchedPart(
   { pathKind, path, pattern }: Pick<Match<unknown>, "pathKind" | "path" | "pattern">,
   sent: string,
   merged: string,
 ): string {
-  const kept = withOneRoot(sent);
+  const kept = withSingleLeadingSlash(sent);
   if (pathKind !== "prefix") return pattern?.test(kept) === true ? kept : merged;
   let at = 0;
   for (const segment of path.split("/").slice(1)) at = kept.indexOf(segment, at) + segment.length;
@@ -33,14 +33,14 @@ export function withOwnSlashes(
 }
 
 /** Collapses leading slashes, because URL parsers read the text after `//` as a host. */
-export function withOneRoot(path: string): string {
+export function withSingleLeadingSlash(path: string): string {
   return path.startsWith("//") ? path.replace(/^\/+/, "/") : path;
 }
 
 const GROUP = /\$([1-9])/g;
 
 /** Returns the capture group numbers that a rule's rewrite or redirect path refers to. */
-export function namedGroups({ rewrite, redirect }: RuleSpec): number[] {
+export function referencedGroupNumbers({ rewrite, redirect }: RuleSpec): number[] {
   const { path = "" } = redirect ?? rewrite ?? {};
   return Array.from(path.matchAll(GROUP), ([, number]) => Number(number));
 }
@@ -53,12 +53,12 @@ export function groupCount(pattern: RegExp | undefined): number {
  * Replaces `$1` to `$9` with capture groups. References to missing groups stay literal. @param target includes the
  * query
  */
-export function withGroups(template: string, pattern: RegExp, target: string): string {
+export function substituteCaptureGroups(template: string, pattern: RegExp, target: string): string {
   const groups = pattern.exec(withoutQuery(target)) ?? [];
   const filled = template.replace(GROUP, (text, number) =>
     Number(number) < groups.length ? (groups[Number(number)] ?? "") : text,
   );
-  return withOneRoot(filled);
+  return withSingleLeadingSlash(filled);
 }
 
 /** Detects `.` and `..` segments, which a rewrite can create: `/img(.*)` to `/files/$1` turns `/img..` into `/files/..`. */

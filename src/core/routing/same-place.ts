@@ -8,7 +8,7 @@ interface Place {
 }
 
 /** Whether two endpoints have the same address, port and TLS settings, so that they can share connections. */
-export function isSamePlace(a: Place, b: Place): boolean {
+export function isSameConnectionTarget(a: Place, b: Place): boolean {
   if (a === b) return true;
   if (a.tls !== b.tls) return false;
   return (

@@ -6,9 +6,14 @@ import { commonRequestHeaders, hasGuards } from "./guarded-route.ts";
 import type { LabelSubset } from "./label-subset.ts";
 import { type GuardScope, guardScope } from "./locations.ts";
 import { MatchIndex } from "./match-index.ts";
-import { type HeaderList, headerChanges, inTurn, type MessageChanges } from "./message-changes.ts";
+import {
+  combineHeaderChanges,
+  type HeaderList,
+  headerChanges,
+  type MessageChanges,
+} from "./message-changes.ts";
 import { compileMatch } from "./request-match.ts";
-import { FILTER_FIELDS, guardsOf } from "./route-fields.ts";
+import { FILTER_FIELDS, mandatoryFiltersOf } from "./route-fields.ts";
 import {
   DEFAULT_RULE,
   type GuardSpec,
@@ -119,7 +124,7 @@ export function compileRules(
     const key = JSON.stringify([given, sticky, whenEmpty]);
     const known = splits.get(key);
     if (known !== undefined) return known;
-    // // Top-level backends keep separate origins, so that each can fail its own share of requests.
+    // Top-level backends keep separate origins, so that each can fail its own share of requests.
     const [first = whole, ...more] =
       spec.backends === undefined
         ? builder.build(route.backends ?? given)
@@ -145,7 +150,7 @@ export function compileRules(
       ...handlingOf(spec, common, builder, readers),
       filters: filtersOf({ service, rule: name, owner: "rule" }, spec, route),
     },
-    isGuarded: guardsOf(spec).length > 0,
+    isGuarded: mandatoryFiltersOf(spec).length > 0,
   });
   const fallback = ruleOf(DEFAULT_RULE, {});
   const rules = (route.rules ?? []).map((spec, i) => ruleOf(ruleName(spec, i), spec));
@@ -170,7 +175,7 @@ function guardOf(name: string, spec: GuardSpec, service: ServiceKey, readers: Sp
   const protect = (handling: Handling): Handling => {
     const known = cache.get(handling);
     if (known !== undefined) return known;
-    const guarded = { ...handling, filters: bothFilters(filters, handling.filters) };
+    const guarded = { ...handling, filters: mergeFilterLists(filters, handling.filters) };
     cache.set(handling, guarded);
     return guarded;
   };
@@ -178,7 +183,7 @@ function guardOf(name: string, spec: GuardSpec, service: ServiceKey, readers: Sp
 }
 
 /** Merges two lists of filters that a request must both pass. */
-export function bothFilters(
+export function mergeFilterLists(
   first: Handling["filters"],
   second: Handling["filters"],
 ): Handling["filters"] {
@@ -254,8 +259,8 @@ function handlingOf(
 ): Omit<Handling, "filters"> {
   const { mirror, fault, retries, rewrite } = spec;
   const ms = (text: string | undefined) => (text === undefined ? text : readers.durationMs(text));
-  const request = inTurn(common.request, headerChanges(spec.requestHeaders));
-  const response = inTurn(common.response, headerChanges(spec.responseHeaders));
+  const request = combineHeaderChanges(common.request, headerChanges(spec.requestHeaders));
+  const response = combineHeaderChanges(common.response, headerChanges(spec.responseHeaders));
   const hasChanges = (request ?? response ?? rewrite?.host) !== undefined;
   return {
     timeoutMs: ms(spec.timeout),

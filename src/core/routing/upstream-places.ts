@@ -14,7 +14,7 @@ export interface PlacedUpstream extends Upstream {
   readonly problem: string | undefined;
 }
 
-export interface Placing {
+export interface UpstreamPlacementOptions {
   /** Gives the agents on one machine different addresses, because each agent calls with its own identity. */
   readonly salt: string;
   /** The application's own ports. If it listens on all addresses, it would receive upstream connections to them. */
@@ -27,7 +27,10 @@ export interface Placing {
 }
 
 /** Assigns addresses to upstreams. A name has one address, so either all of its ports get a listener or none does. */
-export function placeUpstreams(upstreams: readonly Upstream[], placing: Placing): PlacedUpstream[] {
+export function placeUpstreams(
+  upstreams: readonly Upstream[],
+  placing: UpstreamPlacementOptions,
+): PlacedUpstream[] {
   const placed = upstreams.map((one) => place(one, placing));
   return placed.map((one) => {
     const [name] = one.names;
@@ -42,7 +45,7 @@ export function placeUpstreams(upstreams: readonly Upstream[], placing: Placing)
   });
 }
 
-function place(upstream: Upstream, placing: Placing): PlacedUpstream {
+function place(upstream: Upstream, placing: UpstreamPlacementOptions): PlacedUpstream {
   const { salt, ownPorts, isCaptured, hosts, refusals } = placing;
   const {
     host,
@@ -52,7 +55,7 @@ function place(upstream: Upstream, placing: Placing): PlacedUpstream {
   if (name === undefined)
     return { ...upstream, address: host, listen: joinHostPort(host, port), problem: undefined };
   const given = hosts?.get(host);
-  // // Operating systems assign these two addresses to the machine's own names.
+  // Operating systems assign these two addresses to the machine's own names.
   const isUsable = given?.startsWith("127.") && given !== "127.0.0.1" && given !== "127.0.1.1";
   const address = given && isUsable ? given : loopbackAddress(salt + name);
   if (isCaptured) {
@@ -69,7 +72,10 @@ function place(upstream: Upstream, placing: Placing): PlacedUpstream {
  * Returns the proxy-only address if the hosts file assigns it. Sidecar injection marks a port conflict in a pod that
  * way.
  */
-function givenProxyOnly({ host, names }: Upstream, hosts: Placing["hosts"]): string | undefined {
+function givenProxyOnly(
+  { host, names }: Upstream,
+  hosts: UpstreamPlacementOptions["hosts"],
+): string | undefined {
   return names.map(proxyOnlyAddress).find((address) => address === hosts?.get(host));
 }
 

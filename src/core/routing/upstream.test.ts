@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { matchRoute, matchVia, routeTable } from "./match.ts";
 import { proxyOnlyAddress, readUpstreams } from "./upstream.ts";
-import { hostsOf, type Placing, placeUpstreams } from "./upstream-places.ts";
+import { hostsOf, placeUpstreams, type UpstreamPlacementOptions } from "./upstream-places.ts";
 
 const read = (...texts: string[]) => readUpstreams(texts, "shop");
 
-function placed(texts: string[], more: Partial<Placing> = {}) {
+function placed(texts: string[], more: Partial<UpstreamPlacementOptions> = {}) {
   return placeUpstreams(read(...texts).upstreams, {
     salt: "a",
     ownPorts: [],

@@ -2,7 +2,7 @@ import { hash32 } from "../model/hash.ts";
 import type { ServiceKey } from "../model/names.ts";
 import type { Random } from "../model/random.ts";
 import { PRIVATE_COOKIE } from "./cache-protection.ts";
-import { changesOf, type MessageChanges } from "./message-changes.ts";
+import { buildHeaderChanges, type MessageChanges } from "./message-changes.ts";
 import { serviceCookie } from "./session-cookie.ts";
 import { type Backend, chooseBackend, type Split } from "./split.ts";
 
@@ -43,6 +43,6 @@ export function drawVisitorKey(
 /** Returns the response header change that sets the visitor cookie. @param field from `visitorFieldOf` */
 export function visitorCookie(field: string, key: string): MessageChanges {
   const cookie = `${field.slice(COOKIE.length)}=${key}; Path=/; HttpOnly`;
-  const response = changesOf(NO_HEADERS, [["set-cookie", cookie], PRIVATE_COOKIE]);
+  const response = buildHeaderChanges(NO_HEADERS, [["set-cookie", cookie], PRIVATE_COOKIE]);
   return { host: undefined, request: undefined, response };
 }

@@ -23,7 +23,7 @@ export function countedBetween(before: TrafficCounters, after: TrafficCounters):
 }
 
 /** Merges the counters of equal services and processes. The first weight and ejection reason win. */
-export function summed(services: readonly ServiceCounters[]): ServiceCounters[] {
+export function sumServiceCounters(services: readonly ServiceCounters[]): ServiceCounters[] {
   const byName = Map.groupBy(services, ({ service }) => service);
   return Array.from(byName.values(), (parts) => {
     const all = parts.flatMap(({ endpoints }) => endpoints);
@@ -42,7 +42,7 @@ function endpointSum(a: EndpointCounters, b: EndpointCounters): EndpointCounters
 }
 
 /** Adds the counters in `others` to `base`, ignoring services and processes that `base` lacks. */
-export function addedTo(
+export function addToKnownCounters(
   base: readonly ServiceCounters[],
   others: readonly ServiceCounters[],
 ): ServiceCounters[] {
@@ -52,11 +52,13 @@ export function addedTo(
     if (processes === undefined) return [];
     return [{ ...one, endpoints: one.endpoints.filter((to) => processes.has(processOf(to))) }];
   });
-  return summed([...base, ...more]);
+  return sumServiceCounters([...base, ...more]);
 }
 
 /** Combines consecutive results of `countedBetween`, oldest first, into the mean rate and the final state. */
-export function overSeconds(seconds: readonly (readonly ServiceCounters[])[]): ServiceCounters[] {
+export function averageOverSeconds(
+  seconds: readonly (readonly ServiceCounters[])[],
+): ServiceCounters[] {
   const earlier = seconds
     .slice(0, -1)
     .flat()
@@ -64,7 +66,7 @@ export function overSeconds(seconds: readonly (readonly ServiceCounters[])[]): S
       ...{ ...service, inFlight: 0, ejections: 0 },
       endpoints: service.endpoints.map((one) => ({ ...one, inFlight: 0, ejected: "" })),
     }));
-  return addedTo(seconds.at(-1) ?? [], earlier).map((service) => ({
+  return addToKnownCounters(seconds.at(-1) ?? [], earlier).map((service) => ({
     ...service,
     begun: service.begun / seconds.length,
     endpoints: service.endpoints.map((one) => ({ ...one, begun: one.begun / seconds.length })),
@@ -105,7 +107,7 @@ function change(
   after: AttemptCounters,
   seconds: number,
 ): AttemptCounters {
-  // // The counters restart at 0 if the agent dropped the service and later added it again.
+  // The counters restart at 0 if the agent dropped the service and later added it again.
   const before = earlier !== undefined && earlier.begun <= after.begun ? earlier : undefined;
   const since = (now: number, then = 0): number => Math.max(0, now - then);
   return {

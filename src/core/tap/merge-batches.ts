@@ -1,5 +1,5 @@
-import { busiestRows, summed } from "./counter-sums.ts";
-import { MAX_REQUESTS, MAX_ROWS, type TapBatch, type Tapped } from "./tap.ts";
+import { busiestRows, sumServiceCounters } from "./counter-sums.ts";
+import { MAX_REQUESTS, MAX_ROWS, type TapBatch, type TappedTraffic } from "./tap.ts";
 import type { TappedRequest } from "./tapped-requests.ts";
 
 /** Merges the batches of several agents or replicas, and truncates the result to the batch limits. */
@@ -8,18 +8,22 @@ export function mergeBatches(batches: readonly TapBatch[]): TapBatch {
   const answered = new Set(agentIds);
   const all = {
     requests: batches.flatMap((batch) => batch.requests).sort((a, b) => a.atMs - b.atMs),
-    services: summed(batches.flatMap((batch) => batch.services)),
+    services: sumServiceCounters(batches.flatMap((batch) => batch.services)),
     leftOut: batches.reduce((sum, batch) => sum + batch.leftOut, 0),
   };
-  // // An agent that disconnected from one replica may have answered through another replica.
+  // An agent that disconnected from one replica may have answered through another replica.
   const gaps = batches
     .flatMap((batch) => batch.gaps)
     .filter(({ agentId }) => !answered.has(agentId));
-  return { ...limited(all, MAX_REQUESTS, MAX_ROWS), agentIds, gaps };
+  return { ...truncateTappedTraffic(all, MAX_REQUESTS, MAX_ROWS), agentIds, gaps };
 }
 
 /** Truncates requests and rows to the limits, and counts the dropped entries in `leftOut`. */
-export function limited(tapped: Tapped, maxRequests: number, maxRows = maxRequests): Tapped {
+export function truncateTappedTraffic(
+  tapped: TappedTraffic,
+  maxRequests: number,
+  maxRows = maxRequests,
+): TappedTraffic {
   const requests = newest(tapped.requests, maxRequests);
   const { services, busyLeftOut } = busiestRows(tapped.services, maxRows);
   const leftOut = tapped.leftOut + tapped.requests.length - requests.length + busyLeftOut;

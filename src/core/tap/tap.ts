@@ -5,7 +5,7 @@ import type { ServiceCounters } from "./traffic-counters.ts";
 export const TAP_ENDS_AFTER_MS = 5_000;
 
 /** How long an agent counts attempts before it answers. */
-export const COUNT_MS = 1_000;
+export const TAP_COUNT_INTERVAL_MS = 1_000;
 
 /** The maximum requests per batch: more than a person can read, and with `MAX_ROWS` still within one bus message. */
 export const MAX_REQUESTS = 200;
@@ -24,14 +24,14 @@ export interface TapQuery {
 }
 
 /** The traffic that one or more agents captured: individual requests, or one second of attempt counters. */
-export interface Tapped {
+export interface TappedTraffic {
   readonly requests: readonly TappedRequest[];
   readonly services: readonly ServiceCounters[];
   /** The number of requests, or busy services and endpoints, that exceeded the limits. */
   readonly leftOut: number;
 }
 
-export const NOTHING_TAPPED: Tapped = { requests: [], services: [], leftOut: 0 };
+export const NOTHING_TAPPED: TappedTraffic = { requests: [], services: [], leftOut: 0 };
 
 /** A replica's tap request to one agent. */
 export interface TapQuestion {
@@ -41,7 +41,7 @@ export interface TapQuestion {
   readonly limit: number;
 }
 
-export interface TapAnswer extends Tapped {
+export interface TapAnswer extends TappedTraffic {
   /** The number of the `TapQuestion` that this answers. */
   readonly number: number;
   /** The reason why the agent rejected the request; `""` on success. */
@@ -57,13 +57,13 @@ export interface TapGap {
 }
 
 /** The result of one poll of many agents. */
-export interface TapBatch extends Tapped {
+export interface TapBatch extends TappedTraffic {
   /** The agents that answered. */
   readonly agentIds: readonly string[];
   readonly gaps: readonly TapGap[];
 }
 
 /** Creates an empty batch with one gap that explains the missing traffic. */
-export function missing(replicaId: string, agentId: string, message: string): TapBatch {
+export function tapBatchWithGap(replicaId: string, agentId: string, message: string): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [], gaps: [{ agentId, replicaId, message }] };
 }

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { AttemptCounter } from "./attempt-counter.ts";
-import { bucketsOf, LATENCY_BOUNDS_MS, percentilesOf } from "./latency-histogram.ts";
+import { LATENCY_BOUNDS_MS, percentilesOf, toWholeBuckets } from "./latency-histogram.ts";
 import { ServedCounter } from "./served-counter.ts";
 
 test("the histogram counts a latency in the first bucket whose upper bound is at least that latency", () => {
@@ -9,8 +9,8 @@ test("the histogram counts a latency in the first bucket whose upper bound is at
     fc.property(fc.double({ min: 0, max: 200_000, noNaN: true }), (latencyMs) => {
       const histogram = new AttemptCounter();
       histogram.end("success", latencyMs);
-      const bucket = bucketsOf(histogram.latency).latency.indexOf(1);
-      // // At an exact bucket bound, the logarithm may be off by a rounding error.
+      const bucket = toWholeBuckets(histogram.latency).latency.indexOf(1);
+      // At an exact bucket bound, the logarithm may be off by a rounding error.
       const nearly = 1 + 1e-9;
       expect(
         (LATENCY_BOUNDS_MS[bucket] ?? Number.POSITIVE_INFINITY) * nearly,

@@ -66,7 +66,7 @@ export interface Percentiles {
 
 /** Computes p50, p95 and p99. A percentile beyond the last bucket bound is infinite. */
 export function percentilesOf(histogram: Latencies): Percentiles {
-  const { latency, latencyLower } = bucketsOf(histogram.latency);
+  const { latency, latencyLower } = toWholeBuckets(histogram.latency);
   return {
     p50Ms: quantileOf(latency, latencyLower, 0.5),
     p95Ms: quantileOf(latency, latencyLower, 0.95),
@@ -117,7 +117,7 @@ export function halfBucketsOf(
 }
 
 /** Converts half-bucket counts to whole buckets. The inverse of `halfBucketsOf`. */
-export function bucketsOf(halves: readonly number[]): {
+export function toWholeBuckets(halves: readonly number[]): {
   latency: number[];
   latencyLower: number[];
 } {

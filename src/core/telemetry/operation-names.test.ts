@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { OTHER } from "../model/operation.ts";
+import { OTHER_OPERATION } from "../model/operation.ts";
 import { SUCCESS } from "../model/request-outcome.ts";
 import { resultOfStatus } from "../resilience/outcome.ts";
 import { MAX_OPERATIONS, OperationNames } from "./operation-names.ts";
@@ -20,7 +20,7 @@ test.each([200, 404])(
 test("forgetting idle operation names makes room for new names", () => {
   const names = new OperationNames();
   for (let i = 0; i < MAX_OPERATIONS; i++) names.admit(`p${i}`, SUCCESS, 2);
-  expect(names.admit("new", SUCCESS, 2)).toBe(OTHER);
+  expect(names.admit("new", SUCCESS, 2)).toBe(OTHER_OPERATION);
   names.forgetIdle();
   names.admit("p7", SUCCESS);
   expect(names.forgetIdle()).toHaveLength(MAX_OPERATIONS - 1);

@@ -1,5 +1,5 @@
 import { hash32 } from "../model/hash.ts";
-import { OTHER } from "../model/operation.ts";
+import { OTHER_OPERATION } from "../model/operation.ts";
 import type { RequestResult } from "../model/request-outcome.ts";
 
 /** The maximum number of operation names per service. */
@@ -25,7 +25,7 @@ export class OperationNames {
    * @returns the name if it is admitted, otherwise `OTHER`
    */
   admit(name: string, { cause }: RequestResult, count = 1): string {
-    if (name === "" || name === OTHER) return name;
+    if (name === "" || name === OTHER_OPERATION) return name;
     const known = this.#admitted.get(name);
     if (known !== undefined) {
       known.isUsed = true;
@@ -33,9 +33,9 @@ export class OperationNames {
     }
     const isDoubtful = UNKNOWN_TO_SERVICE.has(cause);
     const { size } = this.#admitted;
-    if (size >= (isDoubtful ? ADMITTED_AT_ONCE : MAX_OPERATIONS)) return OTHER;
+    if (size >= (isDoubtful ? ADMITTED_AT_ONCE : MAX_OPERATIONS)) return OTHER_OPERATION;
     const mustRepeat = isDoubtful || size >= ADMITTED_AT_ONCE;
-    if (mustRepeat && count === 1 && !this.#isRepeated(name)) return OTHER;
+    if (mustRepeat && count === 1 && !this.#isRepeated(name)) return OTHER_OPERATION;
     this.#admitted.set(name, { isUsed: true });
     return name;
   }

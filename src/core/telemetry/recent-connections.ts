@@ -45,7 +45,7 @@ export class RecentConnections {
 
   /** @param isForAlarms whether to keep the counts for `broken` */
   constructor(nowMs: number, isForAlarms: boolean) {
-    // // The first report covers the preceding second.
+    // The first report covers the preceding second.
     this.#sinceMs = nowMs - 1_000;
     this.#open = new ReportedGauge(nowMs);
     this.#minutes = isForAlarms ? new SlidingWindow({ ...ALARM_WINDOW, newSlice }) : undefined;

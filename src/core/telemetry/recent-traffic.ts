@@ -61,7 +61,7 @@ const REQUESTS = {
 const RESULTS = { ...ALARM_WINDOW, newSlice: (): ResultCount[] => [] };
 
 /** The current statistics of a service, an instance or a caller. */
-export interface Figures {
+export interface CurrentTrafficFigures {
   readonly traffic: TrafficStats;
   /** `undefined` until the first request has ended. */
   readonly requests: RequestStats | undefined;
@@ -108,7 +108,7 @@ export class RecentTraffic {
     return this.#connections?.broken(nowMs);
   }
 
-  figures(nowMs: number): Figures {
+  figures(nowMs: number): CurrentTrafficFigures {
     return {
       traffic: this.#attemptStats(nowMs),
       requests: this.#requests && this.requestStats(nowMs),

@@ -12,7 +12,7 @@ export class ReportedGauge {
   readonly #seconds: SlidingWindow<{ sum: number }>;
 
   constructor(nowMs: number) {
-    // // Offset the window by half a slice, so that reports, which arrive a second apart, fall mid-slice.
+    // Offset the window by half a slice, so that reports, which arrive a second apart, fall mid-slice.
     this.#seconds = new SlidingWindow(WINDOW, nowMs - WINDOW.sliceMs / 2);
   }
 

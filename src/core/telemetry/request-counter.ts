@@ -1,4 +1,4 @@
-import { noOutcomes, type RequestResult } from "../model/request-outcome.ts";
+import { emptyOutcomeCounts, type RequestResult } from "../model/request-outcome.ts";
 import { recordLatency } from "./latency-histogram.ts";
 import { OperationNames } from "./operation-names.ts";
 import { RequestRows } from "./request-rows.ts";
@@ -10,7 +10,7 @@ const REPORTS_UNTIL_IDLE = 600;
 /** Counts one process's requests to one service. Each request is counted once, when it ends. */
 export class RequestCounter {
   /** The counts by outcome since the process started. */
-  readonly totals = noOutcomes();
+  readonly totals = emptyOutcomeCounts();
   /** `#names` and `#rows` are created on demand, because most services of a large mesh are never called. */
   #names: OperationNames | undefined;
   #rows: RequestRows | undefined;

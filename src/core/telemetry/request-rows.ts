@@ -1,4 +1,4 @@
-import { OTHER } from "../model/operation.ts";
+import { OTHER_OPERATION } from "../model/operation.ts";
 import {
   isAnswered,
   NO_INSTANCE,
@@ -30,8 +30,8 @@ export class RequestRows {
     for (const row of rows) if (row.outcome === outcome && row.cause === cause) return row;
     if (this.all.length >= MAX_ROWS_BY_ENDPOINT && endpoint !== "")
       return this.rowOf(operation, "", result);
-    if (this.all.length >= MAX_ROWS && (operation !== OTHER || cause !== ""))
-      return this.rowOf(OTHER, "", { outcome, cause: "" });
+    if (this.all.length >= MAX_ROWS && (operation !== OTHER_OPERATION || cause !== ""))
+      return this.rowOf(OTHER_OPERATION, "", { outcome, cause: "" });
     const row = { operation, endpoint, outcome, cause, count: 0, latency: [], latencySumMs: 0 };
     const byEndpoint = this.#byOperation.get(operation) ?? new Map<string, Row[]>();
     this.#byOperation.set(operation, byEndpoint.set(endpoint, [...rows, row]));
@@ -56,7 +56,7 @@ export function requestsOfAttempts(
     const { succeeded, clientErrors, failed, cancelled, latencySumMs } = counts;
     const at = { ...none, endpoint: counts.id };
     const share = (succeeded - clientErrors) / Math.max(1, succeeded + failed);
-    const latency = scaled(counts.latency, share);
+    const latency = scaleCounts(counts.latency, share);
     const times = { latency, latencySumMs: latencySumMs * share };
     return [
       { ...at, ...RESULT_OF_ATTEMPT.success, count: succeeded - clientErrors, ...times },
@@ -85,7 +85,7 @@ export function countsOfRequests(rows: readonly RequestCount[]): AttemptCounts {
 }
 
 /** Multiplies counts by `share`, and rounds them to integers without accumulating rounding errors. */
-export function scaled(counts: ArrayLike<number>, share: number): number[] {
+export function scaleCounts(counts: ArrayLike<number>, share: number): number[] {
   let sum = 0;
   return Array.from(counts, (count) => {
     const before = Math.round(sum * share);

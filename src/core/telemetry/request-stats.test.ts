@@ -72,7 +72,7 @@ test("rows beyond the limit lose their detail, but every request is counted", ()
 
 test("unreported traffic contains only the served requests that no caller reported", () => {
   const unreported = new UnreportedTraffic();
-  // // One request that succeeded on a retry, and two rejected requests.
+  // One request that succeeded on a retry, and two rejected requests.
   const sent = report(["Get", SUCCESS, 1], ["Get", REFUSED, 2]);
   unreported.add(aReport({ ...sent, endpoints: [{ succeeded: 1, failed: 3 }] }), 0);
   const served = report(["Get", SUCCESS, 4], ["Get", INTERNAL, 1], ["Get", REFUSED, 2]);

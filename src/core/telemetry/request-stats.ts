@@ -1,4 +1,4 @@
-import { isAnswered, noOutcomes, type RequestResult } from "../model/request-outcome.ts";
+import { emptyOutcomeCounts, isAnswered, type RequestResult } from "../model/request-outcome.ts";
 import {
   addLatencies,
   type LatencySum,
@@ -39,7 +39,7 @@ export function requestStatsOf(sums: readonly RequestSum[], seconds: number): Re
   const times: LatencySum = { latency: [], latencySumMs: 0 };
   for (const sum of sums) addLatencies(times, sum);
   const all = countOf(results);
-  const shares = noOutcomes();
+  const shares = emptyOutcomeCounts();
   for (const { outcome, count } of results) shares[outcome] += count / all;
   const causes = results.filter(({ outcome }) => outcome !== "success").sort(worstFirst);
   return {

@@ -84,6 +84,6 @@ export class RouteStatsStore {
 function newEntry(route: RouteTraffic, nowMs: number): Entry {
   const total = newRouteSum(route);
   const recent = new SlidingWindow({ ...STATS_WINDOW, newSlice: () => newRouteSum(total) });
-  // // The first report covers the preceding second.
+  // The first report covers the preceding second.
   return { total, recent, sinceMs: nowMs - 1_000 };
 }

@@ -1,11 +1,11 @@
-import { OTHER } from "../model/operation.ts";
+import { OTHER_OPERATION } from "../model/operation.ts";
 import type { OutcomeCounts, RequestOutcome, RequestResult } from "../model/request-outcome.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
 import { BoundedTable } from "./bounded-table.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { OperationNames } from "./operation-names.ts";
 import type { BrokenConnections } from "./recent-connections.ts";
-import { type Figures, RecentTraffic } from "./recent-traffic.ts";
+import { type CurrentTrafficFigures, RecentTraffic } from "./recent-traffic.ts";
 import { countsOfRequests } from "./request-rows.ts";
 import { countOf, type RequestStats, unansweredShare } from "./request-stats.ts";
 import { RouteStatsStore } from "./route-stats-store.ts";
@@ -31,7 +31,7 @@ const STILL_FAILS_MS = 5_000;
 const REPORT_MS = 1_000;
 
 /** Which metrics a report adds to. Each replica exports only the traffic that its own agents reported. */
-export type Exported = "all" | "without-attempts" | "none";
+export type MetricsExportScope = "all" | "without-attempts" | "none";
 
 export interface OperationStats {
   readonly name: string;
@@ -80,7 +80,7 @@ export class ServiceTrafficStats {
     this.#all = new RecentTraffic(this.#sinceMs, true);
   }
 
-  record(traffic: OutboundTraffic, exported: Exported, nowMs: number): void {
+  record(traffic: OutboundTraffic, exported: MetricsExportScope, nowMs: number): void {
     this.heardAtMs = nowMs;
     const caller = this.#callers.use(traffic.source, this.#newCaller, nowMs);
     if (caller !== undefined) caller.isEncrypted = traffic.isEncrypted;
@@ -105,17 +105,19 @@ export class ServiceTrafficStats {
     return nowMs - this.heardAtMs <= SILENT_MS;
   }
 
-  figures(nowMs: number): Figures {
+  figures(nowMs: number): CurrentTrafficFigures {
     const figures = this.#all.figures(nowMs);
     return { ...figures, requests: figures.requests ?? this.#all.requestStats(nowMs) };
   }
 
   /** Returns the statistics of each instance. A request is attributed to the instance of its last attempt. */
-  endpoints(nowMs: number): (Figures & { readonly id: string })[] {
+  endpoints(nowMs: number): (CurrentTrafficFigures & { readonly id: string })[] {
     return this.#endpoints.entries().map(([id, recent]) => ({ id, ...recent.figures(nowMs) }));
   }
 
-  callers(nowMs: number): (Figures & Pick<OutboundTraffic, "source" | "isEncrypted">)[] {
+  callers(
+    nowMs: number,
+  ): (CurrentTrafficFigures & Pick<OutboundTraffic, "source" | "isEncrypted">)[] {
     return this.#callers.entries().map(([source, { recent, isEncrypted }]) => ({
       source,
       isEncrypted,
@@ -158,7 +160,7 @@ export class ServiceTrafficStats {
     };
     const all = badOf("", this.#all);
     const [worst = all] = [...this.#operations]
-      .flatMap(([name, recent]) => badOf(name === OTHER ? "" : name, recent) ?? [])
+      .flatMap(([name, recent]) => badOf(name === OTHER_OPERATION ? "" : name, recent) ?? [])
       .sort((a, b) => b.count - a.count);
     return all && worst && { ...all, worst: worst.worst };
   }
@@ -194,7 +196,7 @@ export class ServiceTrafficStats {
         .use(endpoint.id, this.#newPart, nowMs)
         ?.addAttempts(endpoint, endpoint, nowMs);
     }
-    // // Requests that found no endpoint count as failures, because their clients saw an error.
+    // Requests that found no endpoint count as failures, because their clients saw an error.
     sum.failed += traffic.unavailable;
     this.#all.addAttempts(sum, gauges, nowMs);
     caller?.addAttempts(sum, gauges, nowMs);

@@ -90,7 +90,7 @@ export interface InboundTraffic extends CommonTraffic {
 export type ServiceTraffic = OutboundTraffic | InboundTraffic;
 
 /** Whether a report counts calls to a service name that does not exist. */
-export function isToUnknown(
+export function isToUnknownService(
   traffic: ServiceTraffic,
 ): traffic is OutboundTraffic & { isUnknown: true } {
   return !traffic.isServed && traffic.isUnknown === true;

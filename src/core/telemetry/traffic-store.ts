@@ -1,7 +1,7 @@
 import { type ServiceKey, serviceKey } from "../model/names.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
 import { partsBySecond } from "./report-parts.ts";
-import { type Exported, ServiceTrafficStats } from "./service-traffic-stats.ts";
+import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { UnknownServices } from "./unknown-services.ts";
 
@@ -18,10 +18,10 @@ export class TrafficStore {
   readonly unknown = new UnknownServices();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
   /** The parts of multi-second reports that are still to be recorded, by upcoming second. */
-  readonly #upcoming: (readonly [ServiceTraffic, Exported])[][] = [];
+  readonly #upcoming: (readonly [ServiceTraffic, MetricsExportScope])[][] = [];
 
   /** @param nowMs must not decrease between calls */
-  record(traffic: ServiceTraffic, exported: Exported, nowMs: number): void {
+  record(traffic: ServiceTraffic, exported: MetricsExportScope, nowMs: number): void {
     if (traffic.isServed) {
       this.callers.record(traffic, nowMs);
       return;

@@ -1,4 +1,4 @@
-import { noOutcomes, type OutcomeCounts } from "../model/request-outcome.ts";
+import { emptyOutcomeCounts, type OutcomeCounts } from "../model/request-outcome.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { addLatencies, type LatencySum } from "./latency-histogram.ts";
@@ -9,7 +9,7 @@ import type { RequestCount } from "./traffic-report.ts";
 /** The metrics of one service: what the agents of this replica have reported since the replica started. */
 export class TrafficTotals {
   readonly attempts = new AttemptCounter();
-  readonly outcomes: OutcomeCounts = noOutcomes();
+  readonly outcomes: OutcomeCounts = emptyOutcomeCounts();
   readonly successes: LatencySum = { latency: [], latencySumMs: 0 };
   readonly refusals: ResultCount[] = [];
   readonly operations = new Map<string, { readonly outcomes: OutcomeCounts; successMs: number }>();
@@ -33,7 +33,7 @@ export class TrafficTotals {
     addLatencies(this.successes, row);
     if (row.outcome === "refused") addResult(this.refusals, row);
     if (operation === "") return;
-    const own = this.operations.get(operation) ?? { outcomes: noOutcomes(), successMs: 0 };
+    const own = this.operations.get(operation) ?? { outcomes: emptyOutcomeCounts(), successMs: 0 };
     this.operations.set(operation, own);
     own.outcomes[row.outcome] += row.count;
     own.successMs += row.latencySumMs;

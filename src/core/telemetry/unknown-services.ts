@@ -47,7 +47,7 @@ export class UnknownServices {
     const row = this.#rowOf(traffic, nowMs);
     row.recent.current(nowMs).count += traffic.unavailable;
     if (isOwn) row.total += traffic.unavailable;
-    // // Validate the source, because it appears in notifications.
+    // Validate the source, because it appears in notifications.
     const parts = traffic.source.split("/");
     if (parts.length === 2 && parts.every(isName)) row.source = traffic.source;
   }

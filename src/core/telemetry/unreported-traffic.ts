@@ -1,5 +1,5 @@
 import { isAnswered } from "../model/request-outcome.ts";
-import { scaled } from "./request-rows.ts";
+import { scaleCounts } from "./request-rows.ts";
 import { countOf } from "./request-stats.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW } from "./stats-windows.ts";
@@ -14,7 +14,7 @@ import {
 /** The maximum skew between a request's two reports. Each waits up to a second in an agent and another in a replica. */
 const MAX_SKEW_MS = 3_000;
 
-interface Heard {
+interface ReceivedTrafficReport {
   readonly traffic: ServiceTraffic;
   readonly atMs: number;
   readonly isOwn: boolean;
@@ -42,8 +42,8 @@ interface Unmatched {
  */
 export class UnreportedTraffic {
   /** The callers' reports by service, oldest first. */
-  readonly #sent = new Map<string, Heard[]>();
-  #served: Heard[] = [];
+  readonly #sent = new Map<string, ReceivedTrafficReport[]>();
+  #served: ReceivedTrafficReport[] = [];
   readonly #unmatched = new WeakMap<EndpointTraffic, Unmatched>();
   /** The longest report interval that agents have used recently. */
   readonly #intervals = new SlidingWindow({ ...ALARM_WINDOW, newSlice: () => ({ seconds: 1 }) });
@@ -61,7 +61,7 @@ export class UnreportedTraffic {
   take(nowMs: number): Unreported[] {
     const longest = Math.max(1, ...this.#intervals.slices(nowMs).map(({ seconds }) => seconds));
     const skewMs = MAX_SKEW_MS + (longest - 1) * 1_000;
-    const isDue = ({ atMs }: Heard): boolean => nowMs - atMs >= skewMs;
+    const isDue = ({ atMs }: ReceivedTrafficReport): boolean => nowMs - atMs >= skewMs;
     const due = Map.groupBy(this.#served.filter(isDue), ({ traffic }) => keyOf(traffic));
     this.#served = this.#served.filter((heard) => !isDue(heard));
     const found = [...due].flatMap(([key, served]) => this.#unreported(key, served));
@@ -73,7 +73,7 @@ export class UnreportedTraffic {
     return found;
   }
 
-  #unreported(key: string, served: readonly Heard[]): Unreported[] {
+  #unreported(key: string, served: readonly ReceivedTrafficReport[]): Unreported[] {
     const sent = (this.#sent.get(key) ?? []).flatMap(({ traffic }) => traffic.endpoints);
     const sentTo = Map.groupBy(sent, ({ id }) => id);
     return served.flatMap(({ traffic, isOwn }) => {
@@ -107,13 +107,13 @@ export class UnreportedTraffic {
       }
     }
     const { succeeded, others, inFlight } = left;
-    // // The two sides sample at different times, so an in-flight difference alone does not prove another caller.
+    // The two sides sample at different times, so an in-flight difference alone does not prove another caller.
     if (succeeded + others === 0 && (sent.length > 0 || inFlight === 0)) return undefined;
     const failed = Math.round((served.failed * others) / Math.max(1, all.others));
     const share = (succeeded + failed) / Math.max(1, served.succeeded + served.failed);
     return {
       ...{ id: served.id, succeeded, failed, cancelled: others - failed, inFlight, ejectedBy: 0 },
-      latency: scaled(served.latency, share),
+      latency: scaleCounts(served.latency, share),
       clientErrors: Math.round((served.clientErrors * succeeded) / Math.max(1, served.succeeded)),
       latencySumMs: served.latencySumMs * share,
       // The two sides count slightly different bytes, so a difference would show a caller that does not exist.
@@ -141,14 +141,17 @@ function restOf(rows: readonly RequestCount[], all: Unmatched, left: Unmatched):
   return (["succeeded", "others"] as const).flatMap((kind) => {
     const own = rows.filter(({ outcome }) => isAnswered(outcome) === (kind === "succeeded"));
     const share = left[kind] / Math.max(1, all[kind]);
-    const counts = scaled(
+    const counts = scaleCounts(
       own.map(({ count }) => count),
       share,
     );
     return own.flatMap((row, i) => {
       const count = counts[i] ?? 0;
       const kept = count / row.count;
-      const times = { latency: scaled(row.latency, kept), latencySumMs: row.latencySumMs * kept };
+      const times = {
+        latency: scaleCounts(row.latency, kept),
+        latencySumMs: row.latencySumMs * kept,
+      };
       return count === 0 ? [] : { ...row, count, ...times };
     });
   });

@@ -46,7 +46,7 @@ export function detectsOutliers(client: XdsClientKind): boolean {
 }
 
 /** One way in which an xDS client deviates from a balancing policy. */
-export interface Departure {
+export interface BalancingDeviation {
   /** A description, such as `maxLoad is ignored: a key stays at its instance under any load`. */
   readonly text: string;
   /** True if a parameter has no effect; false if the client behaves similarly. */
@@ -57,11 +57,11 @@ export interface Departure {
 export const ENVOY_HASHES_SINCE = 37;
 
 /** Lists a client's deviations from a balancing policy, for display. @param envoyMinor 40 for Envoy 1.40 */
-export function departuresOf(
+export function balancingDeviationsOf(
   client: XdsClientKind,
   text: string,
   envoyMinor = ENVOY_HASHES_SINCE,
-): Departure[] {
+): BalancingDeviation[] {
   const { policy, hashOn = "ip", session, sessionDrainMs } = balancingOf(text);
   const ignored = unsupportedBy(client, text);
   if (isEnvoy(client) && hashOn !== "ip" && envoyMinor < ENVOY_HASHES_SINCE) {

@@ -25,6 +25,6 @@ test.each([
   "orders:Admin",
   "/orders",
   "x".repeat(64),
-])("the resource name \"%s\" is rejected with a message that shows the valid forms", (name) => {
+])('the resource name "%s" is rejected with a message that shows the valid forms', (name) => {
   expect(parseResourceName(name)).toContain("names no service: it is SERVICE");
 });

@@ -1,9 +1,9 @@
 import { VARY_ORIGIN } from "../../core/routing/cache-protection.ts";
 import type { CorsSpec } from "../../core/routing/filter-spec.ts";
-import { changesOf, type HeaderList } from "../../core/routing/message-changes.ts";
+import { buildHeaderChanges, type HeaderList } from "../../core/routing/message-changes.ts";
 import { preflightMethod } from "../../core/routing/rule-choice.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
-import type { OpenFilter } from "./filter.ts";
+import type { FilterFactory } from "./filter.ts";
 
 const ALLOW_ORIGIN = "access-control-allow-origin";
 const ALLOW_CREDENTIALS = "access-control-allow-credentials";
@@ -21,19 +21,19 @@ const REMOVED_WITH_STAR: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CRED
 const NO_PERMISSION = {
   host: undefined,
   request: undefined,
-  response: changesOf(REMOVED, [VARY_ORIGIN]),
+  response: buildHeaderChanges(REMOVED, [VARY_ORIGIN]),
 };
 
 /** Source: Gateway API, HTTPCORSFilter. */
 const DEFAULT_MAX_AGE_SECONDS = 5;
 
 /** The CORS filter: answers preflight requests and adds CORS response headers. Source: Fetch standard, CORS protocol. */
-export const open: OpenFilter<"cors"> = ({ spec }) => {
+export const open: FilterFactory<"cors"> = ({ spec }) => {
   const { allowOrigins, allowCredentials = false, exposeHeaders = [] } = spec;
   const allowed = new RegExp(`^(?:${allowOrigins.map(patternOf).join("|")})$`, "i");
   const isForAll = allowOrigins.includes("*") && !allowCredentials;
   const removed = allowCredentials && exposeHeaders.includes("*") ? REMOVED_WITH_STAR : REMOVED;
-  const common = present([
+  const common = withoutEmptyHeaders([
     [ALLOW_CREDENTIALS, allowCredentials ? "true" : ""],
     [EXPOSE_HEADERS, exposeHeaders.join(", ")],
   ]);
@@ -47,7 +47,7 @@ export const open: OpenFilter<"cors"> = ({ spec }) => {
         isAllowed ? [...permission, ...grants(spec, filterContext.exchange, method)] : [],
       );
     const response = isAllowed
-      ? changesOf(removed, [...permission, VARY_ORIGIN])
+      ? buildHeaderChanges(removed, [...permission, VARY_ORIGIN])
       : NO_PERMISSION.response;
     filterContext.change({ ...NO_PERMISSION, response });
     return undefined;
@@ -57,7 +57,7 @@ export const open: OpenFilter<"cors"> = ({ spec }) => {
 /** Converts an allowed origin to a regular expression. None matches `null`, the origin of every sandboxed page. */
 function patternOf(origin: string): string {
   if (origin === "*") return "[a-z][a-z\\d+.-]*://[^\\s,/]+";
-  // // Browsers omit the default port.
+  // Browsers omit the default port.
   const plain = origin.replace(/^(http:.*):80$|^(https:.*):443$/i, "$1$2");
   return plain.replace(/[.+[\]]/g, "\\$&").replace("*", "[\\w.-]+");
 }
@@ -70,7 +70,7 @@ function grants(spec: CorsSpec, exchange: Exchange, method: string): HeaderList 
   const { allowMethods = [], allowHeaders = [], maxAge = DEFAULT_MAX_AGE_SECONDS } = spec;
   const listed = (names: readonly string[], asked: string) =>
     names.includes("*") ? asked : names.join(", ");
-  return present([
+  return withoutEmptyHeaders([
     ["access-control-allow-methods", listed(allowMethods, method)],
     [
       "access-control-allow-headers",
@@ -94,6 +94,6 @@ function preflight(granted: HeaderList): OwnResponse {
   };
 }
 
-function present(headers: HeaderList): HeaderList {
+function withoutEmptyHeaders(headers: HeaderList): HeaderList {
   return headers.filter(([, value]) => value !== "");
 }

@@ -3,16 +3,20 @@ import { splitServiceKey } from "../../core/model/names.ts";
 import { normalPath } from "../../core/model/normal-path.ts";
 import { PUBLIC_HEADER } from "../../core/model/public-request.ts";
 import { TokenBucket } from "../../core/model/token-bucket.ts";
-import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
-import { CDN_HEADERS, PRIVATE } from "../../core/routing/cache-protection.ts";
+import { grpcCodeOfPlainHttpResponse } from "../../core/resilience/grpc-status.ts";
+import { CACHE_CONTROL_PRIVATE, CDN_HEADERS } from "../../core/routing/cache-protection.ts";
 import { spellingsOf } from "../../core/routing/guarded-route.ts";
-import { changesOf, type HeaderList, withDefaults } from "../../core/routing/message-changes.ts";
+import {
+  buildHeaderChanges,
+  type HeaderList,
+  withDefaults,
+} from "../../core/routing/message-changes.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
 import type { FilterUse } from "../../core/routing/service-rules.ts";
 import { serviceNamed } from "../../core/routing/split.ts";
 import type { OwnResponse } from "../../ports/exchange.ts";
 import type { CallResponse } from "../../ports/filter-dependencies.ts";
-import { type FilterContext, type OpenFilter, UNDECIDED } from "./filter.ts";
+import { FILTER_UNAVAILABLE_RESPONSE, type FilterContext, type FilterFactory } from "./filter.ts";
 
 /** The default timeout leaves the auth service time to renew a session at its identity provider. */
 const DEFAULT_TIMEOUT = "5s";
@@ -26,7 +30,7 @@ const ALWAYS_SENT = ["authorization", "cookie", "accept"];
 const WARNINGS_PER_SECOND = 0.1;
 
 /** The external auth filter: sends each request's headers to a mesh service, and admits the request only on 2xx. */
-export const open: OpenFilter<"externalAuth"> = (use, context) => {
+export const open: FilterFactory<"externalAuth"> = (use, context) => {
   const { spec, service: own, rule } = use;
   const { path = "/", port, allowedHeaders = [], allowedResponseHeaders = [] } = spec;
   const service = serviceNamed(spec.service, own);
@@ -40,7 +44,7 @@ export const open: OpenFilter<"externalAuth"> = (use, context) => {
   const removed = new Set(allowedResponseHeaders.flatMap(spellingsOf));
   const warnings = new TokenBucket();
   return async (filterContext) => {
-    const headers = question(filterContext, sent);
+    const headers = authRequestHeaders(filterContext, sent);
     const result = await context.call(to, {
       host: filterContext.exchange.host,
       path,
@@ -54,25 +58,30 @@ export const open: OpenFilter<"externalAuth"> = (use, context) => {
           { route: own, rule, service, problem },
           "the authentication service gives no verdict, so requests are refused",
         );
-      return UNDECIDED;
+      return FILTER_UNAVAILABLE_RESPONSE;
     }
     if (result.status >= 300) return refusal(result, use);
     const cookies = result.headers.filter(([name]) => name === "set-cookie");
     filterContext.change({
       host: undefined,
-      request: changesOf(
+      request: buildHeaderChanges(
         removed,
         result.headers.filter(([name]) => copied.has(name)),
       ),
       response:
-        cookies.length === 0 ? undefined : changesOf(CDN_HEADERS, [...cookies, PRIVATE], cookies),
+        cookies.length === 0
+          ? undefined
+          : buildHeaderChanges(CDN_HEADERS, [...cookies, CACHE_CONTROL_PRIVATE], cookies),
     });
     return undefined;
   };
 };
 
 /** Builds the auth request's headers, as oauth2-proxy and Authelia expect them. Client headers cannot override them. */
-function question({ exchange, clientAddress }: FilterContext, sent: readonly string[]): HeaderList {
+function authRequestHeaders(
+  { exchange, clientAddress }: FilterContext,
+  sent: readonly string[],
+): HeaderList {
   const path = withoutQuery(exchange.path);
   const own: HeaderList = [
     ["x-forwarded-method", exchange.method],
@@ -93,8 +102,10 @@ function refusal(
   { status, headers: given, body }: CallResponse,
   { rule, owner }: FilterUse,
 ): OwnResponse {
-  const headers = given.some(([name]) => name === "set-cookie") ? [...given, PRIVATE] : given;
-  const grpcCode = grpcCodeOfAnswer(status < 400 ? 401 : status);
+  const headers = given.some(([name]) => name === "set-cookie")
+    ? [...given, CACHE_CONTROL_PRIVATE]
+    : given;
+  const grpcCode = grpcCodeOfPlainHttpResponse(status < 400 ? 401 : status);
   const message = `${status}: the authentication service of the ${owner} ${rule} does not admit the request.`;
   return { status, reason: "AD", message, headers, body, by: `rule:${rule}`, grpcCode };
 }

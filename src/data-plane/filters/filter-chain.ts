@@ -2,16 +2,16 @@ import { errorMessage } from "../../core/model/mesh-error.ts";
 import type { FilterField } from "../../core/routing/filter-spec.ts";
 import type { FilterUse } from "../../core/routing/service-rules.ts";
 import {
+  FILTER_UNAVAILABLE_RESPONSE,
   type Filter,
   type FilterContext,
+  type FilterFactory,
   type FilterRuntime,
-  type OpenFilter,
-  UNDECIDED,
   type Verdict,
 } from "./filter.ts";
 
 /** The filter modules, each loaded lazily by the first request that needs it. */
-const FILES: { readonly [Field in FilterField]: () => Promise<{ open: OpenFilter<Field> }> } = {
+const FILES: { readonly [Field in FilterField]: () => Promise<{ open: FilterFactory<Field> }> } = {
   requestId: () => import("./request-id.ts"),
   networks: () => import("./networks.ts"),
   cors: () => import("./cors.ts"),
@@ -27,7 +27,7 @@ const FOR_ALL: readonly FilterField[] = ["requestId", "networks", "cors"];
 /** Runs requests through the filters of their rules. */
 export class FilterChain {
   readonly #context: FilterRuntime;
-  readonly #loaded = new Map<FilterField, OpenFilter<FilterField>>();
+  readonly #loaded = new Map<FilterField, FilterFactory<FilterField>>();
   readonly #opened = new WeakMap<FilterUse, Filter>();
 
   constructor(context: FilterRuntime) {
@@ -79,7 +79,7 @@ export class FilterChain {
   }
 
   async #load(field: FilterField): Promise<void> {
-    this.#loaded.set(field, (await FILES[field]()).open as OpenFilter<FilterField>);
+    this.#loaded.set(field, (await FILES[field]()).open as FilterFactory<FilterField>);
   }
 
   #failed(error: unknown): Verdict {
@@ -87,6 +87,6 @@ export class FilterChain {
       { error: errorMessage(error) },
       "a filter failed, so its request is refused",
     );
-    return UNDECIDED;
+    return FILTER_UNAVAILABLE_RESPONSE;
   }
 }

@@ -1,9 +1,9 @@
 import type { Claims } from "../../core/identity/token-claims.ts";
-import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
+import { grpcCodeOfPlainHttpResponse } from "../../core/resilience/grpc-status.ts";
 import type { FilterField } from "../../core/routing/filter-spec.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
 import {
-  bothChanges,
+  combineMessageChanges,
   type HeaderList,
   type MessageChanges,
   withDefaults,
@@ -11,7 +11,11 @@ import {
 import type { FilterUse } from "../../core/routing/service-rules.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
-import type { CallResult, FilterDependencies, OwnCall } from "../../ports/filter-dependencies.ts";
+import type {
+  CallResult,
+  FilterDependencies,
+  FilterHttpRequest,
+} from "../../ports/filter-dependencies.ts";
 import type { Log } from "../../ports/log.ts";
 import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
 
@@ -22,7 +26,7 @@ export type Verdict = OwnResponse | undefined;
 export type Filter = (filterContext: FilterContext) => Verdict | Promise<Verdict>;
 
 /** The factory that each filter module exports as `open`. It is called once per rule. */
-export type OpenFilter<Field extends FilterField> = (
+export type FilterFactory<Field extends FilterField> = (
   use: FilterUse<Field>,
   context: FilterRuntime,
 ) => Filter;
@@ -34,7 +38,10 @@ export interface FilterRuntime {
   readonly deps: FilterDependencies;
   readonly newId: () => string;
   /** Calls a mesh service through the normal request path. */
-  call(to: Pick<RouteMatch, "namespace" | "service" | "port">, call: OwnCall): Promise<CallResult>;
+  call(
+    to: Pick<RouteMatch, "namespace" | "service" | "port">,
+    call: FilterHttpRequest,
+  ): Promise<CallResult>;
 }
 
 /** The state of one request while it passes through the filters. */
@@ -61,7 +68,7 @@ export class FilterContext {
 
   /** Records message changes. Added response headers also apply to errors that the mesh generates. */
   change(changes: MessageChanges): void {
-    this.changes = bothChanges(this.changes, changes);
+    this.changes = combineMessageChanges(this.changes, changes);
     const { exchange } = this;
     if (changes.response !== undefined)
       exchange.ownHeaders = withDefaults(changes.response.added, exchange.ownHeaders);
@@ -82,12 +89,12 @@ export function denial(
     message,
     headers,
     by: `rule:${rule}`,
-    grpcCode: grpcCodeOfAnswer(status),
+    grpcCode: grpcCodeOfPlainHttpResponse(status),
   };
 }
 
 /** The response when an auth filter cannot decide. The cause is only logged, because it may reveal internal details. */
-export const UNDECIDED: OwnResponse = {
+export const FILTER_UNAVAILABLE_RESPONSE: OwnResponse = {
   status: 503,
   reason: "UA",
   message: "Error 503 (UA).",

@@ -1,9 +1,9 @@
-import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
+import { grpcCodeOfPlainHttpResponse } from "../../core/resilience/grpc-status.ts";
 import { withDefaults } from "../../core/routing/message-changes.ts";
-import type { OpenFilter } from "./filter.ts";
+import type { FilterFactory } from "./filter.ts";
 
 /** The fixed response filter: answers the request without calling a service. */
-export const open: OpenFilter<"response"> = ({ spec, rule }) => {
+export const open: FilterFactory<"response"> = ({ spec, rule }) => {
   const { status = 200, body = "", contentType = "text/plain; charset=utf-8" } = spec;
   const type =
     body === "" && spec.contentType === undefined ? [] : [["content-type", contentType] as const];
@@ -13,7 +13,7 @@ export const open: OpenFilter<"response"> = ({ spec, rule }) => {
     message: `The response has the status ${status}.`,
     body: new TextEncoder().encode(body),
     by: `rule:${rule}`,
-    grpcCode: grpcCodeOfAnswer(status),
+    grpcCode: grpcCodeOfPlainHttpResponse(status),
   } as const;
   return ({ ruleHeaders }) => ({
     ...response,

@@ -3,22 +3,22 @@ import {
   type Claims,
   claimText,
   hasRequiredClaim,
-  whyNotValid,
+  whyTokenInvalid,
 } from "../../core/identity/token-claims.ts";
 import { splitServiceKey } from "../../core/model/names.ts";
 import { spellingsOf } from "../../core/routing/guarded-route.ts";
 import { MESH_DOMAIN, meshServiceOf } from "../../core/routing/match.ts";
-import { changesOf, type MessageChanges } from "../../core/routing/message-changes.ts";
+import { buildHeaderChanges, type MessageChanges } from "../../core/routing/message-changes.ts";
 import { fieldOf } from "../../core/routing/request-match.ts";
 import type { FilterUse } from "../../core/routing/service-rules.ts";
 import type { Exchange } from "../../ports/exchange.ts";
 import type { SignatureFault } from "../../ports/filter-dependencies.ts";
 import {
   denial,
+  FILTER_UNAVAILABLE_RESPONSE,
   type FilterContext,
+  type FilterFactory,
   type FilterRuntime,
-  type OpenFilter,
-  UNDECIDED,
   type Verdict,
 } from "./filter.ts";
 import { KeySet } from "./key-set.ts";
@@ -49,7 +49,7 @@ interface Verifier {
 }
 
 /** Admits requests with a valid JSON Web Token. Source: RFC 6750, 3. */
-export const open: OpenFilter<"jwt"> = (use, context) => {
+export const open: FilterFactory<"jwt"> = (use, context) => {
   const { spec } = use;
   const first = verifierOf(use, context);
   const others = (spec.otherIssuers ?? []).map(({ audiences = spec.audiences, ...other }) =>
@@ -62,7 +62,7 @@ export const open: OpenFilter<"jwt"> = (use, context) => {
     if (token === "") return missing;
     for (const verifier of all) {
       const claims = verifier.known(token);
-      // // Check the issuer too, because issuers such as the tenants of one provider may share keys.
+      // Check the issuer too, because issuers such as the tenants of one provider may share keys.
       if (claims?.["iss"] === verifier.issuer) return verifier.judge(filterContext, claims);
     }
     if (others.length === 0) return first.verify(filterContext, token);
@@ -81,7 +81,7 @@ function verifierOf(use: FilterUse<"jwt">, context: FilterRuntime): Verifier {
   const changesFor = claimChanges(spec.claimHeaders);
   const required = Object.entries(spec.requiredClaims ?? {});
   const judge: Verifier["judge"] = (filterContext, claims) => {
-    const why = whyNotValid(claims, spec, keys.wallMs(), skewMs);
+    const why = whyTokenInvalid(claims, spec, keys.wallMs(), skewMs);
     if (why !== "") return invalid(use, why);
     for (const [name, requirement] of required)
       if (!hasRequiredClaim(claims, name, requirement)) return insufficient(use, name);
@@ -95,7 +95,7 @@ function verifierOf(use: FilterUse<"jwt">, context: FilterRuntime): Verifier {
     judge,
     async verify(filterContext, token) {
       const result = await keys.verify(token, refreshMs);
-      if (result === undefined) return UNDECIDED;
+      if (result === undefined) return FILTER_UNAVAILABLE_RESPONSE;
       return typeof result === "string"
         ? invalid(use, FAULTS[result])
         : judge(filterContext, result);
@@ -147,7 +147,7 @@ function claimChanges(claimHeaders: Readonly<Record<string, string>> = {}) {
     const headers = pairs.map(
       ([header, claim]) => [header.toLowerCase(), claimText(claims, claim)] as const,
     );
-    const request = changesOf(
+    const request = buildHeaderChanges(
       removed,
       headers.filter(([, value]) => value !== ""),
     );

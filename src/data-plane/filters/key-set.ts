@@ -73,7 +73,7 @@ class Keys {
     this.#characters += token.length;
     if (this.#characters > MAX_CACHED_CHARACTERS)
       [this.#older, this.#recent, this.#characters] = [this.#recent, new Map(), token.length];
-    // // Copy the token, because a string slice would retain the whole request head.
+    // Copy the token, because a string slice would retain the whole request head.
     const copy = token.split(".").join(".");
     this.#recent.set(copy.slice(-INDEXED_CHARACTERS), { token: copy, claims });
   }
@@ -120,7 +120,7 @@ export class KeySet {
     const keys = this.#keys;
     if (keys === undefined || !this.#isUsable(this.#ageMs, refreshMs)) return undefined;
     let result = await keys.verify(token);
-    // // A bad signature also triggers a download, because an issuer may replace a key and keep its id.
+    // A bad signature also triggers a download, because an issuer may replace a key and keep its id.
     if (result !== "unknown-key" && result !== "bad-signature") return result;
     if (!hasWaited) await this.#renewed();
     if (this.#keys !== keys) result = (await this.#keys?.verify(token)) ?? result;
@@ -142,7 +142,7 @@ export class KeySet {
       const { text = "", fetchedAtWallMs = 0 } = tools.load(this.#url.href) ?? {};
       const { clock } = this.#context;
       const ageMs = clock.wallMs() - fetchedAtWallMs;
-      // // Ignore saved keys with a future timestamp, because their age is unknown.
+      // Ignore saved keys with a future timestamp, because their age is unknown.
       if (ageMs >= 0 && this.#take(tools, text)) this.#fetchedAtMs = clock.nowMs() - ageMs;
       return tools;
     });

@@ -1,9 +1,9 @@
 import { GRPC_RESOURCE_EXHAUSTED } from "../../core/resilience/grpc-status.ts";
 import type { OwnResponse } from "../../ports/exchange.ts";
-import type { OpenFilter } from "./filter.ts";
+import type { FilterFactory } from "./filter.ts";
 
 /** The body size filter: rejects an oversized declared length at once, and a streamed body when it exceeds the limit. */
-export const open: OpenFilter<"maxBody"> = ({ spec: maxBytes, rule }) => {
+export const open: FilterFactory<"maxBody"> = ({ spec: maxBytes, rule }) => {
   const refusal: OwnResponse = {
     status: 413,
     reason: "BR",

@@ -1,5 +1,5 @@
-import { changesOf } from "../../core/routing/message-changes.ts";
-import type { OpenFilter } from "./filter.ts";
+import { buildHeaderChanges } from "../../core/routing/message-changes.ts";
+import type { FilterFactory } from "./filter.ts";
 
 const HEADER = "x-request-id";
 const REMOVED: ReadonlySet<string> = new Set([HEADER]);
@@ -8,7 +8,7 @@ const REMOVED: ReadonlySet<string> = new Set([HEADER]);
 const PLAIN_ID = /^[\w.:/+=@-]{1,128}$/;
 
 /** The request id filter: adds an id to request and response. Only a trusted proxy's id is kept, to prevent spoofing. */
-export const open: OpenFilter<"requestId"> =
+export const open: FilterFactory<"requestId"> =
   (_, { newId }) =>
   (filterContext) => {
     const { exchange, trustedProxies } = filterContext;
@@ -16,7 +16,7 @@ export const open: OpenFilter<"requestId"> =
     const given = exchange.header(HEADER);
     const isKept = PLAIN_ID.test(given) && trustedProxies.trusts(exchange.clientAddress);
     exchange.requestId = isKept ? given : newId();
-    const changes = changesOf(REMOVED, [[HEADER, exchange.requestId]]);
+    const changes = buildHeaderChanges(REMOVED, [[HEADER, exchange.requestId]]);
     filterContext.change({ host: undefined, request: changes, response: changes });
     return undefined;
   };

@@ -1,12 +1,12 @@
 import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
-import type { Admitted } from "../request/access-gate.ts";
+import type { AdmittedRequest } from "../request/access-gate.ts";
 import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
-import type { Origins, ServiceLimits } from "./service-limits.ts";
+import type { RequestOrigins, ServiceLimits } from "./service-limits.ts";
 
 /** Describes request origins at an inbound listener, which identifies callers only by their certificates. */
-function originsOf(trusted: (() => TrustedProxies) | undefined): Origins {
+function originsOf(trusted: (() => TrustedProxies) | undefined): RequestOrigins {
   return {
     place: "instances",
     callerOf: ({ caller }) => parseSpiffeId(caller?.id ?? "")?.name ?? "",
@@ -18,8 +18,8 @@ function originsOf(trusted: (() => TrustedProxies) | undefined): Origins {
 /** The application behind an inbound listener, as the limiter sees it. */
 export interface LimitedProgram {
   readonly inFlight: number;
-  send(exchange: Exchange, admitted: Admitted | undefined): void;
-  refuse(exchange: Exchange, response: OwnResponse, admitted: Admitted | undefined): void;
+  send(exchange: Exchange, admitted: AdmittedRequest | undefined): void;
+  refuse(exchange: Exchange, response: OwnResponse, admitted: AdmittedRequest | undefined): void;
 }
 
 /** Applies a service's rate limits and concurrency limit at one inbound listener. */
@@ -27,7 +27,7 @@ export class InboundLimiter {
   readonly #limitsOf: () => ServiceLimits | undefined;
   readonly #program: LimitedProgram;
   readonly #clock: Clock;
-  readonly #origins: Origins;
+  readonly #origins: RequestOrigins;
   /** The waiting requests, oldest first, each with the function that sends it. */
   readonly #queue = new Map<Exchange, () => void>();
   #isSending = false;
@@ -44,9 +44,9 @@ export class InboundLimiter {
     this.#clock = clock;
   }
 
-  admit(exchange: Exchange, admitted: Admitted | undefined): void {
+  admit(exchange: Exchange, admitted: AdmittedRequest | undefined): void {
     const limits = this.#limitsOf();
-    // // Send queued requests first, in case the concurrency limit was raised.
+    // Send queued requests first, in case the concurrency limit was raised.
     this.slotFreed();
     const refusal = limits?.refusal(
       exchange,
@@ -60,7 +60,7 @@ export class InboundLimiter {
   }
 
   slotFreed(): void {
-    // // Guard against re-entry: a request may end synchronously while it is being sent.
+    // Guard against re-entry: a request may end synchronously while it is being sent.
     if (this.#queue.size === 0 || this.#isSending) return;
     this.#isSending = true;
     try {
@@ -78,14 +78,14 @@ export class InboundLimiter {
     return max === undefined || this.#program.inFlight < max;
   }
 
-  #enqueue(exchange: Exchange, admitted: Admitted | undefined, limits: ServiceLimits): void {
+  #enqueue(exchange: Exchange, admitted: AdmittedRequest | undefined, limits: ServiceLimits): void {
     const { max = 0, queue = 0, waitMs = 0 } = limits.concurrency ?? {};
     const refuse = (how: string): void => {
       limits.overflowCount++;
       const why = `this instance has its ${max} concurrent requests, and ${how}`;
       this.#program.refuse(
         exchange,
-        limits.tooMany(exchange, "(concurrency)", why, waitMs),
+        limits.tooManyRequestsResponse(exchange, "(concurrency)", why, waitMs),
         admitted,
       );
     };

@@ -4,10 +4,14 @@ import type { LimitsSpec } from "../../core/limits/limit-spec.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { Exchange } from "../../ports/exchange.ts";
 import { InboundLimiter } from "./inbound-limiter.ts";
-import { type Origins, readLimits, type ServiceLimits } from "./service-limits.ts";
+import { type RequestOrigins, readLimits, type ServiceLimits } from "./service-limits.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
-const CALLERS: Origins = { place: "callers", callerOf: () => "", addressOf: () => "192.0.2.1" };
+const CALLERS: RequestOrigins = {
+  place: "callers",
+  callerOf: () => "",
+  addressOf: () => "192.0.2.1",
+};
 
 const limitsOf = (spec: LimitsSpec, former?: ServiceLimits) =>
   readLimits(ORDERS, JSON.stringify(spec), former) as ServiceLimits;

@@ -29,7 +29,7 @@ export interface Concurrency {
 }
 
 /** How the place that enforces a limit identifies a request's caller and address. */
-export interface Origins {
+export interface RequestOrigins {
   readonly place: LimitPlace;
   /** Returns the calling service as `NAMESPACE/SERVICE`; `""` if it is unknown. */
   callerOf(exchange: Exchange): string;
@@ -72,7 +72,7 @@ export class ServiceLimits {
   refusal(
     exchange: Exchange,
     target: string,
-    origins: Origins,
+    origins: RequestOrigins,
     nowMs: number,
     claims?: Claims,
   ): OwnResponse | undefined {
@@ -86,7 +86,7 @@ export class ServiceLimits {
     }
     const refusing = asked.filter(({ waitMs }) => waitMs > 0).sort((a, b) => b.waitMs - a.waitMs);
     const [worst] = refusing;
-    // // A request that another limit rejects does not count as demand, because its share would go unused.
+    // A request that another limit rejects does not count as demand, because its share would go unused.
     for (const { allowance } of worst ? refusing : asked) allowance.count++;
     if (worst === undefined) {
       for (const { limiter, allowance } of asked) limiter.take(allowance, nowMs);
@@ -95,10 +95,20 @@ export class ServiceLimits {
     worst.limiter.refusedCount++;
     const { name, perSecond, per } = worst.limiter.spec;
     const rate = `${perSecond} requests a second${per ? ` for each ${per}` : ""}`;
-    return this.tooMany(exchange, name, `the limit "${name}" allows ${rate}`, worst.waitMs);
+    return this.tooManyRequestsResponse(
+      exchange,
+      name,
+      `the limit "${name}" allows ${rate}`,
+      worst.waitMs,
+    );
   }
 
-  tooMany({ traffic }: Exchange, name: string, why: string, waitMs: number): OwnResponse {
+  tooManyRequestsResponse(
+    { traffic }: Exchange,
+    name: string,
+    why: string,
+    waitMs: number,
+  ): OwnResponse {
     const seconds = Math.ceil(waitMs / 1_000);
     const hint = traffic === "grpc" ? [["grpc-retry-pushback-ms", String(waitMs)] as const] : [];
     return {
@@ -141,7 +151,7 @@ function keyFor(
   { limiter, index, claim }: Rate,
   exchange: Exchange,
   target: string,
-  origins: Origins,
+  origins: RequestOrigins,
   claims: Claims | undefined,
 ): string | undefined {
   const { at = "callers", per } = limiter.spec;
@@ -157,7 +167,7 @@ function isMatched(
   index: MatchIndex<true>,
   exchange: Exchange,
   target: string,
-  origins: Origins,
+  origins: RequestOrigins,
 ): boolean {
   if (exchange.traffic === "tcp") return false;
   const path = withoutQuery(target);
@@ -167,7 +177,7 @@ function isMatched(
   return index.find(exchange, normal + target.slice(path.length), caller) !== undefined;
 }
 
-function keyOf(per: string, exchange: Exchange, target: string, origins: Origins): string {
+function keyOf(per: string, exchange: Exchange, target: string, origins: RequestOrigins): string {
   if (per === "path") return normalPath(withoutQuery(target)) ?? "";
   if (per === "ip") return addressKey(exchange, origins);
   if (per !== "caller") return fieldOf(exchange, per);
@@ -175,7 +185,7 @@ function keyOf(per: string, exchange: Exchange, target: string, origins: Origins
 }
 
 /** Within the mesh, many machines share one /64, so only the clients of a gateway are counted by network. */
-function addressKey(exchange: Exchange, origins: Origins): string {
+function addressKey(exchange: Exchange, origins: RequestOrigins): string {
   const address = origins.addressOf(exchange);
   const isSubscriber =
     address.includes(":") && exchange.header(PUBLIC_HEADER) !== "" && isIPv6(address);

@@ -42,7 +42,7 @@ export interface AccessGateDependencies {
 }
 
 /** An open request that passed the access check. */
-export interface Admitted {
+export interface AdmittedRequest {
   readonly exchange: Exchange;
   /** The path and query to send to the local program. */
   readonly target: string;
@@ -70,7 +70,7 @@ export class AccessGate {
   /** Counters per caller, keyed by identity, or by address for anonymous callers. */
   #rows = new Map<string, CallerRow>();
   /** Not a Set: its discarded tables would keep ended requests alive until a full collection. */
-  readonly #open: Admitted[] = [];
+  readonly #open: AdmittedRequest[] = [];
   readonly #waiting = new Set<() => void>();
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -126,7 +126,7 @@ export class AccessGate {
   }
 
   /** Checks access. Requires `isReady`. Call `ended` when an admitted request ends. */
-  admit(exchange: Exchange): Admitted | { readonly refusal: string } {
+  admit(exchange: Exchange): AdmittedRequest | { readonly refusal: string } {
     const row = this.#rowOf(exchange);
     const target = this.#judge(exchange, row);
     if (typeof target !== "string") {
@@ -151,7 +151,7 @@ export class AccessGate {
     return admitted;
   }
 
-  ended(admitted: Admitted): void {
+  ended(admitted: AdmittedRequest): void {
     const last = this.#open.pop();
     if (last === undefined || last === admitted) return;
     last.index = admitted.index;

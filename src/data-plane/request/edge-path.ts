@@ -9,7 +9,7 @@ import type { RequestPath } from "./request-path.ts";
 const MESH_HOST = new RegExp(`\\.${MESH_DOMAIN}\\.?$`, "i");
 
 /** Creates the handlers of public ports. Each port sends its requests only to the rules of one Route. */
-export function edgeOf(path: RequestPath): Edge {
+export function createEdge(path: RequestPath): Edge {
   return {
     trusts: (address) => address !== "" && path.trustedProxies.trusts(address),
     handler: (route, httpsPort) => ({

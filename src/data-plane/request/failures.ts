@@ -128,7 +128,7 @@ export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
   "client-gone": { status: 0, reason: "DC", what: "", advice: "" },
 };
 
-interface Story {
+interface AttemptHistory {
   readonly attempts: number;
   /** Describes the failed attempts. */
   readonly history: string;
@@ -137,9 +137,9 @@ interface Story {
 }
 
 /** Builds the error message for a request whose last attempt failed with `end`. */
-export function messageOf(
+export function describeFailedRequest(
   end: FailedEnd,
-  { attempts, history, outside }: Story,
+  { attempts, history, outside }: AttemptHistory,
   decision: Decision | undefined,
 ): string {
   const { status, what } = FAILURES[end];

@@ -56,12 +56,15 @@ test.each<{ end: AttemptEnd; rejection: unknown[] | undefined }>([
   { end: "protocol-error", rejection: [502, "UP", undefined] },
   { end: "client-gone", rejection: undefined },
   { end: "truncated", rejection: undefined },
-])("an inbound attempt that ends with $end is rejected with $rejection and is not retried", ({ end, rejection }) => {
-  const { send } = anInboundPath();
-  const request = send();
-  request.end(end);
-  expect(request.rejections).toEqual(rejection === undefined ? [] : [rejection]);
-});
+])(
+  "an inbound attempt that ends with $end is rejected with $rejection and is not retried",
+  ({ end, rejection }) => {
+    const { send } = anInboundPath();
+    const request = send();
+    request.end(end);
+    expect(request.rejections).toEqual(rejection === undefined ? [] : [rejection]);
+  },
+);
 
 test("the inbound path sets no timeout, and counts each request as in flight until it ends", () => {
   const { clock, lines, path, send } = anInboundPath();

@@ -11,7 +11,7 @@ import {
   outcomeOfStatus,
 } from "../../core/resilience/outcome.ts";
 import { operationOf } from "../../core/routing/operation.ts";
-import { spokenOn, type Traffic } from "../../core/routing/port-choice.ts";
+import { protocolToUse, type Traffic } from "../../core/routing/port-choice.ts";
 import { closeReasonOf, type MeteredConnection } from "../../core/telemetry/connection-meter.ts";
 import { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -21,24 +21,24 @@ import type {
   AttemptTarget,
   Exchange,
   ExchangeHandler,
+  ForwardedFailureKind,
   OwnResponse,
   ReasonFlag,
   RejectedRequest,
-  SeenFailure,
 } from "../../ports/exchange.ts";
 import type { Log } from "../../ports/log.ts";
 import type { InboundInstance } from "../inbound-address.ts";
 import { InboundLimiter } from "../limits/inbound-limiter.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
-import { recordedOf } from "../telemetry/access-record.ts";
+import { accessRecordFields } from "../telemetry/access-record.ts";
 import { InvalidResponses } from "../telemetry/invalid-responses.ts";
-import { resultOf } from "../telemetry/request-result.ts";
+import { classifyRequestResult } from "../telemetry/request-result.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
-import type { AccessGate, Admitted } from "./access-gate.ts";
+import type { AccessGate, AdmittedRequest } from "./access-gate.ts";
 import type { TrustedProxies } from "./client-address.ts";
 import { FAILURES } from "./failures.ts";
-import { messageFor } from "./refusals.ts";
+import { inboundErrorMessage } from "./refusals.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
 export interface InboundPathOptions {
@@ -66,7 +66,7 @@ const BUSY_PER_SECOND = 1_000;
 const SAME_REPORT_MS = 2;
 
 /** Failures after which a caller may retry on another instance. */
-const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
+const SEEN_AS: { readonly [End in AttemptEnd]?: ForwardedFailureKind } = {
   "connect-failed": "not-sent",
   "pool-full": "not-sent",
   "no-socket": "not-sent",
@@ -141,7 +141,7 @@ export class InboundPath implements ExchangeHandler {
   }
 
   /** @param host the address on which the program listens */
-  programIsAt(host: string): void {
+  setProgramHost(host: string): void {
     this.#targets = targetsOf(this.program, host);
   }
 
@@ -171,7 +171,7 @@ export class InboundPath implements ExchangeHandler {
       exchange.reject(
         503,
         "UH",
-        messageFor(exchange, { status: 503, reason: "UH", message }),
+        inboundErrorMessage(exchange, { status: 503, reason: "UH", message }),
         "not-sent",
       );
       this.record(exchange, { status: 503, reason: "UH" });
@@ -192,9 +192,9 @@ export class InboundPath implements ExchangeHandler {
     }
   }
 
-  refuse(exchange: Exchange, response: OwnResponse, admitted: Admitted | undefined): void {
+  refuse(exchange: Exchange, response: OwnResponse, admitted: AdmittedRequest | undefined): void {
     const { headers, by = "" } = response;
-    const message = messageFor(exchange, response);
+    const message = inboundErrorMessage(exchange, response);
     if (admitted !== undefined) this.#gate?.ended(admitted);
     this.#respond(exchange, { ...response, message, headers: [...headers, [REFUSED_BY, by]] });
   }
@@ -208,7 +208,7 @@ export class InboundPath implements ExchangeHandler {
     return this.#inFlight;
   }
 
-  send(exchange: Exchange, admitted: Admitted | undefined): void {
+  send(exchange: Exchange, admitted: AdmittedRequest | undefined): void {
     this.#inFlight += 1;
     const request = new InboundRequest(this, exchange, admitted);
     if (this.#inFlight > DEFAULT_MAX_IN_FLIGHT) {
@@ -226,7 +226,7 @@ export class InboundPath implements ExchangeHandler {
     return Promise.resolve(undefined);
   }
 
-  ended(admitted: Admitted | undefined): void {
+  ended(admitted: AdmittedRequest | undefined): void {
     if (admitted !== undefined) this.#gate?.ended(admitted);
     this.#inFlight -= 1;
     this.#limiter.slotFreed();
@@ -237,14 +237,14 @@ export class InboundPath implements ExchangeHandler {
     const { accessLog, program, counter } = this;
     const result: RequestResult =
       by === undefined
-        ? resultOf(exchange, status, reason, durationMs)
+        ? classifyRequestResult(exchange, status, reason, durationMs)
         : { outcome: "refused", cause: by };
     const operation = operationOf(exchange.traffic, exchange.method, exchange.path);
     counter.requests.add(operation, "", result, latencyMs ?? durationMs);
     if (!accessLog.wants(status, reason)) return;
     const { namespace, service, id } = program.instance;
     accessLog.record({
-      ...recordedOf(exchange, result),
+      ...accessRecordFields(exchange, result),
       ...{ isInbound: true, endpoint: id, status, durationMs, attempts: 1, reason },
       service: serviceKey(namespace, service),
       clientAddress: exchange.clientAddress || undefined,
@@ -278,8 +278,8 @@ function targetsOf(program: InboundInstance, host: string): ProgramTargets {
     sourceAddress: program.sourceAddress,
   } as const;
   return {
-    http: { ...target, protocol: spokenOn(port, "http") },
-    grpc: { ...target, protocol: spokenOn(port, "grpc") },
+    http: { ...target, protocol: protocolToUse(port, "http") },
+    grpc: { ...target, protocol: protocolToUse(port, "grpc") },
     tcp: { ...target, protocol: "tcp" },
   };
 }
@@ -290,13 +290,13 @@ class InboundRequest implements AttemptListener {
   readonly ownReport: (status: number) => ServedReport;
   readonly #path: InboundPath;
   readonly #exchange: Exchange;
-  readonly #admitted: Admitted | undefined;
+  readonly #admitted: AdmittedRequest | undefined;
   readonly #served: ServedRequest;
   readonly #trace: RequestTrace | undefined;
   #respondedAtMs: number | undefined;
   #connection: MeteredConnection | undefined;
 
-  constructor(path: InboundPath, exchange: Exchange, admitted: Admitted | undefined) {
+  constructor(path: InboundPath, exchange: Exchange, admitted: AdmittedRequest | undefined) {
     this.#admitted = admitted;
     this.#path = path;
     this.#exchange = exchange;
@@ -357,7 +357,7 @@ class InboundRequest implements AttemptListener {
     if (failure.status > 0) {
       const { key } = this.#path.program;
       const message = `${failure.status}: ${failure.what}: ${key}: ${detail}. ${failure.advice}`;
-      const told = messageFor(this.#exchange, { ...failure, message });
+      const told = inboundErrorMessage(this.#exchange, { ...failure, message });
       this.#exchange.reject(failure.status, failure.reason, told, SEEN_AS[end]);
     }
     this.#end(failure.status || status, failure.reason, nowMs);

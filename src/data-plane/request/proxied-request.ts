@@ -5,13 +5,17 @@ import { formatAddress } from "../../core/model/instance.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import { publicMessage } from "../../core/model/public-request.ts";
 import type { Random } from "../../core/model/random.ts";
-import { type RequestResult, refusalBy, SUCCESS } from "../../core/model/request-outcome.ts";
+import {
+  parseRefusalCause,
+  type RequestResult,
+  SUCCESS,
+} from "../../core/model/request-outcome.ts";
 import {
   type AttemptEnd,
   outcomeOfAttempt,
   outcomeOfStatus,
 } from "../../core/resilience/outcome.ts";
-import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
+import { drawFault, FAULT_TIMED_OUT, type Fault } from "../../core/routing/fault.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
 import { portNameFor } from "../../core/routing/port-choice.ts";
 import { pinnedKey } from "../../core/routing/same-place.ts";
@@ -22,7 +26,7 @@ import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../p
 import type { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import {
-  isLate,
+  mayBeDeadlineMiss,
   TIMER_JITTER_MS,
   type Verdict,
   verdictOnAbandoned,
@@ -30,23 +34,23 @@ import {
   verdictOnFailure,
 } from "../upstream/attempt-verdict.ts";
 import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
-import type { Ejections, Suspect } from "../upstream/ejections.ts";
+import type { Ejections, SuspectEndpoint } from "../upstream/ejections.ts";
 import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
 import { requestTimeoutOf } from "../upstream/service-settings.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { whyNoEndpoint } from "../upstream/why-empty.ts";
 import type { AffinityKeys } from "./affinity-key.ts";
 import {
+  describeFailedRequest,
   FAILURES,
   type FailedEnd,
   MAX_DESCRIBED_ATTEMPTS,
   MAX_SILENCE_MS,
   MAYBE_DEAD,
-  messageOf,
 } from "./failures.ts";
-import { recordSent, type SentContext } from "./record-sent.ts";
+import { recordSentRequest, type SentContext } from "./record-sent.ts";
 import type { RequestRouting } from "./request-routing.ts";
-import { type RetrySituation, staysInQueue, takesRetry } from "./retry-decision.ts";
+import { type RetrySituation, staysInQueue, tryAcquireRetry } from "./retry-decision.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** Shared by all requests of an agent. */
@@ -137,7 +141,8 @@ export class ProxiedRequest implements AttemptListener {
     const { session } = service.settings;
     if (session !== undefined) {
       const home = this.#context.sessions?.endpointOf(this.#exchange, service, session);
-      if (home !== undefined && routing?.keeps(home, nowMs) !== false) this.#home = home;
+      if (home !== undefined && routing?.keepsSessionEndpoint(home, nowMs) !== false)
+        this.#home = home;
     }
     this.#begin(service, nowMs);
   }
@@ -192,7 +197,7 @@ export class ProxiedRequest implements AttemptListener {
     if (this.#verdictOn(service, load, "client-gone", 0, "cancelled", nowMs) !== "silent") return;
     this.#wasSilent = true;
     this.#routing?.offerFallback(service, nowMs);
-    service.wasSilent(load, this.#attemptAtMs, nowMs);
+    service.recordSilentAttempt(load, this.#attemptAtMs, nowMs);
   }
 
   keepsWaiting(): boolean {
@@ -201,7 +206,7 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   refusedBy(cause: string): void {
-    this.#refusal = refusalBy(cause);
+    this.#refusal = parseRefusalCause(cause);
   }
 
   dropsResponse(status: number): boolean {
@@ -325,7 +330,8 @@ export class ProxiedRequest implements AttemptListener {
 
   /** Begins an attempt. Faults are injected per attempt, so that attempt timeouts and retries apply to them. */
   #begin(former: UpstreamService, nowMs: number): void {
-    const service = (this.#tried && this.#routing?.again(former, this.#tried, nowMs)) ?? former;
+    const service =
+      (this.#tried && this.#routing?.rerouteForRetry(former, this.#tried, nowMs)) ?? former;
     const handling = this.#handling;
     this.#service = service;
     this.#attempts += 1;
@@ -342,13 +348,18 @@ export class ProxiedRequest implements AttemptListener {
     const proceed = (): void => {
       const nowMs = clock.nowMs();
       if (status === 0) return void this.#send(service, nowMs);
-      this.#routing?.count(status === LATE ? "failure" : outcomeOfStatus(status), delayMs);
+      this.#routing?.count(
+        status === FAULT_TIMED_OUT ? "failure" : outcomeOfStatus(status),
+        delayMs,
+      );
       const isRetried =
-        status === LATE ? this.#retries("timed-out", service, nowMs) : this.#retriesStatus(status);
+        status === FAULT_TIMED_OUT
+          ? this.#retries("timed-out", service, nowMs)
+          : this.#retriesStatus(status);
       const name = this.#routing?.decision.rule.name;
       const message = `the rule ${name} injects this fault`;
       if (isRetried) this.#begin(service, nowMs);
-      else if (status === LATE)
+      else if (status === FAULT_TIMED_OUT)
         this.fail(504, "UT", `504: the rule ${name} delays it beyond its timeout.`);
       else this.respond({ status, reason: "FI", message, headers: [], by: `rule:${name}` });
     };
@@ -391,7 +402,7 @@ export class ProxiedRequest implements AttemptListener {
 
   #outcomeOf(end: AttemptEnd, status: number, nowMs: number): AttemptOutcome {
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
-    if (isLate(end, status) && this.#exchange.isDelayed) return "cancelled";
+    if (mayBeDeadlineMiss(end, status) && this.#exchange.isDelayed) return "cancelled";
     const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
     return outcome === "failure" && this.#wasCut ? "cancelled" : outcome;
   }
@@ -437,7 +448,7 @@ export class ProxiedRequest implements AttemptListener {
     if (instance !== undefined) {
       const only = usableInstance(service, instance);
       // Count the attempt for the pinned instance's version, not the version that the traffic split chose.
-      if (only !== undefined) this.#routing?.keeps(only, nowMs);
+      if (only !== undefined) this.#routing?.keepsSessionEndpoint(only, nowMs);
       return only;
     }
     if (this.#home !== undefined && this.#tried === undefined) return this.#home;
@@ -453,7 +464,7 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   #retries(end: AttemptEnd, service: UpstreamService, nowMs: number): boolean {
-    return takesRetry(this.#situationAt(service), end, nowMs);
+    return tryAcquireRetry(this.#situationAt(service), end, nowMs);
   }
 
   #retriesStatus(status: number): boolean {
@@ -476,7 +487,7 @@ export class ProxiedRequest implements AttemptListener {
 
   /** Ejects or checks an endpoint after a failure that suggests its machine is down. */
   #judge(
-    suspect: Suspect,
+    suspect: SuspectEndpoint,
     end: FailedEnd,
     outcome: AttemptOutcome,
     detail: string,
@@ -509,7 +520,7 @@ export class ProxiedRequest implements AttemptListener {
     this.fail(
       failure.status,
       failure.reason,
-      messageOf(end, story, this.#routing?.decision),
+      describeFailedRequest(end, story, this.#routing?.decision),
       refusal,
     );
   }
@@ -523,7 +534,7 @@ export class ProxiedRequest implements AttemptListener {
   ): void {
     this.#context.ended();
     this.#trace?.ended(status, reason, nowMs);
-    recordSent(this.#context, this.#exchange, {
+    recordSentRequest(this.#context, this.#exchange, {
       status,
       reason,
       known,

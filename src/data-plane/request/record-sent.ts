@@ -5,9 +5,9 @@ import type { RouteMatch } from "../../core/routing/match.ts";
 import { operationOf, operationOfRule } from "../../core/routing/operation.ts";
 import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
-import { recordedOf } from "../telemetry/access-record.ts";
+import { accessRecordFields } from "../telemetry/access-record.ts";
 import { countRequest } from "../telemetry/count-request.ts";
-import { resultOf } from "../telemetry/request-result.ts";
+import { classifyRequestResult } from "../telemetry/request-result.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { TrustedProxies } from "./client-address.ts";
 
@@ -38,9 +38,13 @@ interface SentRequest {
 }
 
 /** Decides the outcome of a request that has ended, and counts and logs it. */
-export function recordSent(context: SentContext, exchange: Exchange, sent: SentRequest): void {
+export function recordSentRequest(
+  context: SentContext,
+  exchange: Exchange,
+  sent: SentRequest,
+): void {
   const { status, durationMs, route, called, chosen, decision, endpointId = "", latencyMs } = sent;
-  const result = sent.known ?? resultOf(exchange, status, sent.reason, durationMs);
+  const result = sent.known ?? classifyRequestResult(exchange, status, sent.reason, durationMs);
   const operation =
     (decision && operationOfRule(decision)) ??
     operationOf(exchange.traffic, exchange.method, (decision ?? route ?? exchange).path);
@@ -53,7 +57,7 @@ export function recordSent(context: SentContext, exchange: Exchange, sent: SentR
   if (!context.accessLog.wants(status, reason)) return;
   const forwardedFor = exchange.header("x-forwarded-for");
   context.accessLog.record({
-    ...recordedOf(exchange, result),
+    ...accessRecordFields(exchange, result),
     ...{ isInbound: false, status, durationMs, reason, attempts: sent.attempts },
     service: route && serviceKey(route.namespace, route.service),
     endpoint: sent.endpointId,

@@ -7,7 +7,7 @@ import type { NamedService } from "../../core/routing/upstream.ts";
 import type { Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 
 /** Returns the error message for an inbound request. Requests that came through a gateway get a generic message. */
-export function messageFor(
+export function inboundErrorMessage(
   exchange: Exchange,
   { status, reason, message }: Pick<OwnResponse, "status" | "reason" | "message">,
 ): string {
@@ -15,7 +15,7 @@ export function messageFor(
 }
 
 /** The response to a request without a route. */
-export function unrouted(
+export function unroutedResponse(
   routes: RouteTable,
   exchange: Exchange,
   isAtLocalPort: boolean,
@@ -36,7 +36,7 @@ export function upstreamAdvice(host: string): string {
   return `If it is a service, call it as ${name}.weir, or start the agent with --upstream ${address}.`;
 }
 
-export function tooMany(
+export function tooManyInFlightMessage(
   { namespace, service }: NamedService,
   ownInFlight: number,
   maxInFlight: number,
@@ -73,7 +73,10 @@ function outsideMesh(host: string): string {
   );
 }
 
-export function unknownService({ namespace, service }: NamedService, waitedMs: number): string {
+export function unknownServiceMessage(
+  { namespace, service }: NamedService,
+  waitedMs: number,
+): string {
   const key = serviceKey(namespace, service);
   return (
     `Service ${key} is not known: no answer about it within ${waitedMs} ms. ` +

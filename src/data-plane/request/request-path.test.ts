@@ -18,7 +18,7 @@ import { AccessLog } from "../telemetry/access-log.ts";
 import { Ejections } from "../upstream/ejections.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
 import { TrustedProxies } from "./client-address.ts";
-import { edgeOf } from "./edge-path.ts";
+import { createEdge } from "./edge-path.ts";
 import { OutsideHosts } from "./outside-hosts.ts";
 import { RequestPath, type RequestPathOptions } from "./request-path.ts";
 
@@ -125,16 +125,19 @@ test.each<{ ends: AttemptEnd[]; method: string; attempts: number; status: number
   { ends: ["client-slow"], method: "POST", attempts: 1, status: 408 },
   { ends: ["client-gone"], method: "GET", attempts: 1, status: undefined },
   { ends: ["truncated"], method: "GET", attempts: 1, status: undefined },
-])("a $method request with attempt results $ends makes $attempts attempts and gets error status $status", (expected) => {
-  const { path, service } = pathTo(4);
-  const exchange = new ScriptedExchange(expected.ends, expected.method);
-  path.handle(exchange);
-  expect(exchange.targets).toHaveLength(expected.attempts);
-  expect(new Set(exchange.targets).size).toBe(expected.attempts);
-  expect(exchange.rejected?.status).toBe(expected.status);
-  expect(service.stats.inFlight).toBe(0);
-  expect(path.inFlight).toBe(0);
-});
+])(
+  "a $method request with attempt results $ends makes $attempts attempts and gets error status $status",
+  (expected) => {
+    const { path, service } = pathTo(4);
+    const exchange = new ScriptedExchange(expected.ends, expected.method);
+    path.handle(exchange);
+    expect(exchange.targets).toHaveLength(expected.attempts);
+    expect(new Set(exchange.targets).size).toBe(expected.attempts);
+    expect(exchange.rejected?.status).toBe(expected.status);
+    expect(service.stats.inFlight).toBe(0);
+    expect(path.inFlight).toBe(0);
+  },
+);
 
 test("a service with 0 retries gets one attempt", () => {
   const { path } = pathTo(3, { retryAttempts: 0 });
@@ -209,21 +212,24 @@ test.each([
   { hashOn: "header:X-User", trusted: [], differs: true },
   { hashOn: "cookie:session", trusted: [], differs: true },
   { hashOn: "cookie:other", trusted: [], differs: true },
-])("source_hash on $hashOn with trusted proxies $trusted spreads requests: $differs", (expected) => {
-  const { build } = pathTo(16, { policy: "source_hash", hashOn: expected.hashOn });
-  const path = build({ trustedProxies: new TrustedProxies(expected.trusted) });
-  const targets = Array.from({ length: 20 }, (_, i) => {
-    const exchange = new ScriptedExchange(["responded"]);
-    exchange.headers = {
-      "x-forwarded-for": `192.0.2.${i}`,
-      "x-user": `user-${i}`,
-      cookie: `theme=dark; session=${i}`,
-    };
-    path.handle(exchange);
-    return exchange.targets[0];
-  });
-  expect(new Set(targets).size > 1).toBe(expected.differs);
-});
+])(
+  "source_hash on $hashOn with trusted proxies $trusted spreads requests: $differs",
+  (expected) => {
+    const { build } = pathTo(16, { policy: "source_hash", hashOn: expected.hashOn });
+    const path = build({ trustedProxies: new TrustedProxies(expected.trusted) });
+    const targets = Array.from({ length: 20 }, (_, i) => {
+      const exchange = new ScriptedExchange(["responded"]);
+      exchange.headers = {
+        "x-forwarded-for": `192.0.2.${i}`,
+        "x-user": `user-${i}`,
+        cookie: `theme=dark; session=${i}`,
+      };
+      path.handle(exchange);
+      return exchange.targets[0];
+    });
+    expect(new Set(targets).size > 1).toBe(expected.differs);
+  },
+);
 
 test("source_hash uses the machine's address for a loopback caller", () => {
   const path = pathTo(16, { policy: "source_hash" }).build({});
@@ -350,7 +356,10 @@ test("a timeout caused by an overloaded caller does not count against the instan
 });
 
 test("a gateway rejects a shed request instead of redirecting it to HTTPS", () => {
-  const handler = edgeOf(pathTo(1).path).handler({ namespace: "default", service: "orders" }, 443);
+  const handler = createEdge(pathTo(1).path).handler(
+    { namespace: "default", service: "orders" },
+    443,
+  );
   const statuses = [false, true].map((isShed) => {
     const exchange = Object.assign(new ScriptedExchange([]), { host: "example.com", isShed });
     handler.handle(exchange);

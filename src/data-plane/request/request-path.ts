@@ -21,18 +21,23 @@ import type {
 import type { Log } from "../../ports/log.ts";
 import type { FilterRuntime } from "../filters/filter.ts";
 import { FilterChain } from "../filters/filter-chain.ts";
-import type { Origins } from "../limits/service-limits.ts";
+import type { RequestOrigins } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import type { Tracer } from "../telemetry/request-trace.ts";
-import { portReached } from "../upstream/destination.ts";
+import { portForNewConnection } from "../upstream/destination.ts";
 import type { Ejections } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { AffinityKeys } from "./affinity-key.ts";
 import { clientAddressOf, TrustedProxies } from "./client-address.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
-import { OVERLOADED, tooMany, unknownService, unrouted } from "./refusals.ts";
+import {
+  OVERLOADED,
+  tooManyInFlightMessage,
+  unknownServiceMessage,
+  unroutedResponse,
+} from "./refusals.ts";
 import { type RoutedServices, Router } from "./router.ts";
 import { type RuledContext, RuledRequests } from "./ruled-requests.ts";
 import type { Sessions } from "./sessions.ts";
@@ -100,7 +105,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   readonly tracing: Tracer | undefined;
   readonly invalidResponses: InvalidResponses;
   readonly caller: () => string;
-  readonly origins: Origins;
+  readonly origins: RequestOrigins;
   readonly keys = new AffinityKeys(this);
   readonly #table: ServiceLookup;
   readonly #ruled: RuledRequests;
@@ -172,7 +177,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const nowMs = this.clock.nowMs();
     const request = new ProxiedRequest(this, exchange, route, nowMs);
     if (route !== undefined) this.#enter(request, exchange, route, nowMs);
-    else request.fail(...unrouted(this.#routes, exchange, isAtLocalPort));
+    else request.fail(...unroutedResponse(this.#routes, exchange, isAtLocalPort));
   }
 
   /** Handles an unconfigured host: routes by name if the host is a service, or else forwards outside the mesh. */
@@ -222,7 +227,9 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
       request.fail(
         503,
         "UO",
-        exchange.isShed ? OVERLOADED : tooMany(route, ownInFlight, this.#maxInFlight),
+        exchange.isShed
+          ? OVERLOADED
+          : tooManyInFlightMessage(route, ownInFlight, this.#maxInFlight),
       );
       return;
     }
@@ -270,7 +277,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
       this.#table.lookup(namespace, service) ??
       (await this.#table.waitFor(namespace, service, SERVICE_WAIT_MS));
     // HTTP for unknown services: HTTP clients show the error message, while most hide why a tunnel was refused.
-    return (found && portReached(found, route.destination)?.protocol) ?? fallback;
+    return (found && portForNewConnection(found, route.destination)?.protocol) ?? fallback;
   }
 
   hasLeft(host: string): boolean {
@@ -298,7 +305,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
 
   whyFull({ key, stats }: UpstreamService): string | undefined {
     if (this.#hasRoom(stats.inFlight)) return undefined;
-    return tooMany(splitServiceKey(key), stats.inFlight, this.#maxInFlight);
+    return tooManyInFlightMessage(splitServiceKey(key), stats.inFlight, this.#maxInFlight);
   }
 
   wait(
@@ -315,7 +322,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
       .then(
         (service) => {
           if (service === undefined)
-            request.fail(503, "NR", unknownService(route, SERVICE_WAIT_MS));
+            request.fail(503, "NR", unknownServiceMessage(route, SERVICE_WAIT_MS));
           else start(service);
         },
         (error: unknown) => request.fail(503, "UH", `The service cannot be looked up: ${error}.`),

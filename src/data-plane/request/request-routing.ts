@@ -2,7 +2,7 @@ import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import { isInSubset } from "../../core/routing/label-subset.ts";
-import { bothChanges, type MessageChanges } from "../../core/routing/message-changes.ts";
+import { combineMessageChanges, type MessageChanges } from "../../core/routing/message-changes.ts";
 import type { RouteRequest } from "../../core/routing/request-match.ts";
 import type { RoutedTarget } from "../../core/routing/rule-choice.ts";
 import type { ServiceRules } from "../../core/routing/service-rules.ts";
@@ -43,13 +43,13 @@ export class RequestRouting<Request extends RouteRequest> {
   }
 
   /** Adds the changes that the rule's filters made to the request to the routing decision. */
-  filtered(changes: MessageChanges | undefined): void {
+  applyFilterChanges(changes: MessageChanges | undefined): void {
     this.#ofFilters = changes;
     this.#take(this.decision);
   }
 
   #take(decision: Decision): void {
-    const changes = bothChanges(decision.handling.changes, this.#ofFilters);
+    const changes = combineMessageChanges(decision.handling.changes, this.#ofFilters);
     this.decision = changes === decision.changes ? decision : { ...decision, changes };
   }
 
@@ -57,7 +57,11 @@ export class RequestRouting<Request extends RouteRequest> {
    * Prepares a retry. Keeps the backend if it has an untried endpoint, and otherwise routes as if it were empty.
    * @returns the service of the next attempt
    */
-  again(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): UpstreamService {
+  rerouteForRetry(
+    service: UpstreamService,
+    tried: readonly EndpointLoad[],
+    nowMs: number,
+  ): UpstreamService {
     if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return service;
     const next = this.#alternative(tried, nowMs);
     if (next === undefined) return service;
@@ -104,13 +108,16 @@ export class RequestRouting<Request extends RouteRequest> {
   }
 
   /** Whether a session may keep its endpoint: true if a backend of the rule contains it, or its sessions are draining. */
-  keeps({ endpoint }: EndpointLoad, nowMs: number): boolean {
+  keepsSessionEndpoint({ endpoint }: EndpointLoad, nowMs: number): boolean {
     const { backend: chosen, rule, rules } = this.decision;
     const own = [chosen, ...rule.split.backends].filter(
       ({ service }) => service === chosen.service,
     );
     let backend = own.find(({ subset }) => isInSubset(endpoint.metadata, subset));
-    if (backend === undefined && this.service?.replacedSessions?.keeps(endpoint.id, nowMs)) {
+    if (
+      backend === undefined &&
+      this.service?.replacedSessions?.keepsSessions(endpoint.id, nowMs)
+    ) {
       const successor = own.find((one) => selectsWithoutRollout(one, endpoint.metadata));
       // A retry goes to the successor, but the route statistics must not count the request for the new version.
       backend = successor && { ...successor, name: rules.whole.name };

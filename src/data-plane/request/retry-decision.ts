@@ -24,7 +24,11 @@ export interface RetrySituation {
  * Returns whether the method, body, deadline and retry budget allow a retry. If so, charges the budget.
  * @param end `responded` for a status that a rule retries regardless of the method
  */
-export function takesRetry(situation: RetrySituation, end: AttemptEnd, nowMs: number): boolean {
+export function tryAcquireRetry(
+  situation: RetrySituation,
+  end: AttemptEnd,
+  nowMs: number,
+): boolean {
   const { exchange, service, deadlineAtMs } = situation;
   if (!isSafeAfter(situation, end) || !exchange.canReplay || nowMs >= deadlineAtMs) return false;
   if (!hasAttempts(situation, end, nowMs)) return false;

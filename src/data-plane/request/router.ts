@@ -4,7 +4,7 @@ import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
 import {
   type Decision,
-  decide,
+  decideRoute,
   mirrorBackend,
   type RoutingFacts,
 } from "../../core/routing/decide.ts";
@@ -42,7 +42,7 @@ export interface OwnRequest extends RouteRequest {
 }
 
 /** Creates a router for a program's own requests. @param identity replaces the client address in sticky keys */
-export function ownRouter(
+export function createInProcessRouter(
   options: Omit<RouterOptions<OwnRequest>, "stickyKey" | "appliesFilters">,
   identity: string,
 ): Router<OwnRequest> {
@@ -99,7 +99,7 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
     this.#called = called;
     this.#tried = tried;
     this.#nowMs = nowMs;
-    return decide(rules, request, target, this);
+    return decideRoute(rules, request, target, this);
   }
 
   /** Selects the mirror backend that receives the copy of a request. */

@@ -1,9 +1,9 @@
-import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
+import { grpcCodeOfPlainHttpResponse } from "../../core/resilience/grpc-status.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import type { OwnResponse } from "../../ports/exchange.ts";
 
 /** Returns the redirect or fixed response of a rule, or `undefined` if the rule forwards the request. */
-export function responseOf({
+export function directResponseOfRule({
   redirect,
   backend,
   changes,
@@ -18,7 +18,7 @@ export function responseOf({
   if (status === undefined) return undefined;
   const why = backend.why ?? `It is the response of the rule ${rule.name}`;
   const message = `Error ${status} (NR). ${why}.`;
-  const grpcCode = grpcCodeOfAnswer(status);
+  const grpcCode = grpcCodeOfPlainHttpResponse(status);
   return { status, reason: "NR", message, headers: [], grpcCode, by: `rule:${rule.name}` };
 }
 

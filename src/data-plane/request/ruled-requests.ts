@@ -7,13 +7,13 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
 import { FilterContext } from "../filters/filter.ts";
 import type { FilterChain } from "../filters/filter-chain.ts";
-import type { Origins } from "../limits/service-limits.ts";
+import type { RequestOrigins } from "../limits/service-limits.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { TrustedProxies } from "./client-address.ts";
 import type { ProxiedRequest } from "./proxied-request.ts";
 import { RequestRouting } from "./request-routing.ts";
 import type { Router } from "./router.ts";
-import { isUnmatched, responseOf } from "./rule-responses.ts";
+import { directResponseOfRule, isUnmatched } from "./rule-responses.ts";
 import { ShadowCopies } from "./shadow-copies.ts";
 
 /** A request whose service is known. */
@@ -30,7 +30,7 @@ export interface CalledRequest {
 export interface RuledContext {
   readonly clock: Clock;
   readonly trustedProxies: TrustedProxies;
-  readonly origins: Origins;
+  readonly origins: RequestOrigins;
   /** Waits for a service's endpoints and calls `start`. Fails the request on timeout. */
   wait(request: ProxiedRequest, named: NamedService, start: () => void): void;
   /** Returns an error message if the service has reached its in-flight limit, otherwise `undefined`. */
@@ -92,7 +92,7 @@ export class RuledRequests {
         request.respond(response);
       } else if (isRefused) refuse(asked);
       else {
-        routing.filtered(filterContext.changes);
+        routing.applyFilterChanges(filterContext.changes);
         this.#send(asked, routing, claims, nowMs);
       }
     });
@@ -106,7 +106,7 @@ export class RuledRequests {
   ): void {
     const { request, exchange, called } = asked;
     const { decision, service } = routing;
-    const response = responseOf(decision);
+    const response = directResponseOfRule(decision);
     if (response !== undefined) {
       routing.count(outcomeOfStatus(response.status), 0);
       request.respond(response);

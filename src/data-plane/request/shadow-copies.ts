@@ -1,7 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { outcomeOfAttempt } from "../../core/resilience/outcome.ts";
 import type { Decision } from "../../core/routing/decide.ts";
-import { bothChanges, headerChanges } from "../../core/routing/message-changes.ts";
+import { combineMessageChanges, headerChanges } from "../../core/routing/message-changes.ts";
 import type { Backend } from "../../core/routing/split.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, RequestCopy } from "../../ports/exchange.ts";
@@ -48,7 +48,11 @@ export class ShadowCopies {
     const target = load && service.targetOf(load.endpoint, exchange.traffic, backend.port);
     if (load === undefined || target === undefined) return;
     const { path, strippedPrefix, handling, rules, rule } = decision;
-    const route = { path, strippedPrefix, changes: bothChanges(decision.changes, MARKED) };
+    const route = {
+      path,
+      strippedPrefix,
+      changes: combineMessageChanges(decision.changes, MARKED),
+    };
     const timeoutMs = handling.timeoutMs ?? service.settings.requestTimeoutMs;
     this.#inFlight += 1;
     service.begin(load, startedAtMs);

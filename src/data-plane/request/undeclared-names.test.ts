@@ -40,10 +40,13 @@ test.each([
   { where: "in a pod", host: "wiki.shop.svc", isService: false },
   { where: "in a pod", host: "example.com", isService: false },
   { where: "in a pod", host: "web-0.web.edge.svc", isService: false },
-])("$where, the undeclared host $host is treated as a mesh service: $isService", async ({ where, host, isService }) => {
-  const { names, warnings } = namesOf(where === "in a pod", ["web.edge.svc"], SERVICES);
-  expect([await names.isService(host), warnings]).toEqual([isService, []]);
-});
+])(
+  "$where, the undeclared host $host is treated as a mesh service: $isService",
+  async ({ where, host, isService }) => {
+    const { names, warnings } = namesOf(where === "in a pod", ["web.edge.svc"], SERVICES);
+    expect([await names.isService(host), warnings]).toEqual([isService, []]);
+  },
+);
 
 test.each([
   { conditions: ["unselected", undefined], hasRoute: false, isService: true },

@@ -26,7 +26,7 @@ export interface UndeclaredNamesOptions {
   readonly known: (named: NamedService) => Pick<UpstreamService, "rules" | "loads"> | undefined;
 }
 
-export function servicesIn(
+export function serviceLookupsFor(
   table: ServiceTable,
   waitMs: number,
 ): Pick<UndeclaredNamesOptions, "exists" | "known"> {

@@ -33,10 +33,13 @@ test.each([
   { mode: "errors", status: 404, reason: "NR", wants: true },
   { mode: "errors", status: 0, reason: "DC", wants: true },
   { mode: "all", status: 200, reason: undefined, wants: true },
-] as const)("access log mode $mode records status $status with flag $reason: $wants", ({ mode, status, reason, wants }) => {
-  const log = new AccessLog({ debug() {}, info() {}, warn() {}, error() {} }, mode);
-  expect(log.wants(status, reason)).toBe(wants);
-});
+] as const)(
+  "access log mode $mode records status $status with flag $reason: $wants",
+  ({ mode, status, reason, wants }) => {
+    const log = new AccessLog({ debug() {}, info() {}, warn() {}, error() {} }, mode);
+    expect(log.wants(status, reason)).toBe(wants);
+  },
+);
 
 test("the access log omits query strings, because they may contain secrets", () => {
   expect(JSON.stringify(logOf(RECORD))).not.toContain("secret");
@@ -47,9 +50,12 @@ test.each([
   { attempts: 1, reason: "UF", flags: "UF" },
   { attempts: 2, reason: undefined, flags: "RX" },
   { attempts: 3, reason: "UR", flags: "UR,RX" },
-] as const)("a request with $attempts attempts and reason $reason is logged with the flags $flags", ({ flags, ...end }) => {
-  expect(logOf({ ...RECORD, ...end })).toEqual([expect.objectContaining({ flags })]);
-});
+] as const)(
+  "a request with $attempts attempts and reason $reason is logged with the flags $flags",
+  ({ flags, ...end }) => {
+    expect(logOf({ ...RECORD, ...end })).toEqual([expect.objectContaining({ flags })]);
+  },
+);
 
 test.each([
   {

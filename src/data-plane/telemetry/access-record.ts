@@ -45,7 +45,7 @@ export interface AccessRecord {
 const MAX_HEADER_LENGTH = 256;
 
 /** Returns the access record fields that come from the request and its result. */
-export function recordedOf(exchange: Exchange, { outcome, cause }: RequestResult) {
+export function accessRecordFields(exchange: Exchange, { outcome, cause }: RequestResult) {
   const { method, host, path, bytesRelayed: bytes, traffic, grpcStatus } = exchange;
   const header = (name: string) => exchange.header(name).slice(0, MAX_HEADER_LENGTH) || undefined;
   const isCall = traffic === "grpc" && grpcStatus !== undefined && outcome !== "abandoned";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Exchange } from "../../ports/exchange.ts";
-import { resultOf } from "./request-result.ts";
+import { classifyRequestResult } from "./request-result.ts";
 
 test.each([
   [{}, 200, undefined, "success "],
@@ -17,8 +17,11 @@ test.each([
   [{ halfClosedForMs: 4_000 }, 200, undefined, "abandoned "],
   [{ halfClosedForMs: 4_000 }, 504, "UT", "abandoned "],
   [{ halfClosedForMs: 4_990 }, 200, undefined, "success "],
-] as const)("the result of exchange %j with status %i and flag %s after 5 s is %s", (more, status, reason, result) => {
-  const exchange = { traffic: "http", bytesRelayed: 0, ...more } as Exchange;
-  const { outcome, cause } = resultOf(exchange, status, reason, 5_000);
-  expect(`${outcome} ${cause}`).toBe(result);
-});
+] as const)(
+  "the result of exchange %j with status %i and flag %s after 5 s is %s",
+  (more, status, reason, result) => {
+    const exchange = { traffic: "http", bytesRelayed: 0, ...more } as Exchange;
+    const { outcome, cause } = classifyRequestResult(exchange, status, reason, 5_000);
+    expect(`${outcome} ${cause}`).toBe(result);
+  },
+);

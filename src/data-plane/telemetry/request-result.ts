@@ -29,7 +29,7 @@ const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {
  * Classifies a request that no rule or limit refused.
  * @param status sent to the client, or 0. @param reason why no complete response was relayed
  */
-export function resultOf(
+export function classifyRequestResult(
   exchange: Exchange,
   status: number,
   reason: ReasonFlag | undefined,

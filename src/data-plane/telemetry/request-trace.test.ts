@@ -143,11 +143,14 @@ test.each<Partial<Ended> & { error: string | undefined }>([
   { status: 500, kind: "server", error: "500" },
   { end: "client-gone", status: 0, error: undefined },
   { end: "connect-failed", status: 0, error: "connect-failed" },
-])("a $kind span that ends with $end and status $status has the error type $error", ({ error, ...ended }) => {
-  const span = spanOf({}, ended);
-  expect(span?.attributes["error.type"]).toBe(error);
-  expect(span?.isError).toBe(error !== undefined);
-});
+])(
+  "a $kind span that ends with $end and status $status has the error type $error",
+  ({ error, ...ended }) => {
+    const span = spanOf({}, ended);
+    expect(span?.attributes["error.type"]).toBe(error);
+    expect(span?.isError).toBe(error !== undefined);
+  },
+);
 
 test("a non-standard HTTP method is recorded as _OTHER in a span named HTTP", () => {
   const span = spanOf({ method: "PURGE" });
@@ -162,17 +165,20 @@ test.each([
   { grpcStatus: 5, kind: "client", code: "NOT_FOUND", error: "NOT_FOUND" },
   { grpcStatus: 5, kind: "server", code: "NOT_FOUND", error: undefined },
   { grpcStatus: 14, kind: "server", code: "UNAVAILABLE", error: "UNAVAILABLE" },
-] as const)("the $kind span of a gRPC call records the status $code and the matching error type", ({ grpcStatus, kind, code, error }) => {
-  const call = { traffic: "grpc", method: "POST", path: "/shop.Orders/Get", grpcStatus } as const;
-  const span = spanOf(call, { kind });
-  expect(span?.name).toBe("shop.Orders/Get");
-  expect(span?.attributes).toMatchObject({
-    "rpc.system.name": "grpc",
-    "rpc.method": "shop.Orders/Get",
-    "rpc.status_code": code,
-  });
-  expect(span?.attributes["error.type"]).toBe(error);
-});
+] as const)(
+  "the $kind span of a gRPC call records the status $code and the matching error type",
+  ({ grpcStatus, kind, code, error }) => {
+    const call = { traffic: "grpc", method: "POST", path: "/shop.Orders/Get", grpcStatus } as const;
+    const span = spanOf(call, { kind });
+    expect(span?.name).toBe("shop.Orders/Get");
+    expect(span?.attributes).toMatchObject({
+      "rpc.system.name": "grpc",
+      "rpc.method": "shop.Orders/Get",
+      "rpc.status_code": code,
+    });
+    expect(span?.attributes["error.type"]).toBe(error);
+  },
+);
 
 test.each([
   { what: "not sampled", traceparent: `00-${TRACE}-${CALLER}-00` },

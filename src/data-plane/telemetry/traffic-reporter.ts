@@ -13,7 +13,7 @@ import {
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { AttemptStats, ServiceStats } from "./service-stats.ts";
 
-interface ToldOfService {
+interface ReportedServiceCounts {
   ended: number;
   retries: number;
   unavailable: number;
@@ -23,7 +23,7 @@ interface ToldOfService {
 
 /** Reports traffic since the previous report as deltas of existing counters, so it adds no per-request cost. */
 export class TrafficReporter {
-  readonly #services = new WeakMap<UpstreamService, ToldOfService>();
+  readonly #services = new WeakMap<UpstreamService, ReportedServiceCounts>();
   readonly #endpoints = new WeakMap<AttemptStats, AttemptCounter>();
   readonly #connections = new WeakMap<AttemptStats, ConnectionCounts>();
 
@@ -113,4 +113,4 @@ function isEncrypted({ candidates, transport }: UpstreamService): boolean {
   return candidates.length > 0 && candidates.every(({ endpoint }) => transport.tlsOf(endpoint));
 }
 
-const NOTHING: ToldOfService = { ended: 0, retries: 0, unavailable: 0, loads: new Set() };
+const NOTHING: ReportedServiceCounts = { ended: 0, retries: 0, unavailable: 0, loads: new Set() };

@@ -16,9 +16,12 @@ test.each([
   { settings: ["/run/apps/"], path: "/run/apps/team/../../docker.sock", isAllowed: false },
   { settings: ["/run/apps/"], path: "/run/apps/.hidden.sock", isAllowed: true },
   { settings: ["/"], path: "/any.sock", isAllowed: true },
-])("with the allowlist $settings, the socket $path is allowed: $isAllowed", ({ settings, path, isAllowed }) => {
-  expect(new AllowedSockets(settings).allows(unix(path))).toBe(isAllowed);
-});
+])(
+  "with the allowlist $settings, the socket $path is allowed: $isAllowed",
+  ({ settings, path, isAllowed }) => {
+    expect(new AllowedSockets(settings).allows(unix(path))).toBe(isAllowed);
+  },
+);
 
 test("network addresses are always allowed, and a process's own sockets are allowed once added", () => {
   const sockets = new AllowedSockets();

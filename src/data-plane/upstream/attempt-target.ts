@@ -1,6 +1,6 @@
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
-import { choosePort, spokenOn, type Traffic } from "../../core/routing/port-choice.ts";
+import { choosePort, protocolToUse, type Traffic } from "../../core/routing/port-choice.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
 import type { Transport } from "./transport.ts";
 
@@ -41,7 +41,7 @@ export function targetOf(
   const port = choosePort(endpoint.ports, traffic, portName);
   if (port === undefined) return undefined;
   const key = poolKey(service, endpoint.id, endpoint.registrationId);
-  const protocol = spokenOn(port, traffic);
+  const protocol = protocolToUse(port, traffic);
   const tls = transport.tlsOf(endpoint, port);
   const { address } = endpoint;
   const target = {

@@ -17,11 +17,14 @@ test.each([
   ["timed-out", 1_000, { shedAtMs: -100 }, "slow"],
   ["timed-out", 1_000, { succeededAtMs: -100, respondedAtMs: 100 }, undefined],
   ["reset", 1_000, { succeededAtMs: 100, respondedAtMs: 100, shedAtMs: 100 }, undefined],
-] as const)("an attempt that ends with %s after %d ms, on an endpoint with %o, has the verdict %s", (end, nowMs, times, verdict) => {
-  const load = Object.assign(new EndpointLoad(endpointNamed("a")), times);
-  const attempt = { end, status: 0, refusedBy: undefined, beganAtMs: 0, nowMs };
-  expect(verdictOnFailure(attempt, load, TIMEOUTS)).toBe(verdict);
-});
+] as const)(
+  "an attempt that ends with %s after %d ms, on an endpoint with %o, has the verdict %s",
+  (end, nowMs, times, verdict) => {
+    const load = Object.assign(new EndpointLoad(endpointNamed("a")), times);
+    const attempt = { end, status: 0, refusedBy: undefined, beganAtMs: 0, nowMs };
+    expect(verdictOnFailure(attempt, load, TIMEOUTS)).toBe(verdict);
+  },
+);
 
 test.each([
   [2_000, -1, "silent"],
@@ -46,11 +49,14 @@ test.each([
   ["a reset before any reply", "asked", "reset", 5, false, "silent"],
   ["one-way traffic that the client ends", "asked", "client", 60_000, false, "serving"],
   ["one-way traffic that the instance ends", "asked", "instance", 5, false, undefined],
-] as const)("verdictOnConnection classifies %s", (_, events, closeEvent, durationMs, hasReplies, verdict) => {
-  const [isAsked, isAnswered] = [events.includes("asked"), events.includes("answered")];
-  const connection = { sentBytes: 0, receivedBytes: 0, isAsked, isAnswered, closeEvent };
-  expect(verdictOnConnection(connection, durationMs, hasReplies)).toBe(verdict);
-});
+] as const)(
+  "verdictOnConnection classifies %s",
+  (_, events, closeEvent, durationMs, hasReplies, verdict) => {
+    const [isAsked, isAnswered] = [events.includes("asked"), events.includes("answered")];
+    const connection = { sentBytes: 0, receivedBytes: 0, isAsked, isAnswered, closeEvent };
+    expect(verdictOnConnection(connection, durationMs, hasReplies)).toBe(verdict);
+  },
+);
 
 test("requests abandoned at the same time do not complete a run of consecutive failures", () => {
   const row = { failuresInARow: 4, failedAtMs: 2_000 };

@@ -42,7 +42,7 @@ interface ConnectTimeouts {
 }
 
 /** Whether an attempt may have ended because of a deadline. */
-export function isLate(end: AttemptEnd, status: number): boolean {
+export function mayBeDeadlineMiss(end: AttemptEnd, status: number): boolean {
   return status === 504 || end === "timed-out" || end === "client-gone";
 }
 
@@ -98,7 +98,7 @@ export function verdictOnFailure(
     load.shedAtMs = nowMs;
     return "serving";
   }
-  if (!isLate(end, status)) {
+  if (!mayBeDeadlineMiss(end, status)) {
     if (foundNoRoom(attempt, load, timeouts)) return "serving";
     // A full pool proves nothing, because a slow service also fills it. The pending requests reveal a hang.
     return end === "pool-full" ? "unknown" : undefined;

@@ -38,7 +38,7 @@ test("a channel's service is waiting at first, overdue after 5 s, and known once
   clock.advance(FIRST_ANSWER_MS);
   expect(service.state).toBe("overdue");
   expect(changeCount()).toBe(1);
-  mesh.has([endpoint("a")]);
+  mesh.setEndpoints([endpoint("a")]);
   expect(service.state).toBe("known");
   expect(changeCount()).toBe(2);
   expect(ids(service.endpoints())).toEqual(["a"]);
@@ -46,7 +46,7 @@ test("a channel's service is waiting at first, overdue after 5 s, and known once
 
 test("a service that another channel uses is known immediately, and starts no timer", () => {
   const { clock, mesh } = opened();
-  mesh.has([endpoint("a")]);
+  mesh.setEndpoints([endpoint("a")]);
   const second = mesh.services.open("default", "orders");
   expect(second?.state).toBe("known");
   expect(ids(second?.endpoints() ?? [])).toEqual(["a"]);
@@ -64,30 +64,30 @@ test("opening a channel service with an invalid name returns undefined", () => {
 
 test("a channel endpoint object is reused while its process and address stay the same", () => {
   const { mesh, service } = opened();
-  mesh.has([endpoint("a")]);
+  mesh.setEndpoints([endpoint("a")]);
   const first = only(service);
-  mesh.has([endpoint("a", { weight: 7 }), endpoint("b")]);
+  mesh.setEndpoints([endpoint("a", { weight: 7 }), endpoint("b")]);
   expect(only(service)).toBe(first);
-  mesh.has([endpoint("a", { port: 81 })]);
+  mesh.setEndpoints([endpoint("a", { port: 81 })]);
   expect(only(service)).not.toBe(first);
   expect(first.isLeaving).toBe(true);
   const second = only(service);
-  mesh.has([endpoint("a", { port: 81, process: "a-2" })]);
+  mesh.setEndpoints([endpoint("a", { port: 81, process: "a-2" })]);
   expect(only(service)).not.toBe(second);
   expect(second.isLeaving).toBe(true);
 });
 
 test("a draining endpoint gets no calls unless it is the only one left", () => {
   const { mesh, service } = opened();
-  mesh.has([endpoint("a"), endpoint("b")]);
+  mesh.setEndpoints([endpoint("a"), endpoint("b")]);
   const [a] = service.endpoints();
-  mesh.has([endpoint("a", DRAINING), endpoint("b")]);
+  mesh.setEndpoints([endpoint("a", DRAINING), endpoint("b")]);
   expect(a).toMatchObject({ isLeaving: true, isWanted: false });
   expect(service.pick([])?.id).toBe("b");
-  mesh.has([endpoint("a", DRAINING)]);
+  mesh.setEndpoints([endpoint("a", DRAINING)]);
   expect(a).toMatchObject({ isLeaving: false, isWanted: true });
   expect(service.pick([])).toBe(a);
-  mesh.has([endpoint("a", { ...DRAINING, revision: 2, state: "unhealthy" })]);
+  mesh.setEndpoints([endpoint("a", { ...DRAINING, revision: 2, state: "unhealthy" })]);
   expect(a).toMatchObject({ isLeaving: false, isWanted: false });
   expect(service.pick([])).toBeUndefined();
   expect(service.whyEmpty()).toMatch(/1 unhealthy/);
@@ -95,7 +95,7 @@ test("a draining endpoint gets no calls unless it is the only one left", () => {
 
 test("an unreachable endpoint is picked only when there is no other", () => {
   const { mesh, service } = opened();
-  mesh.has([endpoint("a"), endpoint("b")]);
+  mesh.setEndpoints([endpoint("a"), endpoint("b")]);
   const [a, b] = [...service.endpoints()];
   const unreachable = a === undefined ? [] : [a];
   for (let i = 0; i < 10; i++) expect(service.pick(unreachable)).toBe(b);
@@ -104,7 +104,7 @@ test("an unreachable endpoint is picked only when there is no other", () => {
 
 test("a hashing policy sends all channels of a process to one endpoint", () => {
   const { mesh, service } = opened("source_hash");
-  mesh.has(["a", "b", "c", "d"].map((id) => endpoint(id)));
+  mesh.setEndpoints(["a", "b", "c", "d"].map((id) => endpoint(id)));
   const other = mesh.services.open(undefined, "orders");
   const picked = [service, other, service, other].map((channel) => channel?.pick([])?.id);
   expect(new Set(picked).size).toBe(1);
@@ -112,7 +112,7 @@ test("a hashing policy sends all channels of a process to one endpoint", () => {
 
 test("source_hash on a header follows the call's metadata, and spreads calls without it", () => {
   const { mesh, service } = opened("source_hash");
-  mesh.has(["a", "b", "c", "d"].map((id) => endpoint(id)));
+  mesh.setEndpoints(["a", "b", "c", "d"].map((id) => endpoint(id)));
   for (const upstream of mesh.table.upstreams())
     upstream.setSettings({ ...upstream.settings, hashOn: "header:x-user" });
   const reached = (userOf: (i: number) => string) => {
@@ -148,27 +148,30 @@ test.each([
     outcome: "failure",
     observedMs: 0,
   },
-] as const)("the latency recorded for $what is $observedMs ms", ({ respondsMs, endsMs, outcome, observedMs }) => {
-  const { clock, mesh, service } = opened("peak_ewma");
-  mesh.has([endpoint("a")]);
-  clock.advance(1_000);
-  const a = only(service);
-  const beganAtMs = a.begin();
-  expect(mesh.inFlight()).toEqual({ a: 1 });
-  clock.advance(endsMs);
-  a.end(outcome, beganAtMs, respondsMs === undefined ? undefined : beganAtMs + respondsMs);
-  expect(mesh.inFlight()).toEqual({ a: 0 });
-  const [load] = mesh.upstream().loads;
-  expect(load?.ewmaMs).toBe(observedMs);
-});
+] as const)(
+  "the latency recorded for $what is $observedMs ms",
+  ({ respondsMs, endsMs, outcome, observedMs }) => {
+    const { clock, mesh, service } = opened("peak_ewma");
+    mesh.setEndpoints([endpoint("a")]);
+    clock.advance(1_000);
+    const a = only(service);
+    const beganAtMs = a.begin();
+    expect(mesh.inFlight()).toEqual({ a: 1 });
+    clock.advance(endsMs);
+    a.end(outcome, beganAtMs, respondsMs === undefined ? undefined : beganAtMs + respondsMs);
+    expect(mesh.inFlight()).toEqual({ a: 0 });
+    const [load] = mesh.upstream().loads;
+    expect(load?.ewmaMs).toBe(observedMs);
+  },
+);
 
 test("a closed channel gets no updates, but its open calls can still finish", () => {
   const { clock, mesh, service, changeCount } = opened();
-  mesh.has([endpoint("a")]);
+  mesh.setEndpoints([endpoint("a")]);
   const a = only(service);
   const beganAtMs = a.begin();
   service.close();
-  mesh.has([endpoint("b")]);
+  mesh.setEndpoints([endpoint("b")]);
   clock.advance(2 * FIRST_ANSWER_MS);
   expect(changeCount()).toBe(1);
   a.end("success", beganAtMs, undefined);
@@ -178,15 +181,18 @@ test("a closed channel gets no updates, but its open calls can still finish", ()
 test.each([
   [undefined, ["b"]],
   ["overload", ["a", "b"]],
-])("after repeated call failures with the cause %s, the endpoints %o are not ejected", (cause, inUse) => {
-  const { mesh, service } = opened();
-  mesh.has([endpoint("a"), endpoint("b")]);
-  const first = only(service);
-  for (let i = 0; i < 6; i++) {
-    const beganAtMs = first.begin();
-    first.failed?.(503, cause);
-    first.end("failure", beganAtMs, undefined);
-  }
-  const kept = [...service.endpoints()].filter((one) => !Reflect.get(one, "load").ejection);
-  expect(ids(kept)).toEqual(inUse);
-});
+])(
+  "after repeated call failures with the cause %s, the endpoints %o are not ejected",
+  (cause, inUse) => {
+    const { mesh, service } = opened();
+    mesh.setEndpoints([endpoint("a"), endpoint("b")]);
+    const first = only(service);
+    for (let i = 0; i < 6; i++) {
+      const beganAtMs = first.begin();
+      first.failed?.(503, cause);
+      first.end("failure", beganAtMs, undefined);
+    }
+    const kept = [...service.endpoints()].filter((one) => !Reflect.get(one, "load").ejection);
+    expect(ids(kept)).toEqual(inUse);
+  },
+);

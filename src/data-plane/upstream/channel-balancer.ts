@@ -4,7 +4,7 @@ import type { Random } from "../../core/model/random.ts";
 import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import { operationOf, operationOfRule } from "../../core/routing/operation.ts";
 import type { RouteRequest } from "../../core/routing/request-match.ts";
-import { isSamePlace } from "../../core/routing/same-place.ts";
+import { isSameConnectionTarget } from "../../core/routing/same-place.ts";
 import type {
   CallRequest,
   CallRoute,
@@ -17,7 +17,7 @@ import type {
 import type { Clock } from "../../ports/clock.ts";
 import { hashOfKey, keyInRequest } from "../request/affinity-key.ts";
 import { RequestRouting } from "../request/request-routing.ts";
-import { type OwnRequest, ownRouter, type Router } from "../request/router.ts";
+import { createInProcessRouter, type OwnRequest, type Router } from "../request/router.ts";
 import { countRequest } from "../telemetry/count-request.ts";
 import { BalancedEndpoint } from "./channel-endpoint.ts";
 import { type CalledService, RoutedCall } from "./routed-call.ts";
@@ -83,7 +83,7 @@ class BalancedService implements ChannelService, CalledService {
     this.clock = clock;
     this.random = random;
     this.#clientKey = clientKey;
-    this.#router = ownRouter({ table, random, caller }, String(clientKey));
+    this.#router = createInProcessRouter({ table, random, caller }, String(clientKey));
     this.#entries = new RoutedEntries(table, entry, () => this.#changed());
     this.#cancelTimer = peerTimeout(clock, FIRST_ANSWER_MS, () => this.#overdue());
     if (this.state === "known") this.#cancelTimer();
@@ -192,7 +192,7 @@ class BalancedService implements ChannelService, CalledService {
         const target = upstream.targetOf(load.endpoint, "grpc");
         if (target === undefined) continue;
         const known = former.get(load);
-        const stays = known !== undefined && isSamePlace(known, target);
+        const stays = known !== undefined && isSameConnectionTarget(known, target);
         const endpoint = stays ? known : new BalancedEndpoint(load, target, upstream, this.clock);
         this.#byLoad.set(load, endpoint);
       }

@@ -23,7 +23,7 @@ export function canReach(service: UpstreamService, { instance, targetPort }: Des
 }
 
 /** Returns the port for a connection of unknown protocol, even from an unusable instance; `undefined` without instances. */
-export function portReached(
+export function portForNewConnection(
   service: UpstreamService,
   destination: Destination = {},
 ): Port | undefined {

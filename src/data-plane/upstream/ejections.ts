@@ -1,7 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { isBehindAgent } from "../../core/model/agent-labels.ts";
 import type { Random } from "../../core/model/random.ts";
-import { ejectionMs, failuresInARow } from "../../core/resilience/ejection-time.ts";
+import { countConsecutiveFailures, ejectionMs } from "../../core/resilience/ejection-time.ts";
 import type { Traffic } from "../../core/routing/port-choice.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ProbeResult, Prober, TcpProbeTarget, TunnelProber } from "../../ports/prober.ts";
@@ -25,7 +25,7 @@ export interface EjectionsDependencies {
 }
 
 /** An endpoint that may be down, and the traffic type that failed, which selects the port to probe. */
-export interface Suspect {
+export interface SuspectEndpoint {
   readonly service: UpstreamService;
   readonly load: EndpointLoad;
   readonly traffic: Traffic;
@@ -61,14 +61,14 @@ export class Ejections {
   }
 
   /** Ejects an endpoint to which an attempt failed to connect, unless it is the only endpoint. */
-  connectFailed(suspect: Suspect, why: string): void {
+  connectFailed(suspect: SuspectEndpoint, why: string): void {
     const { service, load } = suspect;
     if (this.#isStopped || load.isUnreachable || !service.hasOthers(load)) return;
     this.#eject(suspect, why);
   }
 
   /** Probes an endpoint after an ambiguous failure: a dead machine, a slow service or an impatient client. */
-  suspected(suspect: Suspect): void {
+  suspected(suspect: SuspectEndpoint): void {
     const { service, load } = suspect;
     if (this.#isStopped || this.#pending.has(load) || !service.hasOthers(load)) return;
     const nowMs = this.#deps.clock.nowMs();
@@ -79,7 +79,7 @@ export class Ejections {
   }
 
   /** Restores an unreachable endpoint that responded. @param beganAtMs requests from before the ejection are ignored. */
-  answered(suspect: Suspect, beganAtMs: number): void {
+  answered(suspect: SuspectEndpoint, beganAtMs: number): void {
     const { ejection } = suspect.load;
     if (ejection !== undefined && suspect.load.isUnreachable && beganAtMs > ejection.sinceMs)
       this.#return(suspect);
@@ -94,16 +94,16 @@ export class Ejections {
     }
   }
 
-  #eject(suspect: Suspect, why: string): void {
+  #eject(suspect: SuspectEndpoint, why: string): void {
     const { service, load } = suspect;
     const nowMs = this.#deps.clock.nowMs();
     const history = this.#historyOf(load);
-    history.failures = failuresInARow(history.failures, nowMs - history.returnedAtMs);
+    history.failures = countConsecutiveFailures(history.failures, nowMs - history.returnedAtMs);
     service.eject(load, { why, sinceMs: nowMs });
     this.#probeLater(suspect);
   }
 
-  #probeLater(suspect: Suspect): void {
+  #probeLater(suspect: SuspectEndpoint): void {
     const { clock, random } = this.#deps;
     const { failures } = this.#historyOf(suspect.load);
     this.#pending.get(suspect.load)?.();
@@ -111,7 +111,7 @@ export class Ejections {
     this.#pending.set(suspect.load, cancel);
   }
 
-  #probe(suspect: Suspect): void {
+  #probe(suspect: SuspectEndpoint): void {
     const { service, load, traffic } = suspect;
     const { clock, prober, tunnelProber } = this.#deps;
     this.#pending.get(load)?.();
@@ -142,7 +142,7 @@ export class Ejections {
   }
 
   #probed(
-    suspect: Suspect,
+    suspect: SuspectEndpoint,
     { ok, detail, isUnsent, isRefused }: ProbeResult,
     beganAtMs: number,
     reachesApplication: boolean,
@@ -168,7 +168,7 @@ export class Ejections {
     }
   }
 
-  #return(suspect: Suspect, isProven = true): void {
+  #return(suspect: SuspectEndpoint, isProven = true): void {
     const { service, load, traffic } = suspect;
     this.#pending.get(load)?.();
     this.#pending.delete(load);
@@ -188,7 +188,7 @@ export class Ejections {
    * timeout a passing health check counts instead. This happens once per outage, so that a missing health check cannot
    * cause repeated failbacks.
    */
-  #offerTrial({ service, load }: Suspect): void {
+  #offerTrial({ service, load }: SuspectEndpoint): void {
     const { clock } = this.#deps;
     const history = this.#historyOf(load);
     const offeredAtMs = clock.nowMs();

@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { BASE, EPOCH, endpoint, snapshot } from "../../../test/support/client/endpoint-updates.ts";
+import {
+  EMPTY_SNAPSHOT,
+  EPOCH,
+  endpoint,
+  snapshot,
+} from "../../../test/support/client/endpoint-updates.ts";
 import { FakeLog } from "../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { CloseOccasion } from "../../core/balancing/unwanted-connections.ts";
@@ -41,7 +46,7 @@ function database(closeConnectionsOn: readonly CloseOccasion[], endpoints: Endpo
     table.apply({ ...snapshot(now), removals, version: ++version }, EPOCH);
   };
   has(endpoints);
-  const service = table.lookup(BASE.namespace, BASE.service);
+  const service = table.lookup(EMPTY_SNAPSHOT.namespace, EMPTY_SNAPSHOT.service);
   const load = service?.candidates[0];
   if (service === undefined || load === undefined) throw new Error("no endpoint takes connections");
   service.begin(load, clock.nowMs());

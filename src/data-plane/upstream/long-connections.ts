@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
-import { FAILBACK, whyUnwanted } from "../../core/balancing/unwanted-connections.ts";
+import { FAILBACK, reasonToCloseConnections } from "../../core/balancing/unwanted-connections.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import { poolKey } from "./attempt-target.ts";
@@ -48,7 +48,7 @@ export class LongConnections {
     for (const load of [...service.loads, ...service.retired]) {
       const why = service.transport.refuses(load.endpoint)
         ? "strict mode allows no plaintext"
-        : whyUnwanted(load, service, closeConnectionsOn);
+        : reasonToCloseConnections(load, service, closeConnectionsOn);
       if (why === "") this.#unwanted.delete(load);
       else this.#cut(service, load, why);
     }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { A, EPOCH, snapshot } from "../../../test/support/client/endpoint-updates.ts";
-import { watching } from "../../../test/support/client/watching.ts";
+import { startOrdersWatch } from "../../../test/support/client/watching.ts";
 import type { ServiceUpdate } from "../../core/discovery/update.ts";
 import { decodeService, encodeService } from "../../io/wire/saved-service.ts";
 import { HOLD_MS } from "./older-resources.ts";
@@ -20,7 +20,7 @@ const { resourcesPosition: _, ...WITHOUT_POSITION } = record(6);
 
 /** Creates an agent's service table that holds resource revision 5. */
 function anAgent() {
-  const { table, clock } = watching();
+  const { table, clock } = startOrdersWatch();
   table.apply(record(5), EPOCH);
   table.apply(snapshot([A]), EPOCH);
   return { table, clock, revision: () => table.saved()[0]?.resources?.[0]?.revision };
@@ -59,7 +59,7 @@ test("an agent accepts an older resource revision if the replica does not catch 
 });
 
 test("a restarted agent also ignores an older resource revision", () => {
-  const { table } = watching();
+  const { table } = startOrdersWatch();
   table.restore(anAgent().table.saved().map(encodeService).map(decodeService));
   table.apply(record(4), OTHER);
   expect(table.saved()[0]?.resources).toMatchObject([{ revision: 5 }]);

@@ -15,7 +15,7 @@ export interface HeldRecord {
 }
 
 /** Prevents an agent that switches to a lagging replica from reverting a change, such as a new Access. */
-export class OlderResources<Entry extends ServiceRecord> {
+export class ResourceRollbackGuard<Entry extends ServiceRecord> {
   readonly #held = new Map<Entry, HeldRecord>();
   /** The epoch of the replica that sent the active resources. A rollback within that epoch is an operator's decision. */
   readonly #sources = new WeakMap<Entry, number>();

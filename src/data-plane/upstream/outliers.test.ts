@@ -177,11 +177,14 @@ test.each([1, 2, 3])("overload does not cause a cascade of ejections (seed %d)",
   expect(fewest).toBeGreaterThanOrEqual(8);
 });
 
-test.each(["cancelled", "client_error"] as const)("requests with the outcome %s cause no ejection", (outcome) => {
-  const { service, send } = serviceWith(4, ["e0"]);
-  send(100, 0, outcome);
-  expect(service.candidates).toHaveLength(4);
-});
+test.each(["cancelled", "client_error"] as const)(
+  "requests with the outcome %s cause no ejection",
+  (outcome) => {
+    const { service, send } = serviceWith(4, ["e0"]);
+    send(100, 0, outcome);
+    expect(service.candidates).toHaveLength(4);
+  },
+);
 
 test("an ejected endpoint that restarts as a new process gets requests immediately", () => {
   const { service, send } = serviceWith(2, ["e0"]);

@@ -1,14 +1,14 @@
 import type { Ejection, EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import {
-  type Alternatives,
+  type AlternativeFailureRates,
   alternativesAmong,
   failsUnusually,
   isEjectionHarmful,
   OUTLIER_FAILURES,
 } from "../../core/balancing/outlier-evidence.ts";
 import {
+  countConsecutiveFailures,
   ejectionMs,
-  failuresInARow,
   LONGEST_EJECTION_MS,
 } from "../../core/resilience/ejection-time.ts";
 
@@ -67,7 +67,7 @@ export class Outliers {
   readonly #ejected = new Set<EndpointLoad>();
   readonly #histories = new WeakMap<EndpointLoad, History>();
   /** The alternatives when the first current ejection began. A later baseline would hide a gradual cascade. */
-  #former: Alternatives | undefined;
+  #former: AlternativeFailureRates | undefined;
   #nextTrialAtMs = Number.POSITIVE_INFINITY;
   /** The number of requests that must pass before the next trial. */
   #requestsToTrial = 0;
@@ -78,7 +78,7 @@ export class Outliers {
   }
 
   /** Records the client key for which a hashing policy picked an endpoint. */
-  pickedFor(load: EndpointLoad, key: number): void {
+  recordHashKey(load: EndpointLoad, key: number): void {
     const history = this.#historyOf(load);
     const isOther = key !== (history.key ?? key);
     history.hasSeveralClients ||= isOther;
@@ -145,7 +145,7 @@ export class Outliers {
   }
 
   /** Drops the ejection state of endpoints that were removed, or restored by other means. */
-  forgetLeft(): void {
+  pruneEjections(): void {
     for (const load of this.#ejected) {
       const isOut = load.isOnTrial || load.ejection?.untilMs !== undefined;
       if (!isOut || this.#service.loadOf(load.endpoint.id) !== load) this.#forget(load, NEVER);
@@ -183,7 +183,7 @@ export class Outliers {
     }
   }
 
-  #alternatives(nowMs: number, except?: EndpointLoad): Alternatives | undefined {
+  #alternatives(nowMs: number, except?: EndpointLoad): AlternativeFailureRates | undefined {
     const { usable, fallback } = this.#service;
     return alternativesAmong(fallback ? joined(usable, fallback()) : usable, nowMs, except);
   }
@@ -197,7 +197,7 @@ export class Outliers {
 
   #eject(load: EndpointLoad, nowMs: number): void {
     const history = this.#historyOf(load);
-    history.ejections = failuresInARow(history.ejections, nowMs - history.returnsAtMs);
+    history.ejections = countConsecutiveFailures(history.ejections, nowMs - history.returnsAtMs);
     history.trialAtMs = Number.POSITIVE_INFINITY;
     history.why = `${load.failuresInARow} requests in a row failed`;
     load.isUnproven = true;

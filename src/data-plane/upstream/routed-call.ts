@@ -60,7 +60,7 @@ export class RoutedCall implements CallRoute {
     const tried = unreachable.map((endpoint) => (endpoint as BalancedEndpoint).load);
     let { service } = this.#routing;
     if (service === undefined) return undefined;
-    if (mayLeave) service = this.#routing.again(service, tried, nowMs);
+    if (mayLeave) service = this.#routing.rerouteForRetry(service, tried, nowMs);
     const choice = service.choiceOf(this.decision.backend.subset);
     const key = this.#called.hashOf(service, this.#request);
     const load = service.pick(nowMs, random, key, tried, choice);

@@ -6,10 +6,10 @@ import {
   EPOCH,
   snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
-import { upstreamOf, watching } from "../../../test/support/client/watching.ts";
+import { startOrdersWatch, upstreamOf } from "../../../test/support/client/watching.ts";
 
 test("an agent reports an unreadable Route, and keeps the previous Route in memory and on disk", () => {
-  const { table } = watching();
+  const { table } = startOrdersWatch();
   const apply = (spec: object, revision: number) => {
     const resources = [{ kind: "Route", spec: JSON.stringify(spec), revision }];
     const names = { namespace: "default", service: "orders", version: revision };
@@ -28,7 +28,7 @@ test("an agent reports an unreadable Route, and keeps the previous Route in memo
 });
 
 test("a draining endpoint gets no requests even if it is the last one in its subset", () => {
-  const { table } = watching();
+  const { table } = startOrdersWatch();
   table.apply(snapshot([{ ...A_DRAINING, metadata: new Map([["version", "v2"]]) }, B]), EPOCH);
   const subset = { labels: { version: "v2" }, without: [] };
   expect(upstreamOf(table).choiceOf(subset).candidates).toEqual([]);

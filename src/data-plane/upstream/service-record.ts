@@ -33,7 +33,7 @@ export type RecordContent = Partial<
  * Whether this agent's record was deleted before the replica started. A replica sends a service's record before its
  * endpoints, so settled endpoints without a preceding record mean that the replica never had one.
  */
-export function isRecordGone(
+export function isServiceRecordDeleted(
   record: ServiceRecord,
   update: EndpointsUpdate,
   epoch: number,
@@ -45,7 +45,11 @@ export function isRecordGone(
 }
 
 /** Applies the service's default balancing policy. @returns why the policy is unsupported, or `""` on success. */
-export function followDefaults(record: ServiceRecord, own: ServiceSettings, log: Log): string {
+export function applyServiceDefaults(
+  record: ServiceRecord,
+  own: ServiceSettings,
+  log: Log,
+): string {
   const wanted = record.defaults?.policy ?? "";
   const balancing = wanted === "" ? own : readBalancing(wanted);
   const former = record.unknownPolicy;
@@ -66,7 +70,7 @@ export function followDefaults(record: ServiceRecord, own: ServiceSettings, log:
 }
 
 /** Applies the service's routes and limits. @returns why the previous ones were kept, or `""` on success. */
-export function followResources(
+export function applyServiceResources(
   record: ServiceRecord,
   resources: readonly DeliveredResource[] | undefined,
   log: Log,
@@ -116,7 +120,7 @@ function followRoutes(
 }
 
 /** Builds the result that reports a rejected policy or route to the control plane. */
-export function refusedRecord(id: "policy" | "routes", reason: string): ApplyResult {
+export function rejectedRecordResult(id: "policy" | "routes", reason: string): ApplyResult {
   return {
     outcome: "kept",
     changed: false,

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import {
   A,
   B,
-  BASE,
   digestOf,
+  EMPTY_SNAPSHOT,
   EPOCH,
   endpoint,
   snapshot,
@@ -85,7 +85,7 @@ test("a service record is dropped when a new replica sends settled endpoints wit
   table.apply(snapshot([A]), EPOCH);
   table.apply({ ...snapshot([A]), settled: false }, EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults, resources });
-  table.apply({ ...BASE, kind: "absent", exists: false }, EPOCH + 1);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults, resources });
   table.apply(snapshot([A]), EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
@@ -94,10 +94,10 @@ test("a service record is dropped when a new replica sends settled endpoints wit
 test("an `absent` update resolves a subscription, but a `pending` update does not", async () => {
   const { table, clock } = tableWith();
   const waiting = table.waitFor("default", "orders", 1_000);
-  table.apply({ ...BASE, kind: "pending", version: 0, settled: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, EPOCH);
   clock.advance(1_000);
   expect(await waiting).toBeUndefined();
-  table.apply({ ...BASE, kind: "absent", exists: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
   expect(table.lookup("default", "orders")?.endpointCount).toBe(0);
   expect(table.entry(KEY)?.exists).toBe(false);
 });
@@ -118,8 +118,8 @@ test("a full table rejects new services until a nonexistent service can be evict
   for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
   expect(await table.waitFor("default", "late", 1_000)).toBeUndefined();
   expect(await table.waitFor("default", "later", 1_000)).toBeUndefined();
-  expect(log.saying("error:")).toHaveLength(1);
-  table.apply({ ...BASE, service: "s7", kind: "absent", exists: false }, EPOCH);
+  expect(log.linesWith("error:")).toHaveLength(1);
+  table.apply({ ...EMPTY_SNAPSHOT, service: "s7", kind: "absent", exists: false }, EPOCH);
   expect(table.subscribe("default", "late")?.key).toBe("default/late");
   expect(table.entry(serviceKey("default", "s7"))).toBeUndefined();
   expect(forgotten).toEqual(["s7"]);
@@ -130,7 +130,7 @@ test("the table evicts the least recently requested nonexistent service first", 
   const { table, forgotten } = tableWith();
   for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
   for (const service of ["s1", "s2", "s3", "s4"]) {
-    table.apply({ ...BASE, service, kind: "absent", exists: false }, EPOCH);
+    table.apply({ ...EMPTY_SNAPSHOT, service, kind: "absent", exists: false }, EPOCH);
   }
   table.lookup("default", "s1");
   table.apply(snapshot([A], { service: "s2" }), EPOCH);
@@ -166,7 +166,7 @@ test.each([
     const refused = table.apply(record(asks), EPOCH)?.rejected ?? [];
     expect(refused.map(({ id }) => id)).toEqual(warnings === 0 ? [] : ["policy"]);
     expect(table.entry(KEY)?.upstream.settings.policy).toBe(used);
-    expect(log.saying("warn:")).toHaveLength(warnings);
+    expect(log.linesWith("warn:")).toHaveLength(warnings);
     expect(table.entry(KEY)?.unknownPolicy).toBe(warnings === 0 ? "" : asks);
   },
 );
@@ -208,9 +208,9 @@ test("an unsettled server removes no saved endpoints", () => {
   const resume = { epoch: 1, version: 4, digest: digestOf([A]) };
   const saved = { namespace: "default", service: "orders", endpoints: [A], resume };
   table.restore([saved]);
-  table.apply({ ...BASE, kind: "absent", exists: false, settled: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, settled: false }, EPOCH);
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
-  table.apply({ ...BASE, kind: "absent", exists: false, version: 2 }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, version: 2 }, EPOCH);
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(0);
 });
 
@@ -218,7 +218,7 @@ test("services that have no update yet or no endpoints are not saved", () => {
   const { table } = tableWith();
   table.subscribe("default", "waiting");
   table.subscribe("default", "orders");
-  table.apply({ ...BASE, kind: "absent" }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent" }, EPOCH);
   expect(table.saved()).toEqual([]);
 });
 
@@ -242,9 +242,9 @@ test("a service listener is called on the first update and on each change, until
   const { upstream } = subscribed(table, "orders");
   const heard: number[] = [];
   const stop = table.follow(subscribed(table, "orders"), () => heard.push(upstream.endpointCount));
-  table.apply({ ...BASE, kind: "pending", version: 0, settled: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, EPOCH);
   expect(heard).toEqual([]);
-  table.apply({ ...BASE, kind: "absent", exists: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
   table.apply(snapshot([A, B], { version: 2 }), EPOCH);
   table.apply(snapshot([A, B], { version: 3 }), EPOCH);
   table.apply(snapshot([A], { version: 4 }), EPOCH);
@@ -258,14 +258,14 @@ test("a service with listeners is not dropped to make room", () => {
   const { table } = tableWith();
   const stop = table.follow(subscribed(table, "s0"), () => undefined);
   for (let i = 1; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
-  table.apply({ ...BASE, service: "s0", kind: "absent", exists: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, service: "s0", kind: "absent", exists: false }, EPOCH);
   expect(table.subscribe("default", "late")).toBeUndefined();
   stop();
   expect(table.subscribe("default", "late")?.key).toBe("default/late");
 });
 
 function absent(service: string, exists: boolean) {
-  return { ...BASE, service, kind: "absent", exists, digest: digestOf([]) } as const;
+  return { ...EMPTY_SNAPSHOT, service, kind: "absent", exists, digest: digestOf([]) } as const;
 }
 
 test("a service that the server has forgotten is dropped, unless it is configured or followed", () => {

@@ -1,4 +1,4 @@
-import type { Requests, WatchedServices } from "../../client/endpoint-watch.ts";
+import type { InFlightRequestSource, WatchedServices } from "../../client/endpoint-watch.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
 import { MAX_SUBSCRIPTIONS } from "../../core/discovery/subscription.ts";
@@ -13,14 +13,14 @@ import type { SavedService } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { LongConnections } from "./long-connections.ts";
-import { OlderResources } from "./older-resources.ts";
+import { ResourceRollbackGuard } from "./older-resources.ts";
 import { savedService } from "./saved-services.ts";
 import {
-  followDefaults,
-  followResources,
-  isRecordGone,
+  applyServiceDefaults,
+  applyServiceResources,
+  isServiceRecordDeleted,
   type RecordContent,
-  refusedRecord,
+  rejectedRecordResult,
   type ServiceRecord,
 } from "./service-record.ts";
 import type { SessionDrains } from "./session-drains.ts";
@@ -76,7 +76,7 @@ export interface ServiceTableOptions {
 }
 
 /** All services that this agent watches, by name. */
-export class ServiceTable implements WatchedServices, Requests {
+export class ServiceTable implements WatchedServices, InFlightRequestSource {
   readonly wantsAll: boolean;
   readonly #options: ServiceTableOptions;
   readonly #entries = new Map<ServiceKey, ServiceEntry>();
@@ -87,7 +87,7 @@ export class ServiceTable implements WatchedServices, Requests {
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
   readonly #observers = new Set<() => void>();
   readonly #unused = new UnusedServices();
-  readonly #older = new OlderResources<ServiceEntry>();
+  readonly #older = new ResourceRollbackGuard<ServiceEntry>();
   #isFullReported = false;
 
   constructor(options: ServiceTableOptions) {
@@ -266,7 +266,7 @@ export class ServiceTable implements WatchedServices, Requests {
       this.#reportForbidden(entry);
     }
     if (result.outcome === "applied") {
-      if (isRecordGone(entry, update, epoch)) this.#applyRecord(entry, {}, epoch);
+      if (isServiceRecordDeleted(entry, update, epoch)) this.#applyRecord(entry, {}, epoch);
       this.#options.longConnections?.evicted(entry.upstream, result.evicted);
       const exists = update.kind !== "absent" || update.exists;
       this.#noteUse(entry, exists);
@@ -294,8 +294,8 @@ export class ServiceTable implements WatchedServices, Requests {
     this.#secure(entry);
     if (entry.origin !== "waiting") this.#changed(entry.key);
     this.#options.onChange();
-    if (refusal !== "") return refusedRecord("routes", refusal);
-    return fault === "" ? undefined : refusedRecord("policy", fault);
+    if (refusal !== "") return rejectedRecordResult("routes", refusal);
+    return fault === "" ? undefined : rejectedRecordResult("policy", fault);
   }
 
   #add(namespace: string, service: string): ServiceEntry | undefined {
@@ -378,13 +378,13 @@ export class ServiceTable implements WatchedServices, Requests {
   #setDefaults(entry: ServiceEntry, defaults: ServiceDefaults | undefined): string {
     entry.defaults = defaults;
     const { isPolicyFixed, settingsOf, log } = this.#options;
-    return isPolicyFixed(entry.key) ? "" : followDefaults(entry, settingsOf(entry.key), log);
+    return isPolicyFixed(entry.key) ? "" : applyServiceDefaults(entry, settingsOf(entry.key), log);
   }
 
   /** @returns why this agent cannot apply the resources, or `""` on success. */
   #setResources(entry: ServiceEntry, resources: ServiceRecord["resources"]): string {
     const former = entry.upstream.rules;
-    const refusal = followResources(entry, resources, this.#options.log);
+    const refusal = applyServiceResources(entry, resources, this.#options.log);
     if (entry.upstream.rules === former) return refusal;
     for (const other of entry.upstream.rules?.needed ?? []) {
       const { namespace, service } = splitServiceKey(other);

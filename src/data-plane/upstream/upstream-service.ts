@@ -152,7 +152,7 @@ export class UpstreamService {
         this.#retired.set(loadKey(id, load.endpoint.registrationId), load);
       }
     }
-    this.#outliers.forgetLeft();
+    this.#outliers.pruneEjections();
     this.selectAgain();
   }
 
@@ -260,7 +260,7 @@ export class UpstreamService {
   ): EndpointLoad | undefined {
     this.reviewEjections(nowMs);
     const load = choice.pick(nowMs, random, key, tried);
-    if (this.isHashing && load && tried.length === 0) this.#outliers.pickedFor(load, key);
+    if (this.isHashing && load && tried.length === 0) this.#outliers.recordHashKey(load, key);
     return load;
   }
 
@@ -295,7 +295,7 @@ export class UpstreamService {
   }
 
   /** Counts an attempt as failed before it ends, because its client stopped waiting for a silent endpoint. */
-  wasSilent(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
+  recordSilentAttempt(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
     this.#scores.ended(load, "failure", nowMs - startedAtMs, nowMs);
     this.#outliers.failed(load, nowMs);
   }

@@ -9,7 +9,7 @@ import {
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
-import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
+import { readChecksummed, setAsideCorruptFile, writeChecksummed } from "./checksummed.ts";
 
 const FORMAT = { magic: "weir-test", version: 1 };
 const text = (value: string) => new TextEncoder().encode(value);
@@ -110,7 +110,7 @@ test("corrupt files that are set aside are numbered, and at most five are kept",
   const path = join(folder, "file");
   for (let crash = 0; crash < 8; crash++) {
     writeFileSync(path, `${crash}`);
-    setAside(path);
+    setAsideCorruptFile(path);
   }
   const kept = [1, 2, 3, 4, 5].map((number) => `file.corrupt-${number}`);
   expect(readdirSync(folder).sort()).toEqual(kept);

@@ -3,7 +3,7 @@ import { existsSync, linkSync, readFileSync, renameSync, rmSync } from "node:fs"
 import type { FileHandle } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
 import { replaceFile } from "./atomic-file.ts";
-import { type FileFormat, versionOf } from "./formats.ts";
+import { type FileFormat, readFileFormatVersion } from "./formats.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
 
 /**
@@ -81,7 +81,7 @@ export function readChecksummed(path: string, format: FileFormat): ChecksummedCo
     throw storageFailed("read", path, error);
   }
   const lineEnd = bytes.indexOf(0x0a);
-  const version = versionOf(path, format, bytes);
+  const version = readFileFormatVersion(path, format, bytes);
   if (version === undefined) return corrupt(`it is not a ${format.magic} file`);
   const [, , sha256, length] = bytes.toString("latin1", 0, lineEnd).split(" ");
   const body = bytes.subarray(lineEnd + 1);
@@ -104,7 +104,7 @@ function corrupt(reason: string): ChecksummedContent {
  * @returns the file's new name.
  * @throws MeshError STORAGE_FAILED
  */
-export function setAside(path: string, isKept = false): string {
+export function setAsideCorruptFile(path: string, isKept = false): string {
   let number = 1;
   while (number < MAX_SET_ASIDE && existsSync(`${path}.corrupt-${number}`)) number++;
   const aside = `${path}.corrupt-${number}`;

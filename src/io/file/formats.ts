@@ -63,7 +63,11 @@ const HEAD_BYTES = 64;
  * @returns the version, or `undefined` for another kind of file.
  * @throws LaterFormatError
  */
-export function versionOf(path: string, format: FileFormat, start: Buffer): number | undefined {
+export function readFileFormatVersion(
+  path: string,
+  format: FileFormat,
+  start: Buffer,
+): number | undefined {
   const head = start.toString("latin1", 0, HEAD_BYTES);
   const [, magic, digits] = /^(\S+) ([1-9]\d{0,8})\s/.exec(head) ?? [];
   if (magic !== format.magic) return undefined;
@@ -74,7 +78,7 @@ export function versionOf(path: string, format: FileFormat, start: Buffer): numb
 }
 
 /** Rejects a file from a later release. Ignores missing and unreadable files. @throws LaterFormatError */
-export function refuseLaterFile(path: string, format: FileFormat): void {
+export function assertSupportedFileVersion(path: string, format: FileFormat): void {
   const start = Buffer.alloc(HEAD_BYTES);
   try {
     const file = openSync(path, "r");
@@ -86,7 +90,7 @@ export function refuseLaterFile(path: string, format: FileFormat): void {
   } catch {
     return;
   }
-  versionOf(path, format, start);
+  readFileFormatVersion(path, format, start);
 }
 
 /**
@@ -94,7 +98,7 @@ export function refuseLaterFile(path: string, format: FileFormat): void {
  *
  * @throws LaterFormatError, or MeshError STORAGE_FAILED when it cannot be listed.
  */
-export function refuseLaterState(stateDir: string): void {
+export function assertSupportedStateDir(stateDir: string): void {
   let names: string[];
   try {
     names = readdirSync(stateDir);
@@ -103,6 +107,6 @@ export function refuseLaterState(stateDir: string): void {
   }
   for (const name of names) {
     const format = formatOfServerFile(name);
-    if (format !== undefined) refuseLaterFile(join(stateDir, name), format);
+    if (format !== undefined) assertSupportedFileVersion(join(stateDir, name), format);
   }
 }

@@ -5,7 +5,7 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { SET_ASIDE } from "../../core/model/problem-phrases.ts";
 import type { JournalEntry } from "../../ports/registry-store.ts";
 import { syncFolder } from "./atomic-file.ts";
-import { setAside } from "./checksummed.ts";
+import { setAsideCorruptFile } from "./checksummed.ts";
 import { inheritOwner } from "./inherit-owner.ts";
 import { entryLine, readSegment, SEGMENT_HEAD } from "./journal-segment.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
@@ -49,7 +49,7 @@ export class Journal {
       for (const entry of segment.entries) entries.push(entry);
       if (segment.problem === undefined) continue;
       // The next snapshot deletes segments, but a damaged one is kept for inspection.
-      const aside = setAside(path, segment.entries.length > 0);
+      const aside = setAsideCorruptFile(path, segment.entries.length > 0);
       problems.push(`${path}: ${segment.problem}; ${SET_ASIDE} ${aside}`);
     }
     return { entries, problems };

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { SavedKeySet, TokenTools } from "../../ports/filter-dependencies.ts";
 import { replaceFile } from "./atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "./checksummed.ts";
-import { KEY_SET_FILE, refuseLaterFile } from "./formats.ts";
+import { assertSupportedFileVersion, KEY_SET_FILE } from "./formats.ts";
 import { makeFolder } from "./make-folder.ts";
 
 /** Caches each URL's signing keys on disk, for startup while the key server is down. An agent's workers share the files. */
@@ -26,7 +26,7 @@ export function keySetFiles(stateDir: string): Pick<TokenTools, "load" | "save">
         Buffer.from(JSON.stringify({ uri, ...keySet })),
       ]);
       makeFolder(folder);
-      refuseLaterFile(path, KEY_SET_FILE);
+      assertSupportedFileVersion(path, KEY_SET_FILE);
       await replaceFile(path, (file) => file.writeFile(bytes), `${path}.${randomUUID()}.tmp`);
     },
   };

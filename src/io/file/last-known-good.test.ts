@@ -6,7 +6,7 @@ import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../core/model/instance.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
-import type { Knowledge, SavedService } from "../../ports/last-known-good.ts";
+import type { AgentKnownState, SavedService } from "../../ports/last-known-good.ts";
 import { lastKnownGoodFile, MAX_AGE_MS } from "./last-known-good.ts";
 
 function endpoint(number: number): Endpoint {
@@ -33,7 +33,7 @@ function service(name: string, endpointCount: number): SavedService {
   return { namespace: "default", service: name, endpoints, resume };
 }
 
-const known = (services: readonly SavedService[]): Knowledge => ({ services, positions: [] });
+const known = (services: readonly SavedService[]): AgentKnownState => ({ services, positions: [] });
 
 function open(folder = scratchFolder()) {
   const clock = new FakeClock();

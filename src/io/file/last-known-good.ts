@@ -7,9 +7,9 @@ import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type {
-  Knowledge,
+  AgentKnownState,
   LastKnownGood,
-  SavedKnowledge,
+  SavedAgentKnownState,
   SavedService,
 } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
@@ -19,10 +19,10 @@ import { decodeService, encodeService } from "../wire/saved-service.ts";
 import {
   type ChecksummedContent,
   readChecksummed,
-  setAside,
+  setAsideCorruptFile,
   writeChecksummed,
 } from "./checksummed.ts";
-import { ENDPOINTS_FILE, refuseLaterFile } from "./formats.ts";
+import { assertSupportedFileVersion, ENDPOINTS_FILE } from "./formats.ts";
 import { makeFolder } from "./make-folder.ts";
 import { storageFailed } from "./storage-error.ts";
 
@@ -42,7 +42,7 @@ const FILE_NAME = "last-known-good";
  * certificate already bounds an outage.
  * @throws MeshError STORAGE_FAILED when the directory cannot be created.
  */
-export function lastKnownGoodIn(
+export function openLastKnownGood(
   stateDir: string,
   option: string,
   clock: Clock,
@@ -84,14 +84,14 @@ export function lastKnownGoodFile(
   };
 }
 
-async function save(path: string, known: Knowledge, wallMs: number): Promise<void> {
+async function save(path: string, known: AgentKnownState, wallMs: number): Promise<void> {
   try {
     makeFolder(dirname(path));
   } catch (error) {
     throw storageFailed("create", dirname(path), error);
   }
   // During a takeover, two agents write this file, and one may run a later release.
-  refuseLaterFile(path, ENDPOINTS_FILE);
+  assertSupportedFileVersion(path, ENDPOINTS_FILE);
   await writeChecksummed(
     path,
     ENDPOINTS_FILE,
@@ -100,7 +100,7 @@ async function save(path: string, known: Knowledge, wallMs: number): Promise<voi
   );
 }
 
-function* encode({ services, positions }: Knowledge, wallMs: number): Generator<Uint8Array> {
+function* encode({ services, positions }: AgentKnownState, wallMs: number): Generator<Uint8Array> {
   const slice = new BinaryWriter().uint64(Math.round(wallMs)).uint64(positions.length);
   for (const { replicaId, epoch, sequence } of positions) {
     slice.string(replicaId).uint64(epoch).uint64(sequence);
@@ -128,7 +128,7 @@ function load(
   path: string,
   { wallMs, maxAgeMs }: { readonly wallMs: number; readonly maxAgeMs: number },
   problem: (reason: string) => void,
-): SavedKnowledge | undefined {
+): SavedAgentKnownState | undefined {
   let file: ChecksummedContent;
   try {
     file = readChecksummed(path, ENDPOINTS_FILE);
@@ -141,7 +141,7 @@ function load(
   if (file.kind === "missing") return undefined;
   const saved = file.kind === "ok" ? decode(file.body, file.version) : file.reason;
   if (typeof saved === "string") {
-    problem(`${path} cannot be used: ${saved}; it was set aside as ${setAside(path)}`);
+    problem(`${path} cannot be used: ${saved}; it was set aside as ${setAsideCorruptFile(path)}`);
     return undefined;
   }
   const ageMs = wallMs - saved.savedAtWallMs;
@@ -152,7 +152,7 @@ function load(
 }
 
 /** @returns the problem as text when the body cannot be read. */
-function decode(body: Uint8Array, version: number): SavedKnowledge | string {
+function decode(body: Uint8Array, version: number): SavedAgentKnownState | string {
   try {
     const reader = new BinaryReader(body);
     const savedAtWallMs = Number(reader.uint64());

@@ -1,5 +1,5 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import type { SavedEnd, SnapshotHeader, SnapshotRecord } from "../../ports/registry-store.ts";
+import type { SavedTombstone, SnapshotHeader, SnapshotRecord } from "../../ports/registry-store.ts";
 import {
   decodeDefaults,
   decodeInstance,
@@ -83,12 +83,12 @@ export interface DecodedSnapshot {
 export function decodeSnapshot(body: Uint8Array): DecodedSnapshot {
   const reader = new BinaryReader(body);
   const records: SnapshotRecord[] = [];
-  const tombstones: SavedEnd[] = [];
+  const tombstones: SavedTombstone[] = [];
   let head: Omit<SnapshotHeader, "tombstones"> | undefined;
   for (let count = 0; reader.pos < reader.len; count++) {
     const entry = reader.bytes();
     if (entry[0] === RECORD) records.push(decodeRecord(entry));
-    else if (entry[0] === TOMBSTONE) tombstones.push(readJson(entry) as SavedEnd);
+    else if (entry[0] === TOMBSTONE) tombstones.push(readJson(entry) as SavedTombstone);
     else if (entry[0] === HEADER) head = readJson(entry) as Omit<SnapshotHeader, "tombstones">;
     else if (entry[0] === END && head !== undefined && readJson(entry) === count) {
       return { header: { ...head, tombstones }, records };

@@ -17,14 +17,14 @@ import { serviceKey } from "../../core/model/names.ts";
 import type {
   JournalEntry,
   RegistryStore,
-  SavedEnd,
+  SavedTombstone,
   SnapshotHeader,
   SnapshotRecord,
 } from "../../ports/registry-store.ts";
 import { noRegistryStore } from "../no-registry-store.ts";
 import { openRegistryStore } from "./registry-store.ts";
 
-const TOMBSTONE: SavedEnd = {
+const TOMBSTONE: SavedTombstone = {
   serviceKey: serviceKey("default", "orders"),
   instanceId: "orders-1" as InstanceId,
   registrationId: "r-1" as RegistrationId,
@@ -157,22 +157,25 @@ test("an incomplete last journal line is dropped silently, and a damaged line af
 test.each([
   { what: "a truncated", damage: (bytes: Buffer) => bytes.subarray(0, bytes.length / 2) },
   { what: "a foreign", damage: () => Buffer.from("hello\n") },
-])("$what snapshot is set aside and reported, and the journal is still loaded", async ({ damage }) => {
-  const folder = scratchFolder();
-  let store = openRegistryStore(folder);
-  await store.writeSnapshot([record(1)], HEADER);
-  await store.appendJournal(entry(1));
-  await store.close();
-  const path = join(folder, "snapshot");
-  writeFileSync(path, damage(readFileSync(path)));
-  store = openRegistryStore(folder);
-  const loaded = store.load();
-  expect(loaded).toMatchObject({ header: undefined, records: [], journal: [entry(1)] });
-  expect(loaded.problems).toHaveLength(1);
-  expect(loaded.problems[0]).toContain(`it was set aside as ${path}.corrupt-1`);
-  expect(readdirSync(folder)).toContain("snapshot.corrupt-1");
-  await store.close();
-});
+])(
+  "$what snapshot is set aside and reported, and the journal is still loaded",
+  async ({ damage }) => {
+    const folder = scratchFolder();
+    let store = openRegistryStore(folder);
+    await store.writeSnapshot([record(1)], HEADER);
+    await store.appendJournal(entry(1));
+    await store.close();
+    const path = join(folder, "snapshot");
+    writeFileSync(path, damage(readFileSync(path)));
+    store = openRegistryStore(folder);
+    const loaded = store.load();
+    expect(loaded).toMatchObject({ header: undefined, records: [], journal: [entry(1)] });
+    expect(loaded.problems).toHaveLength(1);
+    expect(loaded.problems[0]).toContain(`it was set aside as ${path}.corrupt-1`);
+    expect(readdirSync(folder)).toContain("snapshot.corrupt-1");
+    await store.close();
+  },
+);
 
 test("a journal with a damaged head is set aside, not deleted by the next snapshot", async () => {
   const folder = scratchFolder();

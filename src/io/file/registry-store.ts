@@ -9,9 +9,9 @@ import type {
   SnapshotRecord,
 } from "../../ports/registry-store.ts";
 import { SerialQueue } from "../../timing/serial-queue.ts";
-import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
+import { readChecksummed, setAsideCorruptFile, writeChecksummed } from "./checksummed.ts";
 import { lockFolder } from "./folder-lock.ts";
-import { refuseLaterState, SNAPSHOT_FILE } from "./formats.ts";
+import { assertSupportedStateDir, SNAPSHOT_FILE } from "./formats.ts";
 import { Journal } from "./journal.ts";
 import { makeFolder } from "./make-folder.ts";
 import { PeerCopiesFile } from "./peer-copies-file.ts";
@@ -33,7 +33,7 @@ export function openRegistryStore(stateDir: string): RegistryStore {
   }
   const unlock = lockFolder(stateDir);
   try {
-    refuseLaterState(stateDir);
+    assertSupportedStateDir(stateDir);
     return new FileRegistryStore(stateDir, unlock);
   } catch (error) {
     unlock();
@@ -81,7 +81,7 @@ class FileRegistryStore implements RegistryStore {
   }
 
   #setAside(reason: string, path = this.#path): string {
-    return `${path} cannot be used: ${reason}; ${SET_ASIDE} ${setAside(path)}`;
+    return `${path} cannot be used: ${reason}; ${SET_ASIDE} ${setAsideCorruptFile(path)}`;
   }
 
   appendJournal(entry: JournalEntry): Promise<void> {

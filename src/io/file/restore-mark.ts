@@ -12,7 +12,7 @@ export function markRestored(stateDir: string): Promise<void> {
 }
 
 /** Finds the marker file that `weir restore` leaves. @returns `undefined` if there is no marker */
-export function restoreMarkIn(stateDir: string): { remove(): void } | undefined {
+export function findRestoreMark(stateDir: string): { remove(): void } | undefined {
   const path = join(stateDir, FILE);
   const remove = (): void => {
     try {

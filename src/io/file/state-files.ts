@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { SET_ASIDE } from "../../core/model/problem-phrases.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
-import type { SavedBody } from "../../ports/saved-body.ts";
+import type { PersistedDocument } from "../../ports/saved-body.ts";
 import { RetriedSave } from "../../timing/retried-save.ts";
 import { backgroundTimers } from "../system-clock.ts";
-import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
+import { readChecksummed, setAsideCorruptFile, writeChecksummed } from "./checksummed.ts";
 import type { FileFormat } from "./formats.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
 
@@ -38,7 +38,7 @@ export class StateFiles {
    * Returns a file's loader and saver. `load` sets a damaged file aside, and throws STORAGE_FAILED for an unreadable
    * one.
    */
-  document(name: string, format: FileFormat): SavedBody {
+  document(name: string, format: FileFormat): PersistedDocument {
     const path = join(this.#stateDir, name);
     let latest: Uint8Array = new Uint8Array();
     const write = (): Promise<void> => writeChecksummed(path, format, [latest]);
@@ -54,7 +54,7 @@ export class StateFiles {
         const file = readChecksummed(path, format);
         if (file.kind === "corrupt") {
           this.reportDamage(
-            `${path} cannot be used: ${file.reason}; ${SET_ASIDE} ${setAside(path)}`,
+            `${path} cannot be used: ${file.reason}; ${SET_ASIDE} ${setAsideCorruptFile(path)}`,
           );
         }
         return file.kind === "ok" ? file.body : undefined;

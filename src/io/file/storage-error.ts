@@ -27,7 +27,7 @@ export function storageFailed(action: string, path: string, cause: unknown): Mes
 }
 
 /** Whether a write failed for lack of space, quota or file size. @param error from `storageFailed` */
-export function isOutOfRoom(error: unknown): boolean {
+export function isOutOfSpaceError(error: unknown): boolean {
   return (
     error instanceof MeshError && ["ENOSPC", "EDQUOT", "EFBIG"].includes(errorCode(error.cause))
   );

@@ -19,7 +19,7 @@ const MAX_INFO_CHARACTERS = 128;
 const TYPE_PREFIX = "type.googleapis.com/google.rpc.";
 
 /** Encodes an error's gRPC status details, most important first, so that the list can be truncated. */
-export function describeError({ code, detail }: MeshError): Any[] {
+export function encodeErrorDetails({ code, detail }: MeshError): Any[] {
   const metadata = new Map(
     Object.entries(detail.info ?? {})
       .slice(0, MAX_INFO_PAIRS)
@@ -76,7 +76,7 @@ export interface DescribedError {
 }
 
 /** Decodes the details of a `google.rpc.Status`. @returns `undefined` if they are malformed or not from Weir. */
-export function readError(bytes: Uint8Array): DescribedError | undefined {
+export function decodeErrorDetails(bytes: Uint8Array): DescribedError | undefined {
   try {
     const found = new Map(
       Status.decode(bytes).details.map(({ typeUrl, value }) => [typeUrl, value]),

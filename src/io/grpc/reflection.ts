@@ -10,9 +10,9 @@ import {
 import { ServerReflectionService as V1Alpha } from "../../gen/grpc/reflection/v1alpha/reflection.ts";
 import { systemClock } from "../system-clock.ts";
 import { DescriptorIndex } from "./descriptor-index.ts";
-import { duplex, type UnexpectedError } from "./server/handler.ts";
+import { duplex, type UnexpectedErrorHandler } from "./server/handler.ts";
 import type { GrpcService } from "./server/server.ts";
-import { MAX_SMALL_MS, tooSlow } from "./server/small-calls.ts";
+import { MAX_SMALL_MS, requestTooSlowError } from "./server/small-calls.ts";
 
 /** This server's descriptors, so that `grpcurl` and `buf curl` work without `.proto` files. */
 const DESCRIPTORS = new URL("../../gen/weir.binpb", import.meta.url);
@@ -23,7 +23,7 @@ const DESCRIPTORS = new URL("../../gen/weir.binpb", import.meta.url);
  */
 export function reflectionServices(
   served: readonly GrpcService[],
-  unexpected?: UnexpectedError,
+  unexpected?: UnexpectedErrorHandler,
 ): GrpcService[] {
   const methods = [...served.map(({ definition }) => definition), V1, V1Alpha].flatMap(
     Object.values,
@@ -34,7 +34,7 @@ export function reflectionServices(
     (stream) => {
       // Idle streams time out. Clients open a new stream for further requests.
       const awaitMessage = () =>
-        peerTimeout(systemClock, MAX_SMALL_MS, () => stream.fail(tooSlow()));
+        peerTimeout(systemClock, MAX_SMALL_MS, () => stream.fail(requestTooSlowError()));
       let cancelTimeout = awaitMessage();
       return {
         message(request) {

@@ -18,13 +18,16 @@ test.each<{ code: MeshErrorCode; grpc: Code }>([
   { code: "LIMIT_REACHED", grpc: Code.RESOURCE_EXHAUSTED },
   { code: "DRAINING", grpc: Code.UNAVAILABLE },
   { code: "INTERNAL", grpc: Code.INTERNAL },
-])("error $code is sent as gRPC code $grpc and decoded to the same error code", ({ code, grpc }) => {
-  const sent = toServiceError(new MeshError(code, "what, why, what to do"));
-  expect(sent.code).toBe(grpc);
-  expect(grpcCode(code)).toBe(grpc);
-  const received = fromServiceError(sent);
-  expect(received).toMatchObject({ code, message: "what, why, what to do", detail: {} });
-});
+])(
+  "error $code is sent as gRPC code $grpc and decoded to the same error code",
+  ({ code, grpc }) => {
+    const sent = toServiceError(new MeshError(code, "what, why, what to do"));
+    expect(sent.code).toBe(grpc);
+    expect(grpcCode(code)).toBe(grpc);
+    const received = fromServiceError(sent);
+    expect(received).toMatchObject({ code, message: "what, why, what to do", detail: {} });
+  },
+);
 
 test("all error details survive a round trip through a gRPC status", () => {
   const detail = {

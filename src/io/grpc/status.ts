@@ -1,7 +1,7 @@
 import { status as Code, Metadata } from "@grpc/grpc-js";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import { Status } from "../../gen/google/rpc/status.ts";
-import { describeError, readError } from "./error-details.ts";
+import { decodeErrorDetails, encodeErrorDetails } from "./error-details.ts";
 
 /** The trailer that carries a `google.rpc.Status`. Source: grpc-go and every other gRPC implementation. */
 export const DETAILS_KEY = "grpc-status-details-bin";
@@ -89,7 +89,7 @@ function unexpected(): MeshError {
 
 /** Encodes the status with as many details as fit. The first detail, ErrorInfo, is always included. */
 function statusBytes(code: Code, message: string, error: MeshError): Uint8Array {
-  const details = describeError(error);
+  const details = encodeErrorDetails(error);
   for (let count = details.length; ; count--) {
     const bytes = Status.encode({ code, message, details: details.slice(0, count) }).finish();
     if (bytes.length <= MAX_STATUS_BYTES || count <= 1) return bytes;
@@ -106,7 +106,7 @@ export function fromServiceError(error: unknown): MeshError {
     return new MeshError("INTERNAL", `the call failed unexpectedly: ${error}`, { cause: error });
   }
   const [bytes] = error.metadata?.get(DETAILS_KEY) ?? [];
-  const described = typeof bytes === "object" ? readError(bytes) : undefined;
+  const described = typeof bytes === "object" ? decodeErrorDetails(bytes) : undefined;
   if (described !== undefined && isMeshErrorCode(described.reason)) {
     return new MeshError(described.reason, error.details, described.detail);
   }

@@ -11,7 +11,7 @@ const MAX_BODY_BYTES = 16 * 1_024;
  * Rejects a change request that may be cross-site (CSRF). Requiring JSON forces a CORS preflight, which this port
  * rejects. Browsers also send an Origin header, which must match the Host.
  */
-export function refusalOfChange({ headers }: IncomingMessage): HttpAnswer | undefined {
+export function rejectCrossSiteChange({ headers }: IncomingMessage): HttpAnswer | undefined {
   const [type = ""] = (headers["content-type"] ?? "").split(";");
   if (type.trim().toLowerCase() !== "application/json") {
     return {
@@ -31,7 +31,7 @@ function hostOf(origin: string): string | undefined {
 }
 
 /** Reads the request's body as a JSON object. @throws MeshError INVALID_ARGUMENT */
-export async function fieldsOf(request: IncomingMessage): Promise<AdminChange["fields"]> {
+export async function readJsonObjectBody(request: IncomingMessage): Promise<AdminChange["fields"]> {
   const pieces: Buffer[] = [];
   let size = 0;
   for await (const piece of request as AsyncIterable<Buffer>) {

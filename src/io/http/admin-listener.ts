@@ -14,9 +14,15 @@ import { bearerToken, type Peer, peerOf } from "../listener/credentials.ts";
 import { type Listener, listen } from "../listener/listen.ts";
 import { isOwnHost } from "../listener/own-host.ts";
 import { portSecurity } from "../listener/port-security.ts";
-import { fieldsOf, refusalOfChange } from "./admin-change.ts";
+import { readJsonObjectBody, rejectCrossSiteChange } from "./admin-change.ts";
 import { adminServer } from "./admin-server.ts";
-import { type Admitted, answerFor, failed, GONE, portIsFull } from "./http-caller.ts";
+import {
+  type AuthenticatedCaller,
+  CALLER_DISCONNECTED,
+  errorToHttpAnswer,
+  portFullAnswer,
+  runHttpHandler,
+} from "./http-caller.ts";
 
 /** Twice the limit of blocking queries, so that they leave connections free for other requests. */
 const MAX_CONNECTIONS = 2_048;
@@ -54,7 +60,7 @@ export async function startAdmin(
     if (!spares.has(request.socket)) return undefined;
     response.shouldKeepAlive = false;
     // Probes are served even when the port is full, because a failed probe would restart a healthy process.
-    return OPEN_PATHS.has(targetOf(request).path) ? undefined : portIsFull(MAX_CONNECTIONS);
+    return OPEN_PATHS.has(targetOf(request).path) ? undefined : portFullAnswer(MAX_CONNECTIONS);
   };
   const server = adminServer((request, response) => {
     const early =
@@ -104,7 +110,7 @@ export interface AdminOptions extends BindOptions {
 function refusalOfMethod(request: IncomingMessage, changes: AdminChanges): HttpAnswer | undefined {
   if (request.method === "GET" || request.method === "HEAD") return undefined;
   if (request.method === "POST" && Object.hasOwn(changes, targetOf(request).path)) {
-    return refusalOfChange(request);
+    return rejectCrossSiteChange(request);
   }
   return { status: 405, body: "this page is for reading: use GET\n" };
 }
@@ -115,7 +121,7 @@ function fileFor(
 ): Promise<HttpAnswer> | undefined {
   if (files === undefined || request.method === "POST") return undefined;
   const acceptsGzip = /\bgzip\b/.test(request.headers["accept-encoding"]?.toString() ?? "");
-  return files(targetOf(request).path, acceptsGzip)?.catch(failed);
+  return files(targetOf(request).path, acceptsGzip)?.catch(errorToHttpAnswer);
 }
 
 /** Returns a route table that holds only the handler for this POST request. */
@@ -123,7 +129,9 @@ function changeRoute(request: IncomingMessage, changes: AdminChanges): AdminRout
   const { path } = targetOf(request);
   const change = changes[path];
   if (change === undefined) return {};
-  return { [path]: async (target) => change({ ...target, fields: await fieldsOf(request) }) };
+  return {
+    [path]: async (target) => change({ ...target, fields: await readJsonObjectBody(request) }),
+  };
 }
 
 function noToken(
@@ -155,7 +163,7 @@ function pageFor(
   request: IncomingMessage,
   response: ServerResponse,
   routes: AdminRoutes,
-  admitted: Admitted,
+  admitted: AuthenticatedCaller,
 ): HttpAnswer | Promise<HttpAnswer> {
   const target = targetOf(request);
   const route = Object.hasOwn(routes, target.path) ? routes[target.path] : undefined;
@@ -164,6 +172,6 @@ function pageFor(
   }
   const gone = new AbortController();
   // Abort only if the response is unfinished: nothing waits afterwards, and an abort costs more than many responses.
-  response.once("close", () => response.writableFinished || gone.abort(GONE));
-  return answerFor(admitted, gone, (of) => route({ ...target, ...of }));
+  response.once("close", () => response.writableFinished || gone.abort(CALLER_DISCONNECTED));
+  return runHttpHandler(admitted, gone, (of) => route({ ...target, ...of }));
 }

@@ -2,7 +2,12 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 import { createServer } from "../node-http.ts";
-import { encodeAnswer, PART_BYTES, UNREAD_MS, withLongListEncoded } from "./encoded-answer.ts";
+import {
+  encodeAnswer,
+  RESPONSE_PART_BYTES,
+  UNREAD_RESPONSE_TIMEOUT_MS,
+  withLongListEncoded,
+} from "./encoded-answer.ts";
 
 /** The time limit for receiving a request. Admin requests are small, so slower peers only tie up sockets. */
 const REQUEST_TIMEOUT_MS = 5_000;
@@ -32,7 +37,7 @@ type AnswerTo = (
  */
 export function adminServer(
   answerTo: AnswerTo,
-  unreadMs = UNREAD_MS,
+  unreadMs = UNREAD_RESPONSE_TIMEOUT_MS,
 ): { accept(socket: Socket): void; close(): void } {
   const limits = {
     requestTimeout: REQUEST_TIMEOUT_MS,
@@ -68,11 +73,11 @@ export function adminServer(
 
 /** Writes a response body in parts, so that each part that the client reads restarts the timeout. */
 function endInParts(response: ServerResponse, content: Buffer): void {
-  if (content.length <= PART_BYTES) {
+  if (content.length <= RESPONSE_PART_BYTES) {
     response.end(content.length === 0 ? undefined : content);
     return;
   }
-  response.write(content.subarray(0, PART_BYTES), (error) => {
-    if (!error) endInParts(response, content.subarray(PART_BYTES));
+  response.write(content.subarray(0, RESPONSE_PART_BYTES), (error) => {
+    if (!error) endInParts(response, content.subarray(RESPONSE_PART_BYTES));
   });
 }

@@ -18,7 +18,7 @@ export interface AgentPageAccess {
 }
 
 /** Fetches a page from an agent's admin port. @throws MeshError UNREACHABLE */
-export async function agentPage(
+export async function fetchAgentPage(
   address: string,
   path: string,
   access: AgentPageAccess,

@@ -3,10 +3,10 @@ import type { HttpAnswer } from "../../ports/http-answer.ts";
 import { BEARER_CHALLENGE } from "../listener/credentials.ts";
 
 /** Timeout for a client that stops reading: its response would stay in memory. */
-export const UNREAD_MS = 30_000;
+export const UNREAD_RESPONSE_TIMEOUT_MS = 30_000;
 
 /** The part size for long responses. A socket does not report the progress of a single write. */
-export const PART_BYTES = 256 * 1_024;
+export const RESPONSE_PART_BYTES = 256 * 1_024;
 
 const NOTHING = Buffer.alloc(0);
 

@@ -3,13 +3,13 @@ import type { Principal } from "../../ports/authorizer.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 import {
   type Authenticator,
-  canEnd,
   type Identity,
+  isRevocableIdentity,
   principalOf,
 } from "../listener/authenticator.ts";
 
 /** An authenticated request's caller, and the authenticator of its port. */
-export interface Admitted {
+export interface AuthenticatedCaller {
   readonly identity: Identity;
   /** `address:port`. */
   readonly peer: string;
@@ -24,15 +24,15 @@ export interface HttpCaller {
 }
 
 /** The abort reason for a disconnected caller. Without a reason, each abort would build an error with a stack. */
-export const GONE = "the caller waits no longer";
+export const CALLER_DISCONNECTED = "the caller waits no longer";
 
 /**
  * Runs a handler for an authenticated caller, and converts a MeshError to an HTTP status and text. A pending handler is
  * aborted when the caller disconnects or its token is revoked.
  * @param gone aborted by the connection when the caller disconnects
  */
-export function answerFor(
-  admitted: Admitted,
+export function runHttpHandler(
+  admitted: AuthenticatedCaller,
   gone: AbortController,
   answer: (of: HttpCaller) => HttpAnswer | Promise<HttpAnswer>,
 ): HttpAnswer | Promise<HttpAnswer> {
@@ -40,17 +40,19 @@ export function answerFor(
   try {
     const given = answer({ caller, signal: gone.signal });
     if (!(given instanceof Promise)) return given;
-    const safe = given.catch(failed);
-    return canEnd(admitted.identity) ? unlessRevoked(safe, admitted, () => gone.abort()) : safe;
+    const safe = given.catch(errorToHttpAnswer);
+    return isRevocableIdentity(admitted.identity)
+      ? unlessRevoked(safe, admitted, () => gone.abort())
+      : safe;
   } catch (error) {
-    return failed(error);
+    return errorToHttpAnswer(error);
   }
 }
 
 /** Resolves to `answer`, or to a 401 if the caller's token is revoked first. A request may block for minutes. */
 function unlessRevoked(
   answer: Promise<HttpAnswer>,
-  { identity, authenticator }: Admitted,
+  { identity, authenticator }: AuthenticatedCaller,
   stop: () => void,
 ): Promise<HttpAnswer> {
   return new Promise((resolve) => {
@@ -83,23 +85,23 @@ const STATUS: Partial<Record<MeshErrorCode, number>> = {
 };
 
 /** Returns a 503 response that closes the connection, so that rejected clients do not fill the port. */
-export function overLimit(why: string): HttpAnswer {
+export function overLimitAnswer(why: string): HttpAnswer {
   return { status: 503, body: `${why}\n`, headers: { "retry-after": "5", connection: "close" } };
 }
 
-export function portIsFull(maxConnections: number): HttpAnswer {
-  return overLimit(
+export function portFullAnswer(maxConnections: number): HttpAnswer {
+  return overLimitAnswer(
     `this port has its limit of ${maxConnections} connections: retry later, or use another replica`,
   );
 }
 
 /** Converts an error to a response. Only the message of a MeshError is shown to the caller. */
-export function failed(error: unknown): HttpAnswer {
+export function errorToHttpAnswer(error: unknown): HttpAnswer {
   if (!(error instanceof MeshError)) {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     process.emitWarning(`an answer by HTTP failed unexpectedly: ${text}`);
     return { status: 500, body: "this request failed; the log of this program has the cause\n" };
   }
-  if (error.code === "LIMIT_REACHED") return overLimit(error.message);
+  if (error.code === "LIMIT_REACHED") return overLimitAnswer(error.message);
   return { status: STATUS[error.code] ?? 503, body: `${error.message}\n` };
 }

@@ -10,7 +10,7 @@ import { MeshPort } from "../identity/mesh-port.ts";
 import { type Listener, listen } from "../listener/listen.ts";
 import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
 import { adminServer } from "./admin-server.ts";
-import { failed } from "./http-caller.ts";
+import { errorToHttpAnswer } from "./http-caller.ts";
 
 /** A scraper needs only one connection. Connections over the limit get a few seconds for their request. */
 const MAX_CONNECTIONS = 64;
@@ -48,12 +48,12 @@ export async function startMetricsPort(
     if (refusal !== undefined) return refusal;
     const caller = { name, peer: request.socket.remoteAddress ?? "" };
     const asked = { path: "/metrics", query: new Map(), caller, signal: NEVER };
-    return Promise.resolve(asked).then(page).catch(failed);
+    return Promise.resolve(asked).then(page).catch(errorToHttpAnswer);
   });
   const accept = (socket: Socket): void => {
     callers.set(
       socket,
-      mesh.accepted(socket, () => undefined),
+      mesh.identifyCaller(socket, () => undefined),
     );
     server.accept(socket);
   };

@@ -1,7 +1,7 @@
 import { ChunkScanner } from "./chunk-scanner.ts";
 
 /** Matches a Content-Length without sign or leading zeros. The 15 digits (about 2^49) fit a number exactly. */
-export const LENGTH = /^(?:0|[1-9][0-9]{0,14})$/;
+export const CONTENT_LENGTH_PATTERN = /^(?:0|[1-9][0-9]{0,14})$/;
 
 /** How the end of a body is determined. Source: RFC 9112, 6.3. */
 export type BodyKind = "none" | "length" | "chunked" | "until-close";

@@ -58,7 +58,10 @@ export function withoutFields(lines: string, names: ReadonlySet<string>): string
 }
 
 /** Applies a rule's header removals and additions. @param lines complete header lines */
-export function changedFields(lines: string, { removed, lines: added }: HeaderChanges): string {
+export function applyHeaderLineChanges(
+  lines: string,
+  { removed, lines: added }: HeaderChanges,
+): string {
   let kept = "";
   let runStart = 0;
   for (let at = 0; removed.size > 0 && at < lines.length; ) {
@@ -85,13 +88,16 @@ export function fieldValue(text: string, wanted: string): string {
   for (let at = text.indexOf("\n") + 1; at > 0; at = text.indexOf("\n", at) + 1) {
     const colon = text.indexOf(":", at);
     if (colon - at !== wanted.length || text.slice(at, colon).toLowerCase() !== wanted) continue;
-    value = joined(value, withoutSpaces(text.slice(colon + 1, text.indexOf("\r", colon))));
+    value = appendToCommaList(
+      value,
+      withoutSpaces(text.slice(colon + 1, text.indexOf("\r", colon))),
+    );
   }
   return value;
 }
 
 /** Appends a value to a comma-separated list. */
-export function joined(list: string, value: string): string {
+export function appendToCommaList(list: string, value: string): string {
   if (list === "") return value;
   return value === "" ? list : `${list}, ${value}`;
 }

@@ -25,7 +25,7 @@ const NOT_CACHED: HeaderList = [["cache-control", "no-store"]];
 const NOTHING = new Uint8Array();
 
 /** Adds Date on a public port, where the gateway is the origin server of its own responses. Source: RFC 9110, 6.6.1. */
-export function datedIfPublic(refusal: Refusal, isPublic: boolean): Refusal {
+export function addDateIfPublic(refusal: Refusal, isPublic: boolean): Refusal {
   if (!isPublic) return refusal;
   const headers = withDefaults(refusal.headers ?? [], dateHeader());
   return { ...refusal, headers };
@@ -42,7 +42,14 @@ function dateHeader(): HeaderList {
 }
 
 /** Returns the headers and body of a response that the agent generates itself, for any HTTP version. */
-export function contentOf({ status, reason, message, headers = [], body, page }: Refusal) {
+export function refusalHeadersAndBody({
+  status,
+  reason,
+  message,
+  headers = [],
+  body,
+  page,
+}: Refusal) {
   if (body !== undefined) {
     const hasNone = status === 204 || status === 304;
     const length: HeaderList = hasNone ? [] : [["content-length", String(body.length)]];
@@ -66,7 +73,7 @@ export function contentOf({ status, reason, message, headers = [], body, page }:
  */
 export function refusalBytes(refusal: Refusal, connectionLines: string, isHead: boolean): Buffer {
   const { status, moreFields = "" } = refusal;
-  const { headers, body } = contentOf(refusal);
+  const { headers, body } = refusalHeadersAndBody(refusal);
   const head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n${headerLines(headers)}${moreFields}${connectionLines}`;
   const bytes = Buffer.from(head, "latin1");
   return isHead ? bytes : Buffer.concat([bytes, body]);

@@ -1,10 +1,10 @@
 import type { RequestTarget } from "../../core/routing/request-target.ts";
 import type { RoutedPath } from "../../ports/exchange.ts";
-import { BodyFraming, LENGTH, NO_BODY } from "./body-framing.ts";
+import { BodyFraming, CONTENT_LENGTH_PATTERN, NO_BODY } from "./body-framing.ts";
 import {
+  appendToCommaList,
   type ConnectionOptions,
   connectionOptions,
-  joined,
   withoutFields,
 } from "./connection-options.ts";
 import { canBeginHead, HeadFields, isNameCode } from "./head-fields.ts";
@@ -41,7 +41,7 @@ const SPACE = 32;
 const reader = new HeadFields();
 
 /** Skips empty lines before a request. Source: RFC 9112, 2.2. */
-export function behindEmptyLines(bytes: Uint8Array, from: number): number {
+export function skipLeadingEmptyLines(bytes: Uint8Array, from: number): number {
   let at = from;
   while (bytes[at] === 13 && bytes[at + 1] === 10) at += 2;
   return at;
@@ -215,10 +215,10 @@ export class RequestHead {
         this.expectsContinue = reader.value.toLowerCase() === "100-continue";
         return true;
       case "connection":
-        this.#connection = joined(this.#connection, reader.value);
+        this.#connection = appendToCommaList(this.#connection, reader.value);
         return false;
       case "upgrade":
-        this.upgrade = joined(this.upgrade, reader.value);
+        this.upgrade = appendToCommaList(this.upgrade, reader.value);
         return false;
       case "te":
         this.acceptsTrailers = /(?:^|[ ,])trailers(?:$|[ ,;])/i.test(reader.value);
@@ -245,19 +245,19 @@ export class RequestHead {
   #keepsForwarded(name: KnownName): boolean {
     switch (name) {
       case "x-forwarded-for":
-        this.forwardedFor = joined(this.forwardedFor, reader.value);
+        this.forwardedFor = appendToCommaList(this.forwardedFor, reader.value);
         return false;
       case "x-forwarded-host":
-        this.forwardedHost = joined(this.forwardedHost, reader.value);
+        this.forwardedHost = appendToCommaList(this.forwardedHost, reader.value);
         return false;
       case "x-forwarded-proto":
-        this.forwardedProto = joined(this.forwardedProto, reader.value);
+        this.forwardedProto = appendToCommaList(this.forwardedProto, reader.value);
         return false;
       case "x-forwarded-prefix":
-        this.forwardedPrefix = joined(this.forwardedPrefix, reader.value);
+        this.forwardedPrefix = appendToCommaList(this.forwardedPrefix, reader.value);
         return false;
       case "traceparent":
-        this.traceparent = joined(this.traceparent, reader.value);
+        this.traceparent = appendToCommaList(this.traceparent, reader.value);
         return true;
       default:
         return true;
@@ -267,7 +267,8 @@ export class RequestHead {
   #keepsLength(value: string): boolean {
     if (this.contentLength !== NO_LENGTH)
       this.#refuse(400, "there is more than one Content-Length");
-    else if (!LENGTH.test(value)) this.#refuse(400, "Content-Length is not a whole number");
+    else if (!CONTENT_LENGTH_PATTERN.test(value))
+      this.#refuse(400, "Content-Length is not a whole number");
     this.contentLength = Number(value);
     if (!reader.isPlain) this.#respelled += `content-length: ${value}\r\n`;
     return reader.isPlain;

@@ -2,7 +2,7 @@ import type { TLSSocket } from "node:tls";
 import { renewalDueAtMs } from "../../core/identity/renewal-time.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import type { MeshConnection } from "./connection-lifetimes.ts";
-import { bindingOf, isRenewal, MAX_BINDINGS, requestRenewal } from "./renewal-protocol.ts";
+import { channelBindingOf, isRenewal, MAX_BINDINGS, requestRenewal } from "./renewal-protocol.ts";
 import type { VerifiedPeer } from "./verified-peer.ts";
 
 /** Starts a renewal handshake with the port of an open connection. @param verified receives the certificates of that handshake */
@@ -77,7 +77,7 @@ async function renew(renewals: readonly Renewal[], nowMs: number): Promise<void>
   for (const renewal of renewals) {
     renewal.triedAtMs = nowMs;
     renewal.failures += 1;
-    const binding = bindingOf(renewal.connection.socket);
+    const binding = channelBindingOf(renewal.connection.socket);
     if (binding !== undefined) byBinding.set(binding, renewal);
   }
   const [first] = byBinding.values();
@@ -92,7 +92,7 @@ async function renew(renewals: readonly Renewal[], nowMs: number): Promise<void>
   });
   for (const binding of await requestRenewal(socket.unref(), [...byBinding.keys()])) {
     const renewal = byBinding.get(binding);
-    if (renewal === undefined || !shown?.peer.hasHolderOf(renewal.connection.peer)) continue;
+    if (renewal === undefined || !shown?.peer.hasSameHolderAs(renewal.connection.peer)) continue;
     renewal.failures = 0;
     renewal.connection.own = shown.own;
     renewal.connection.peer = shown.peer;

@@ -9,7 +9,7 @@ import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import { takeClientChain } from "../listener/client-chain.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
 import { identityIn } from "./peer-identity.ts";
-import { answerRenewal, bindingOf, isRenewal } from "./renewal-protocol.ts";
+import { answerRenewal, channelBindingOf, isRenewal } from "./renewal-protocol.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
 /** The delay before a rejected anonymous caller must reconnect, which limits the rate of its handshakes. */
@@ -47,7 +47,7 @@ export class MeshPort {
    * Identifies the caller of a connection. Call it once per connection, after the handshake.
    * @param replace makes the caller use another connection for new requests
    */
-  accepted(socket: Socket | TLSSocket, replace: () => void): Caller {
+  identifyCaller(socket: Socket | TLSSocket, replace: () => void): Caller {
     if (!("encrypted" in socket)) return new AnonymousCaller(replace);
     socket.disableRenegotiation();
     const leaf = takeClientChain(socket);
@@ -70,7 +70,7 @@ export class MeshPort {
   }
 
   /** Handles a renewal connection. Call it before `identifyCaller`. @returns `false` for any other connection */
-  takesRenewal(socket: Socket): boolean {
+  tryHandleRenewal(socket: Socket): boolean {
     if (!isRenewal(socket)) return false;
     socket.disableRenegotiation();
     const leaf = takeClientChain(socket);
@@ -84,7 +84,9 @@ export class MeshPort {
     if (peer.whyDistrusted(this.#identity.trust(), Date.now()) !== undefined) return [];
     const renewed: string[] = [];
     for (const connection of this.#lifetimes.connections) {
-      const binding = peer.hasHolderOf(connection.peer) ? bindingOf(connection.socket) : undefined;
+      const binding = peer.hasSameHolderAs(connection.peer)
+        ? channelBindingOf(connection.socket)
+        : undefined;
       if (binding === undefined || !bindings.has(binding)) continue;
       connection.peer = peer;
       renewed.push(binding);

@@ -27,7 +27,7 @@ export function isRenewal(socket: Socket): socket is TLSSocket {
 }
 
 /** Returns a channel binding, which only the two peers know (RFC 8446, 7.5). @returns `undefined` if closed */
-export function bindingOf(socket: TLSSocket): string | undefined {
+export function channelBindingOf(socket: TLSSocket): string | undefined {
   try {
     return socket
       .exportKeyingMaterial(BINDING_BYTES, "EXPERIMENTAL weir-renew", Buffer.alloc(0))

@@ -1,7 +1,7 @@
 import type { RootLink } from "../../core/identity/trust.ts";
 import { digestOf, isSignedBy } from "./keys.ts";
 
-export const SUCCESSION = "succession";
+export const SUCCESSION_SIGNATURE_PURPOSE = "succession";
 
 export function pinOf({ cert, anchor }: Pick<RootLink, "cert" | "anchor">): string {
   return digestOf(cert + anchor);
@@ -19,6 +19,12 @@ export function rootsSince<Link extends RootLink>(
   if (at < 0) return undefined;
   const since = roots.slice(at);
   const isSigned = (root: Link, i: number): boolean =>
-    i === 0 || isSignedBy(since[i - 1]?.cert ?? "", SUCCESSION, pinOf(root), root.succession);
+    i === 0 ||
+    isSignedBy(
+      since[i - 1]?.cert ?? "",
+      SUCCESSION_SIGNATURE_PURPOSE,
+      pinOf(root),
+      root.succession,
+    );
   return since.every(isSigned) ? since : undefined;
 }

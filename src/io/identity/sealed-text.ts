@@ -35,11 +35,14 @@ export function unsealText(sealed: string, key: string): string {
 }
 
 function sharedKey(key: string, other: string, salt: string): Buffer {
-  const secret = diffieHellman({ privateKey: createPrivateKey(key), publicKey: keyFrom(other) });
+  const secret = diffieHellman({
+    privateKey: createPrivateKey(key),
+    publicKey: parseSpkiPublicKey(other),
+  });
   return Buffer.from(hkdfSync("sha256", secret, salt, "weir sealed secrets", 32));
 }
 
 /** @param publicKey in the format of `publicKeyOf` */
-export function keyFrom(publicKey: string): KeyObject {
+export function parseSpkiPublicKey(publicKey: string): KeyObject {
   return createPublicKey({ key: Buffer.from(publicKey, "base64"), format: "der", type: "spki" });
 }

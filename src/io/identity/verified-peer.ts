@@ -54,7 +54,7 @@ export class VerifiedPeer {
   }
 
   /** Whether both certificates have the same identity and holder, so that one revocation covers both. */
-  hasHolderOf(other: VerifiedPeer | undefined): boolean {
+  hasSameHolderAs(other: VerifiedPeer | undefined): boolean {
     const { id, holder } = this.identity;
     return other?.identity.id === id && other.identity.holder === holder;
   }

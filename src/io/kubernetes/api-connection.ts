@@ -8,7 +8,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ObjectFilter } from "../../ports/kubernetes-api.ts";
 import { errorText } from "../error-text.ts";
 import type { ClusterAccess, Credential } from "./credentials.ts";
-import { tunnel } from "./proxy-tunnel.ts";
+import { connectThroughProxy } from "./proxy-tunnel.ts";
 
 /** The default idle timeout of a request: half of the API server's own limit. A page takes well under a second. */
 const SILENCE_MS = 30_000;
@@ -53,14 +53,17 @@ export interface Status {
 }
 
 /** Returns the API path of a kind's collection. */
-export function pathOf({ apiVersion, plural }: KubernetesKind, namespace?: string): string {
+export function kindCollectionPath(
+  { apiVersion, plural }: KubernetesKind,
+  namespace?: string,
+): string {
   const group = apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
   const scope = namespace === undefined ? "" : `/namespaces/${encodeURIComponent(namespace)}`;
   return `${group}${scope}/${plural}`;
 }
 
 /** The path and query of a list or a watch. */
-export function queryOf(
+export function kindQueryPath(
   kind: KubernetesKind,
   { namespace, labelSelector, fieldSelector }: ObjectFilter,
   more: Readonly<Record<string, string | undefined>>,
@@ -68,7 +71,7 @@ export function queryOf(
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries({ labelSelector, fieldSelector, ...more }))
     if (value) query.set(name, value);
-  return `${pathOf(kind, namespace)}?${query}`;
+  return `${kindCollectionPath(kind, namespace)}?${query}`;
 }
 
 /** The error for a failure that the server reported. `detail.info.status` is its HTTP status. */
@@ -117,7 +120,7 @@ export class ApiConnection {
     const as = filter.isMetadataOnly ? "PartialObjectMetadataList" : undefined;
     let next: string | undefined;
     do {
-      const path = queryOf(kind, filter, { limit: String(PAGE_OBJECTS), continue: next });
+      const path = kindQueryPath(kind, filter, { limit: String(PAGE_OBJECTS), continue: next });
       const page: Page<T> = await this.call({ path, signal, as });
       // Do not mistake a 200 from a server other than Kubernetes for an empty list.
       if (!page?.metadata?.resourceVersion) throw this.failure("its response is no list");
@@ -209,7 +212,7 @@ function throughProxy(agent: Agent, proxy: URL): void {
   const secure = agent.createConnection.bind(agent);
   agent.createConnection = (options, done) => {
     const isTls = (agent as Agent & { readonly protocol: string }).protocol === "https:";
-    tunnel(proxy, { host: options.host ?? "", port: Number(options.port) })
+    connectThroughProxy(proxy, { host: options.host ?? "", port: Number(options.port) })
       .then((socket) => (isTls ? secure({ ...options, socket } as typeof options) : socket))
       .then(
         (socket) => done?.(null, socket as Duplex),

@@ -49,7 +49,7 @@ export interface CredentialPlugin {
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** @throws MeshError INVALID_ARGUMENT that names the file. */
-export function credentialFile(path: string): string {
+export function readCredentialFile(path: string): string {
   try {
     return readTextFile(path);
   } catch (error) {

@@ -8,9 +8,9 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import {
   type ClusterAccess,
   type CredentialSource,
-  credentialFile,
   type Environment,
   pluginCredentials,
+  readCredentialFile,
 } from "./credentials.ts";
 import { PROXY_PORTS, proxyFromEnvironment } from "./proxy-tunnel.ts";
 
@@ -65,9 +65,9 @@ export function clusterAccess({ kubeconfig, context: wanted, env }: ClusterChoic
   if (list === "" && wanted === undefined && host !== "") {
     return {
       server: `https://${joinHostPort(host, Number(env["KUBERNETES_SERVICE_PORT"] ?? 443))}`,
-      ca: credentialFile(join(ACCOUNT_FOLDER, "ca.crt")),
+      ca: readCredentialFile(join(ACCOUNT_FOLDER, "ca.crt")),
       // The kubelet replaces the token every hour.
-      credential: () => ({ token: credentialFile(join(ACCOUNT_FOLDER, "token")).trim() }),
+      credential: () => ({ token: readCredentialFile(join(ACCOUNT_FOLDER, "token")).trim() }),
     };
   }
   const paths =
@@ -131,7 +131,7 @@ function proxyOf(given: string | undefined): URL | undefined {
 }
 
 function readKubeconfig(path: string): z.infer<typeof kubeconfigSchema> {
-  const content = credentialFile(path);
+  const content = readCredentialFile(path);
   let document: unknown;
   try {
     document = parse(content, { logLevel: "error" });
@@ -160,7 +160,7 @@ function credentialsOf(
     return pluginCredentials({ ...exec, command }, env);
   }
   const read = () => ({
-    token: tokenFile === undefined ? token : credentialFile(resolve(folder, tokenFile)).trim(),
+    token: tokenFile === undefined ? token : readCredentialFile(resolve(folder, tokenFile)).trim(),
     cert: pemOf(of, "client-certificate", folder),
     key: pemOf(of, "client-key", folder),
   });
@@ -172,7 +172,7 @@ function pemOf(entry: Readonly<Record<string, unknown>>, key: string, folder: st
   const [data, path] = [entry[`${key}-data`], entry[key]];
   if (typeof data === "string" && data !== "") return Buffer.from(data, "base64").toString();
   return typeof path === "string" && path !== ""
-    ? credentialFile(resolve(folder, path))
+    ? readCredentialFile(resolve(folder, path))
     : undefined;
 }
 

@@ -1,6 +1,6 @@
 import type { KubernetesKind, ObjectName } from "../../core/kubernetes/object.ts";
 import type { KubernetesApi, ObjectFilter } from "../../ports/kubernetes-api.ts";
-import { ApiConnection, hasStatus, pathOf } from "./api-connection.ts";
+import { ApiConnection, hasStatus, kindCollectionPath } from "./api-connection.ts";
 import { type ClusterChoice, clusterAccess } from "./kubeconfig.ts";
 import { type FollowerDependencies, ObjectFollower } from "./object-follower.ts";
 
@@ -19,7 +19,11 @@ export function openKubernetes(choice: ClusterChoice, deps: FollowerDependencies
       return objects;
     },
     create: (kind, body, namespace) =>
-      connection.call({ method: "POST", path: pathOf(kind, namespace), body: typed(kind, body) }),
+      connection.call({
+        method: "POST",
+        path: kindCollectionPath(kind, namespace),
+        body: typed(kind, body),
+      }),
     replace: (kind, body, subresource) =>
       connection.call({
         method: "PUT",
@@ -56,7 +60,7 @@ function objectPath(
   { namespace, name }: ObjectName,
   subresource?: string,
 ): string {
-  const path = `${pathOf(kind, namespace)}/${encodeURIComponent(name)}`;
+  const path = `${kindCollectionPath(kind, namespace)}/${encodeURIComponent(name)}`;
   return subresource === undefined ? path : `${path}/${subresource}`;
 }
 

@@ -12,8 +12,8 @@ import type { Log } from "../../ports/log.ts";
 import {
   type ApiConnection,
   hasStatus,
+  kindQueryPath,
   type Page,
-  queryOf,
   type Status,
   statusError,
 } from "./api-connection.ts";
@@ -114,7 +114,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
 
   async #watch(): Promise<void> {
     const { connection, log } = this.#deps;
-    const path = queryOf(this.#kind, this.#options, {
+    const path = kindQueryPath(this.#kind, this.#options, {
       watch: "true",
       allowWatchBookmarks: "true",
       resourceVersion: this.#version,
@@ -140,7 +140,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
 
   /** Whether the server's resource version went backwards, as after an etcd restore that broke no connection. */
   async #isBehind(): Promise<boolean> {
-    const path = queryOf(this.#kind, { namespace: this.#options.namespace }, { limit: "1" });
+    const path = kindQueryPath(this.#kind, { namespace: this.#options.namespace }, { limit: "1" });
     const request = { path, signal: this.#stopped.signal, as: "PartialObjectMetadataList" };
     const { metadata } = await this.#deps.connection.call<Page<unknown>>(request);
     return Number(metadata.resourceVersion) < Number(this.#version);

@@ -3,7 +3,7 @@ import { BlockList, connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { type HostPort, joinHostPort, withoutBrackets } from "../../core/model/host-port.ts";
 import { isThisMachine } from "../../core/model/loopback.ts";
-import { exceptionFor } from "../../core/model/proxy-variables.ts";
+import { findNoProxyEntry } from "../../core/model/proxy-variables.ts";
 import { errorText } from "../error-text.ts";
 import type { Environment } from "./credentials.ts";
 
@@ -25,7 +25,7 @@ export function proxyFromEnvironment(server: string, env: Environment): string |
   const bare = withoutBrackets(hostname);
   const exceptions = env["NO_PROXY"] || env["no_proxy"] || "";
   const isExcepted =
-    exceptionFor({ no_proxy: exceptions }, [bare, host]) !== undefined ||
+    findNoProxyEntry({ no_proxy: exceptions }, [bare, host]) !== undefined ||
     exceptions.split(/[,\s]+/).some((network) => isInNetwork(bare, network));
   if (!proxy || isThisMachine(bare) || isExcepted) return undefined;
   return proxy.includes("://") ? proxy : `http://${proxy}`;
@@ -42,7 +42,7 @@ function isInNetwork(host: string, network: string): boolean {
 }
 
 /** Connects to `target` through a proxy. @throws Error that names the proxy, without its password */
-export async function tunnel(proxy: URL, target: HostPort): Promise<Socket> {
+export async function connectThroughProxy(proxy: URL, target: HostPort): Promise<Socket> {
   const host = withoutBrackets(proxy.hostname);
   const port = Number(proxy.port || PROXY_PORTS[proxy.protocol]);
   const socket: Socket =

@@ -144,7 +144,7 @@ export class Admission {
 }
 
 /** Waits for a turn in which a port accepts no connection, so that closing the port resets none. */
-export async function emptyAcceptQueue(
+export async function waitForEmptyAcceptQueue(
   acceptedCount: () => number,
   limitMs: number,
 ): Promise<void> {

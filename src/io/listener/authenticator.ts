@@ -3,7 +3,7 @@ import type { Principal } from "../../ports/authorizer.ts";
 import type { BearerTokens } from "../../ports/bearer-tokens.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { Member, MeshCallers } from "../../ports/mesh-callers.ts";
-import { JOIN, type Peer } from "./credentials.ts";
+import { HOW_TO_JOIN_HINT, type Peer } from "./credentials.ts";
 
 /** The maximum delay between a credential's expiry and the end of its streams. */
 const EXPIRY_CHECK_MS = 1_000;
@@ -31,7 +31,7 @@ export function principalOf({ name, member }: Identity, peer: string): Principal
 
 export const ANONYMOUS: Identity = { name: "anonymous" };
 
-export function canEnd({ token, member }: Identity): boolean {
+export function isRevocableIdentity({ token, member }: Identity): boolean {
   return token !== undefined || member !== undefined;
 }
 
@@ -83,7 +83,7 @@ export class Authenticator {
   /** Registers a grant. Calls `end` if the identity's credential becomes invalid before `release`. */
   hold(identity: Identity, end: () => void): Grant {
     const grant = { identity, isRevoked: false, end };
-    if (canEnd(identity)) this.#grants.add(grant);
+    if (isRevocableIdentity(identity)) this.#grants.add(grant);
     if (identity.member !== undefined) this.#expiryCheck ??= this.#checkExpiry();
     return grant;
   }
@@ -107,13 +107,13 @@ export class Authenticator {
 
   #whyNoStranger(mesh: MeshCallers, { certificateName, isLocal }: Caller): string | undefined {
     if (parseSpiffeId(certificateName ?? "")?.trustDomain === mesh.trustDomain)
-      return `only this cluster's CA names the identities of ${mesh.trustDomain}; ${JOIN}`;
+      return `only this cluster's CA names the identities of ${mesh.trustDomain}; ${HOW_TO_JOIN_HINT}`;
     const isAllowed = this.#needsCertificate
       ? certificateName !== undefined
       : isLocal || mesh.allowsStrangers;
     return isAllowed
       ? undefined
-      : `this control plane takes no caller without an identity; ${JOIN}`;
+      : `this control plane takes no caller without an identity; ${HOW_TO_JOIN_HINT}`;
   }
 
   /** Polls the wall clock for expired credentials, because per-grant timers would miss clock changes. */

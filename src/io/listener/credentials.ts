@@ -34,7 +34,7 @@ export function peerOf(socket: Socket | TLSSocket, security: ListenerSecurity = 
     "authorized" in socket && socket.authorized ? socket.getPeerCertificate() : undefined;
   return {
     address: `${socket.remoteAddress}:${socket.remotePort}`,
-    certificateName: nameIn(certificate),
+    certificateName: nameInCertificate(certificate),
   };
 }
 
@@ -48,15 +48,15 @@ function meshPeerOf(socket: Socket, mesh: MeshCallers, { certificates }: Listene
   // `socket.authorized` refers to the client CAs that belong to the certificate that the port presented.
   const isMesh = certificates === undefined || socket.servername === CONTROL_PLANE_NAME;
   const isOwnCa = !isMesh && certificates.current().clientCa !== undefined;
-  if (isOwnCa && socket.authorized) return { ...unnamed, certificateName: nameIn(leaf) };
+  if (isOwnCa && socket.authorized) return { ...unnamed, certificateName: nameInCertificate(leaf) };
   return { ...unnamed, member: mesh.ofCertificate(leaf.raw, isMesh && socket.authorized) };
 }
 
-export const JOIN =
+export const HOW_TO_JOIN_HINT =
   "get an identity with a token of `weir token create`: `weir join TOKEN`, or `weir agent --join TOKEN`";
 
 /** Returns a certificate's first URI (as used by SPIFFE), else its first DNS name, else its common name. */
-export function nameIn(certificate: PeerCertificate | undefined): string | undefined {
+export function nameInCertificate(certificate: PeerCertificate | undefined): string | undefined {
   const alternatives = certificate?.subjectaltname ?? "";
   // Node quotes names that contain the separator. Only a forged certificate has such a name.
   const names = alternatives.includes('"') ? [] : alternatives.split(", ");

@@ -6,7 +6,7 @@ import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
 import { errorParts } from "../error-text.ts";
 import { closeIfInReserve } from "../open-files.ts";
-import { type Admission, admitConnection, emptyAcceptQueue } from "./admission.ts";
+import { type Admission, admitConnection, waitForEmptyAcceptQueue } from "./admission.ts";
 import { holdPort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
@@ -129,7 +129,7 @@ export async function listen(
     async stop(graceMs = 0) {
       const endMs = performance.now() + graceMs;
       if (graceMs > 0 && admission?.isOverloaded && held.isLastHolder())
-        await emptyAcceptQueue(() => acceptedCount, graceMs / 2);
+        await waitForEmptyAcceptQueue(() => acceptedCount, graceMs / 2);
       isStopped = true;
       held.release();
       const cut = setTimeout(

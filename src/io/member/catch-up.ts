@@ -1,19 +1,24 @@
 import type { MeshError } from "../../core/model/mesh-error.ts";
-import { connectIdentity, isDistrust, trustFromWire } from "../grpc/client/identity-client.ts";
+import {
+  connectIdentity,
+  isCertificateRejection,
+  trustFromWire,
+} from "../grpc/client/identity-client.ts";
 import { certificateOf, meshAccess } from "../grpc/client/member-certificate.ts";
-import type { KeptIdentity } from "./kept-identity.ts";
+import type { ManagedIdentity } from "./kept-identity.ts";
 
 /** Short, so that a dead replica does not delay a command that can use another replica. */
 const TIMEOUT_MS = 1_500;
 
 /** Refreshes an identity once: fetches the trust data from the fastest replica, and renews if due. @throws MeshError */
-export async function catchUp(identity: KeptIdentity): Promise<void> {
+export async function refreshIdentityOnce(identity: ManagedIdentity): Promise<void> {
   const access = meshAccess(certificateOf(identity));
   const connections = identity.addresses.slice(0, 3).map((one) => connectIdentity(one, access));
   const request = { knownVersion: 0n, problem: "", receipt: identity.trust().receipt ?? "" };
   await Promise.any(connections.map(({ api }) => api.getTrust(request, TIMEOUT_MS))).then(
     ({ trust, replicas }) => identity.learn(trustFromWire(trust), replicas),
-    ({ errors }: AggregateError) => (errors as MeshError[]).some(isDistrust) && identity.refused(),
+    ({ errors }: AggregateError) =>
+      (errors as MeshError[]).some(isCertificateRejection) && identity.markRefusedByReplica(),
   );
   for (const { close } of connections) close();
   if (identity.isDue) await identity.renew();

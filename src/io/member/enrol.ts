@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
-import { forAnotherIdentity, isForAnotherIdentity } from "../../core/identity/token-text.ts";
+import { identityMismatchError, isIdentityMismatchError } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { allFailed, isTransient } from "../../core/model/transient-error.ts";
+import { combineReplicaFailures, isTransient } from "../../core/model/transient-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { JoinResponse, RenewCertificatesResponse } from "../../gen/weir/v1/identity.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -14,13 +14,13 @@ import {
   trustFromWire,
 } from "../grpc/client/identity-client.ts";
 import { certificatesIn, newKey, publicKeyOf, signText } from "../identity/keys.ts";
-import { namesOf, type SavedIdentity } from "./identity-folder.ts";
+import { idAndHolderOf, type SavedIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
 
 /** Generous, because a fleet that starts at once queues at the certificate signer. */
 const ISSUE_TIMEOUT_MS = 15_000;
 
-export interface Enrolling {
+export interface EnrolmentOptions {
   /** The control plane's addresses. */
   readonly addresses: readonly string[];
   readonly clock: Clock;
@@ -48,7 +48,7 @@ async function atAny<T>(
     }
   }
   const refusal = failures.find(({ code }) => code === "UNAUTHENTICATED");
-  throw failures.find(isForAnotherIdentity) ?? refusal ?? allFailed(failures);
+  throw failures.find(isIdentityMismatchError) ?? refusal ?? combineReplicaFailures(failures);
 }
 
 interface Joiner {
@@ -61,10 +61,10 @@ interface Joiner {
 }
 
 /** Exchanges a join token for certificates, only with a server that matches the token's pin. @throws MeshError */
-export async function redeem(
+export async function redeemJoinCredential(
   token: JoinCredential,
   { key, replicaId, presentId = "", nats }: Joiner,
-  { addresses, clock, log, patienceMs = 0, signal, transport = GRPC_TRANSPORT }: Enrolling,
+  { addresses, clock, log, patienceMs = 0, signal, transport = GRPC_TRANSPORT }: EnrolmentOptions,
 ): Promise<JoinResponse> {
   const { callWith, pinnedRoots } = transport;
   const publicKey = publicKeyOf(key);
@@ -93,18 +93,18 @@ export async function redeem(
 }
 
 /** Joins with a new key. @param present the identity to replace, which must have the same id. @throws MeshError */
-export async function joined(
+export async function joinWithNewKey(
   token: JoinCredential,
-  enrolling: Enrolling,
+  enrolling: EnrolmentOptions,
   present?: SavedIdentity,
 ): Promise<SavedIdentity> {
   const key = newKey();
-  const presentId = present === undefined ? "" : namesOf(present).id;
-  const response = await redeem(token, { key, replicaId: "", presentId }, enrolling);
+  const presentId = present === undefined ? "" : idAndHolderOf(present).id;
+  const response = await redeemJoinCredential(token, { key, replicaId: "", presentId }, enrolling);
   const saved = savedOf(response, key, enrolling.addresses, enrolling.clock);
   // Checked here too, because replicas of an earlier release do not compare the ids.
-  const { id } = namesOf(saved);
-  if (presentId !== "" && id !== presentId) throw forAnotherIdentity(id, presentId);
+  const { id } = idAndHolderOf(saved);
+  if (presentId !== "" && id !== presentId) throw identityMismatchError(id, presentId);
   return saved;
 }
 
@@ -113,9 +113,9 @@ export async function joined(
  * missed a rotation is used only as a last resort.
  * @throws MeshError
  */
-export async function renewed(
+export async function renewSavedIdentity(
   former: SavedIdentity,
-  { addresses, clock, transport = GRPC_TRANSPORT }: Enrolling,
+  { addresses, clock, transport = GRPC_TRANSPORT }: EnrolmentOptions,
 ): Promise<SavedIdentity> {
   const { callWith, pinnedRoots } = transport;
   const key = newKey();

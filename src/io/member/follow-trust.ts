@@ -5,17 +5,17 @@ import {
   GRPC_TRANSPORT,
   type IdentityConnection,
   type IdentityTransport,
-  isDistrust,
+  isCertificateRejection,
   trustFromWire,
 } from "../grpc/client/identity-client.ts";
-import type { KeptIdentity } from "./kept-identity.ts";
+import type { ManagedIdentity } from "./kept-identity.ts";
 
 /** Longer than the 25 s within which a replica answers a long poll. */
 const POLL_TIMEOUT_MS = 35_000;
 
 /** Keeps a member's trust data current by long polling, with failover between replicas. @returns a stop function */
 export function followTrust(
-  identity: KeptIdentity,
+  identity: ManagedIdentity,
   clock: Clock,
   transport: IdentityTransport = GRPC_TRANSPORT,
 ): () => void {
@@ -29,7 +29,7 @@ export function followTrust(
     connection?.close();
     if (isStopped) return;
     // A long poll also fails when its certificate expires, so only a rejected retry shows that the current one is bad.
-    if (isDistrust(error) && backoff.failures > 0) identity.refused();
+    if (isCertificateRejection(error) && backoff.failures > 0) identity.markRefusedByReplica();
     cancel = clock.after(backoff.nextMs(), () => void follow().catch(failed));
   };
   const follow = async (): Promise<void> => {

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { forAnotherIdentity } from "../../core/identity/token-text.ts";
+import { identityMismatchError } from "../../core/identity/token-text.ts";
 import { type MemberTrust, SECURITY_MODES } from "../../core/identity/trust.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { inheritAccess, replaceFile } from "../file/atomic-file.ts";
@@ -84,7 +84,7 @@ export function prepareFolder(folder: string): void {
 }
 
 /** Returns the SPIFFE ID and the holder of an identity's first certificate, which outgoing calls use. */
-export function namesOf({ certificates: [first = ""] }: SavedIdentity) {
+export function idAndHolderOf({ certificates: [first = ""] }: SavedIdentity) {
   const { id = "", holder = "" } = identityIn(new X509Certificate(first)) ?? {};
   return { id, holder };
 }
@@ -121,6 +121,6 @@ export async function saveIdentity(
 function checkSameIdentity(folder: string, saved: SavedIdentity): void {
   const file = readChecksummed(join(folder, FILE), IDENTITY_FILE);
   const present = file.kind === "ok" ? parsed(file.body.toString()) : undefined;
-  const [id, presentId] = [namesOf(saved).id, namesOf(present ?? saved).id];
-  if (id !== presentId) throw forAnotherIdentity(id, `${presentId} in ${folder}`);
+  const [id, presentId] = [idAndHolderOf(saved).id, idAndHolderOf(present ?? saved).id];
+  if (id !== presentId) throw identityMismatchError(id, `${presentId} in ${folder}`);
 }

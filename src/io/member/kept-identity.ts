@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
+import { isIdentityMismatchError } from "../../core/identity/token-text.ts";
 import { BACKDATE_MS, laterTrust, type MemberTrust } from "../../core/identity/trust.ts";
 import { hasCondition } from "../../core/model/error-condition.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
@@ -9,8 +9,8 @@ import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import { repeat } from "../../timing/repeat.ts";
 import { RetriedSave } from "../../timing/retried-save.ts";
 import { identityIn, whyDistrusted } from "../identity/peer-identity.ts";
-import { type Enrolling, joined, renewed } from "./enrol.ts";
-import { namesOf, type SavedIdentity, saveIdentity } from "./identity-folder.ts";
+import { type EnrolmentOptions, joinWithNewKey, renewSavedIdentity } from "./enrol.ts";
+import { idAndHolderOf, type SavedIdentity, saveIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
 
 /** How often to check whether a renewal is due. A single long timer would miss time spent in system sleep. */
@@ -22,7 +22,7 @@ const SPREAD = { share: 0.1, maxMs: 30_000 };
 /** The retry delay after a rejected renewal. Long, because only an operator can fix a rejection. */
 const REFUSED_RETRY_MS = 60_000;
 
-export interface KeptIdentityOptions extends Enrolling {
+export interface ManagedIdentityOptions extends EnrolmentOptions {
   readonly folder: string;
   /** Used to join again if the certificate can no longer be renewed. */
   readonly token?: JoinCredential | undefined;
@@ -31,8 +31,8 @@ export interface KeptIdentityOptions extends Enrolling {
 }
 
 /** A member's certificates and trust data. Renews certificates at half their lifetime, and saves every change. */
-export class KeptIdentity implements MeshIdentity {
-  readonly #options: KeptIdentityOptions;
+export class ManagedIdentity implements MeshIdentity {
+  readonly #options: ManagedIdentityOptions;
   readonly #file: RetriedSave;
   readonly #listeners = new Set<() => void>();
   readonly #backoff = new Backoff(Math.random, { baseMs: 500, capMs: 15_000 });
@@ -47,7 +47,7 @@ export class KeptIdentity implements MeshIdentity {
   #problem = "";
   #whyShutOut = "";
 
-  constructor(saved: SavedIdentity, options: KeptIdentityOptions) {
+  constructor(saved: SavedIdentity, options: ManagedIdentityOptions) {
     this.#options = options;
     this.#saved = saved;
     this.#svids = svidsOf(saved);
@@ -80,7 +80,7 @@ export class KeptIdentity implements MeshIdentity {
   /** Why peers reject this identity; `undefined` if no reason is known. */
   whyUnusable(): string | undefined {
     const [{ id, expiresAtMs }] = this.#svids;
-    const own = { id, expiresAtMs, holder: namesOf(this.#saved).holder, services: [] };
+    const own = { id, expiresAtMs, holder: idAndHolderOf(this.#saved).holder, services: [] };
     return this.#whyShutOut || whyDistrusted(own, this.trust(), this.#options.clock.wallMs());
   }
 
@@ -127,7 +127,7 @@ export class KeptIdentity implements MeshIdentity {
   }
 
   /** Makes a renewal due after an authentication failure with a replica. The renewal fixes it or reports why not. */
-  refused(): void {
+  markRefusedByReplica(): void {
     this.#isRefused = true;
   }
 
@@ -155,7 +155,7 @@ export class KeptIdentity implements MeshIdentity {
       const next = await this.#next();
       const { trust, joinedAt } = this.#saved;
       // A join may reach a reinitialised cluster, whose trust versions start over.
-      const isJoin = namesOf(next).holder !== namesOf(this.#saved).holder;
+      const isJoin = idAndHolderOf(next).holder !== idAndHolderOf(this.#saved).holder;
       // Discard a certificate from before the last rotation: it would replace all connections and be due again at once.
       if (!isJoin && next.generation < trust.generation && !this.#needsAnyCertificate)
         throw new MeshError("NOT_SYNCED", "no replica that answers has heard of the last rotation");
@@ -177,20 +177,20 @@ export class KeptIdentity implements MeshIdentity {
     const { clock, log, token, transport } = this.#options;
     const enrolling = { clock, log, transport, addresses: this.addresses };
     if (token?.isAccount === true) {
-      const next = await joined({ ...token, pin: this.#saved.trust.pin }, enrolling);
+      const next = await joinWithNewKey({ ...token, pin: this.#saved.trust.pin }, enrolling);
       return { ...next, replicas: this.#saved.replicas };
     }
     const saved = this.#saved;
-    const renew = () => renewed(saved, enrolling);
+    const renew = () => renewSavedIdentity(saved, enrolling);
     if (token === undefined) return renew();
     // Retry the join if the token failed at startup.
-    if (!token.hasMade(namesOf(saved).holder))
-      return joined(token, enrolling, saved).catch((error: Error) =>
-        isForAnotherIdentity(error) ? Promise.reject(error) : renew(),
+    if (!token.hasMade(idAndHolderOf(saved).holder))
+      return joinWithNewKey(token, enrolling, saved).catch((error: Error) =>
+        isIdentityMismatchError(error) ? Promise.reject(error) : renew(),
       );
     return renew().catch((error: MeshError) => {
       if (!hasCondition(error, "EXPIRED_BEYOND_RENEWAL")) throw error;
-      return joined(token, enrolling, saved);
+      return joinWithNewKey(token, enrolling, saved);
     });
   }
 

@@ -1,29 +1,29 @@
 import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
-import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
+import { isIdentityMismatchError } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { type Enrolling, joined } from "./enrol.ts";
+import { type EnrolmentOptions, joinWithNewKey } from "./enrol.ts";
 import { followTrust } from "./follow-trust.ts";
 import {
-  namesOf,
+  idAndHolderOf,
   prepareFolder,
   readIdentity,
   type SavedIdentity,
   saveIdentity,
 } from "./identity-folder.ts";
 import { credentialOf, type JoinCredential, type JoinSettings } from "./join-credential.ts";
-import { KeptIdentity } from "./kept-identity.ts";
+import { ManagedIdentity } from "./kept-identity.ts";
 
 /** An identity's folder and join settings. The token is skipped if the folder holds the identity it was exchanged for. */
-export interface IdentitySource extends Enrolling, JoinSettings {
+export interface IdentitySource extends EnrolmentOptions, JoinSettings {
   readonly folder: string;
 }
 
 /** Loads the identity in a folder, joining first if necessary. @throws MeshError */
-export async function loadIdentity(source: IdentitySource): Promise<KeptIdentity> {
+export async function loadIdentity(source: IdentitySource): Promise<ManagedIdentity> {
   const { folder } = source;
   const token = credentialOf(source);
   const saved = readIdentity(folder);
-  const keep = (one: SavedIdentity) => new KeptIdentity(one, { ...source, token });
+  const keep = (one: SavedIdentity) => new ManagedIdentity(one, { ...source, token });
   if (saved !== undefined && (token === undefined || stemsFrom(saved, token))) return keep(saved);
   if (token === undefined) {
     const message = `${folder} holds no identity; get one with a token of \`weir token create\`: weir join TOKEN --identity ${folder}`;
@@ -32,14 +32,14 @@ export async function loadIdentity(source: IdentitySource): Promise<KeptIdentity
   prepareFolder(folder);
   let next: SavedIdentity;
   try {
-    next = await joined(token, saved ? { ...source, patienceMs: 0 } : source, saved);
+    next = await joinWithNewKey(token, saved ? { ...source, patienceMs: 0 } : source, saved);
   } catch (error) {
-    if (saved === undefined || !(error instanceof MeshError) || isForAnotherIdentity(error))
+    if (saved === undefined || !(error instanceof MeshError) || isIdentityMismatchError(error))
       throw error;
-    const { id } = namesOf(saved);
+    const { id } = idAndHolderOf(saved);
     source.log.warn({ id }, `keeps its identity, as its token does not work: ${error.message}`);
     const kept = keep(saved);
-    if (error.code !== "UNAUTHENTICATED") kept.refused();
+    if (error.code !== "UNAUTHENTICATED") kept.markRefusedByReplica();
     return kept;
   }
   await saveIdentity(folder, next);
@@ -47,20 +47,20 @@ export async function loadIdentity(source: IdentitySource): Promise<KeptIdentity
 }
 
 /** Joins for `weir join`, overwriting any other identity in the folder. @throws MeshError */
-export async function joinInto(source: IdentitySource): Promise<KeptIdentity> {
+export async function joinReplacingIdentity(source: IdentitySource): Promise<ManagedIdentity> {
   const { folder, addresses: joinedAt } = source;
   const token = credentialOf(source);
   const saved = readIdentity(folder);
   if (token === undefined || (saved !== undefined && stemsFrom(saved, token)))
     return loadIdentity(source);
   prepareFolder(folder);
-  const next = { ...(await joined(token, source)), joinedAt };
+  const next = { ...(await joinWithNewKey(token, source)), joinedAt };
   await saveIdentity(folder, next, true);
-  return new KeptIdentity(next, source);
+  return new ManagedIdentity(next, source);
 }
 
 function stemsFrom(saved: SavedIdentity, token: JoinCredential): boolean {
-  return token.hasMade(namesOf(saved).holder);
+  return token.hasMade(idAndHolderOf(saved).holder);
 }
 
 /** Returns the replica addresses saved with the identity in a folder. @throws MeshError */
@@ -69,7 +69,7 @@ export function savedReplicas(folder: string): readonly string[] {
 }
 
 export interface OpenIdentity {
-  readonly identity: KeptIdentity;
+  readonly identity: ManagedIdentity;
   stop(): Promise<void>;
 }
 
@@ -79,7 +79,7 @@ export async function openIdentity(source: IdentitySource): Promise<OpenIdentity
   const token = credentialOf(source);
   const saved = token && readIdentity(folder);
   const isOwn = token?.isAccount === true && saved !== undefined && stemsFrom(saved, token);
-  const name = saved === undefined || isOwn ? undefined : namesOf(saved).id;
+  const name = saved === undefined || isOwn ? undefined : idAndHolderOf(saved).id;
   // Protects an operator's identity: programs started from the operator's shell inherit WEIR_IDENTITY.
   if (name !== undefined && parseSpiffeId(name)?.role !== "service") {
     const message = `${folder} holds ${name}, which a join would replace; choose another folder with --identity or WEIR_IDENTITY`;

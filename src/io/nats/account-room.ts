@@ -1,5 +1,5 @@
 import type { JetStreamManager } from "nats";
-import { noRoom } from "./jetstream-trouble.ts";
+import { natsStorageFullError } from "./jetstream-trouble.ts";
 
 /**
  * Matches NATS versions before 2.10.12, which check the account limit only after storing. Source: nats-server,
@@ -11,17 +11,17 @@ const CHECKS_LATE = /^2\.(\d\.|10\.(\d|1[01])\b)/;
 const MESSAGE_BYTES = 512;
 
 /** Runs a write of `bytes` bytes, or rejects with NATS's storage error if the account has no room. */
-export type WithinRoom = <T>(bytes: number, write: () => Promise<T>) => Promise<T>;
+export type QuotaCheckedWrite = <T>(bytes: number, write: () => Promise<T>) => Promise<T>;
 
 /**
  * Creates a client-side check of the account's storage limit. Older servers store an oversized message and then remove
  * it, but by then watchers may have received it and it may have displaced its predecessor.
  */
-export async function accountRoom(
+export async function createAccountQuotaCheck(
   manager: JetStreamManager,
   version: string,
   replicas: number,
-): Promise<WithinRoom> {
+): Promise<QuotaCheckedWrite> {
   const freeBytes = async (): Promise<number> => {
     const account = await manager.getAccountInfo();
     const { limits, storage } = account.tiers?.[replicas === 1 ? "R1" : "R3"] ?? account;
@@ -36,7 +36,8 @@ export async function accountRoom(
     // Writes that finish during the account query may be missing from its result, so they count as pending.
     const countedBytes = endedBytes;
     const free = await freeBytes();
-    if (begunBytes - countedBytes + needed > free) throw noRoom("the account's limit is reached");
+    if (begunBytes - countedBytes + needed > free)
+      throw natsStorageFullError("the account's limit is reached");
     begunBytes += needed;
     return write().finally(() => {
       endedBytes += needed;

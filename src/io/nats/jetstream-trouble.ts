@@ -93,7 +93,7 @@ export function isStorageFull(error: unknown): boolean {
 }
 
 /** Builds NATS's "insufficient resources" error, for a write that the client rejects without sending it. */
-export function noRoom(description: string): NatsError {
+export function natsStorageFullError(description: string): NatsError {
   const refusal = { code: 400, err_code: INSUFFICIENT_RESOURCES, description };
   return Object.assign(new NatsError(description, String(refusal.code)), { api_error: refusal });
 }
@@ -121,6 +121,6 @@ function forbidden(operation: "publish" | "subscribe", subject: string): PolicyT
 }
 
 /** Converts a bus problem to a trouble of the kind `disconnected`. */
-export function withoutConnection({ message }: Pick<BusProblem, "message">): PolicyTrouble {
+export function disconnectedTrouble({ message }: Pick<BusProblem, "message">): PolicyTrouble {
   return { kind: "disconnected", message };
 }

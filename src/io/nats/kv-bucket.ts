@@ -34,7 +34,7 @@ export interface BucketConfig {
 }
 
 /** The stream's name, by the convention of NATS clients. */
-export function streamOf(bucket: string): string {
+export function bucketStreamName(bucket: string): string {
   return `KV_${bucket}`;
 }
 
@@ -43,7 +43,7 @@ export async function ensureBucket(
   { streams }: JetStreamManager,
   { bucket, replicas, history, maxBytes, more }: BucketConfig,
 ): Promise<StreamInfo> {
-  const name = streamOf(bucket);
+  const name = bucketStreamName(bucket);
   const config = {
     name,
     subjects: [`$KV.${bucket}.>`],
@@ -72,11 +72,15 @@ export function lastMessage(
   bucket: string,
   key: string,
 ): Promise<StoredMsg | undefined> {
-  return ifFound(streams.getMessage(streamOf(bucket), { last_by_subj: `$KV.${bucket}.${key}` }));
+  return ignoreMissingMessage(
+    streams.getMessage(bucketStreamName(bucket), { last_by_subj: `$KV.${bucket}.${key}` }),
+  );
 }
 
 /** Resolves with `undefined` when the stream exists but has no such message. */
-export async function ifFound(read: Promise<StoredMsg>): Promise<StoredMsg | undefined> {
+export async function ignoreMissingMessage(
+  read: Promise<StoredMsg>,
+): Promise<StoredMsg | undefined> {
   try {
     return await read;
   } catch (error) {
@@ -93,7 +97,7 @@ export function nextMessage(
   from: number,
 ): Promise<StoredMsg> {
   const request = { seq: from, next_by_subj: `$KV.${bucket}.>` };
-  return streams.getMessage(streamOf(bucket), request);
+  return streams.getMessage(bucketStreamName(bucket), request);
 }
 
 export function isMissingStream(error: unknown): boolean {
@@ -101,7 +105,7 @@ export function isMissingStream(error: unknown): boolean {
 }
 
 /** Resolves to `undefined` if the write was rejected because the key has a newer revision. */
-export async function ifFresh<T>(written: Promise<T>): Promise<T | undefined> {
+export async function ignoreRevisionConflict<T>(written: Promise<T>): Promise<T | undefined> {
   try {
     return await written;
   } catch (error) {
@@ -115,7 +119,7 @@ export async function ifFresh<T>(written: Promise<T>): Promise<T | undefined> {
  * leader that has lost its quorum rejects the key with the text of a conflict until it steps down.
  * @throws TimedOutError
  */
-export async function afterPendingWrite<T>(
+export async function retryWhileWritePending<T>(
   write: () => Promise<T>,
   limitMs: number,
   clock: Clock,
@@ -134,7 +138,7 @@ export async function afterPendingWrite<T>(
 }
 
 /** Awaits a message's removal, and ignores the error if another replica has removed the message first. */
-export async function ifPresent(removed: Promise<unknown>): Promise<void> {
+export async function ignoreAlreadyRemoved(removed: Promise<unknown>): Promise<void> {
   try {
     await removed;
   } catch (error) {

@@ -2,7 +2,7 @@ import { headers, type JetStreamClient, type JetStreamManager, type NatsConnecti
 import { LaterFormatError } from "../../core/model/later-format.ts";
 import type { LeaseCell } from "../../ports/leadership.ts";
 import { type PolicyTrouble, policyTrouble } from "./jetstream-trouble.ts";
-import { ensureBucket, ifFresh, isMissingStream, lastMessage } from "./kv-bucket.ts";
+import { ensureBucket, ignoreRevisionConflict, isMissingStream, lastMessage } from "./kv-bucket.ts";
 import { dialNats, type NatsDialOptions } from "./nats-dial.ts";
 import { NatsLink } from "./nats-link.ts";
 import { forbiddenAction } from "./nats-problem.ts";
@@ -102,7 +102,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
     async write(value, previousSeq) {
       try {
         const revision = await ask(({ client }) =>
-          ifFresh(writeCell(client, options, value, previousSeq)),
+          ignoreRevisionConflict(writeCell(client, options, value, previousSeq)),
         );
         if (revision !== undefined) refused = undefined;
         return revision;

@@ -3,7 +3,7 @@ import type { Random } from "../../core/model/random.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { BusProblem } from "../../ports/bus.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { problemAt } from "./nats-problem.ts";
+import { explainNatsError } from "./nats-problem.ts";
 import type { NatsServer } from "./nats-settings.ts";
 import { shuffled } from "./shuffled.ts";
 import { TimedOutError, withinTime } from "./within-time.ts";
@@ -72,7 +72,7 @@ export class NatsLink {
   start(): void {
     this.#keep().catch((error: unknown) => {
       // The loop should never reject; if it did, the bus would stay disconnected without a report.
-      this.#options.events.problem(problemAt("", error));
+      this.#options.events.problem(explainNatsError("", error));
     });
   }
 
@@ -111,7 +111,7 @@ export class NatsLink {
       if (!this.#isClosed) await events.ready(connection, server);
     } catch (error) {
       if (connection !== undefined) abandon(connection);
-      if (!this.#isClosed) events.problem(problemAt(server.url, error));
+      if (!this.#isClosed) events.problem(explainNatsError(server.url, error));
       return undefined;
     }
     if (this.#isClosed) {
@@ -133,7 +133,7 @@ export class NatsLink {
       const lose = (error: unknown): void => {
         if (this.#current === connection) {
           this.#current = undefined;
-          events.lost(connection, problemAt(server.url, error));
+          events.lost(connection, explainNatsError(server.url, error));
         }
         resolve();
       };

@@ -1,7 +1,7 @@
 import { ErrorCode, NatsError } from "nats";
 import { expect, test } from "vitest";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { permissionFix, problemAt } from "./nats-problem.ts";
+import { explainNatsError, permissionFix } from "./nats-problem.ts";
 
 const at = "nats://bus:4222";
 
@@ -18,7 +18,7 @@ test.each([
   [undefined, "unreachable", /the connection ended/],
   ["a string", "protocol", /a string/],
 ])("the NATS error %s is classified as %s", (error, kind, message) => {
-  const problem = problemAt(at, error);
+  const problem = explainNatsError(at, error);
   expect(problem).toEqual({ kind, message: expect.stringMatching(message) });
   expect(problem.message).toMatch(/^NATS server nats:\/\/bus:4222: /);
 });
@@ -27,14 +27,16 @@ test("a TLS alert from a NATS server is explained by its name", () => {
   const message =
     "40:error:0A000412:SSL routines:ssl3_read_bytes:ssl/tls alert handshake failure:x";
   const error = Object.assign(new Error(message), { code: "ERR_SSL_X" });
-  expect(problemAt(at, error).message).toBe(
+  expect(explainNatsError(at, error).message).toBe(
     "NATS server nats://bus:4222: TLS failed on the server's side (handshake failure): see its log",
   );
 });
 
 test("a NATS client error is explained by its underlying cause", () => {
   const refused = Object.assign(new Error("x"), { code: "EHOSTUNREACH" });
-  expect(problemAt(at, new NatsError("x", "ODD", refused)).message).toContain("no route to it");
+  expect(explainNatsError(at, new NatsError("x", "ODD", refused)).message).toContain(
+    "no route to it",
+  );
 });
 
 test("the suggested permission fix covers all subjects of the cluster", () => {

@@ -51,7 +51,7 @@ const MEANINGS: Readonly<Record<string, readonly [BusProblemKind, string]>> = {
 const TLS_CODE = /^(ERR_SSL|ERR_TLS|ERR_OSSL|CERT_|UNABLE_TO|EPROTO|TLS$)/;
 
 /** Explains an error of the server at `url`; `undefined` is a connection that ended without an error. */
-export function problemAt(url: string, error: unknown): BusProblem {
+export function explainNatsError(url: string, error: unknown): BusProblem {
   const [kind, why] = meaningOf(error);
   return { kind, message: `NATS server ${url}: ${why}` };
 }

@@ -31,12 +31,15 @@ test.each<[string, () => Server, boolean, RegExp]>([
   ["PostgreSQL", answering(""), true, /closes/],
   ["PostgreSQL", answering(""), false, /^$/],
   ["NATS", greeting, false, /another protocol/],
-])("whyNotHttp classifies a server like %s by its first bytes (%#)", async (_, create, maySend, expected) => {
-  const server = create().listen(0, "127.0.0.1");
-  onTestFinished(() => void server.close());
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  expect(
-    (await whyNotHttp({ host: "127.0.0.1", port }, maySend, new AbortController().signal)) ?? "",
-  ).toMatch(expected);
-});
+])(
+  "whyNotHttp classifies a server like %s by its first bytes (%#)",
+  async (_, create, maySend, expected) => {
+    const server = create().listen(0, "127.0.0.1");
+    onTestFinished(() => void server.close());
+    await once(server, "listening");
+    const { port } = server.address() as AddressInfo;
+    expect(
+      (await whyNotHttp({ host: "127.0.0.1", port }, maySend, new AbortController().signal)) ?? "",
+    ).toMatch(expected);
+  },
+);

@@ -54,4 +54,4 @@ function newBlock(size: number): Buffer {
   }
 }
 
-export const blocks = new BlockPool();
+export const sharedBlockPool = new BlockPool();

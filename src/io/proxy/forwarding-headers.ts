@@ -23,7 +23,7 @@ export function isRemovedAtEdge(name: string, isTrusted: boolean): boolean {
 }
 
 /** Sanitises a request head at a public port: adds the scheme, and keeps forwarding headers only from a trusted proxy. */
-export function edgeHead(text: string, scheme: string, isTrusted: boolean): string {
+export function sanitiseEdgeHead(text: string, scheme: string, isTrusted: boolean): string {
   const kept = text.replace((isTrusted ? FROM_PROXY : FROM_VISITOR).lines, "");
   const proto = isTrusted && PROTO_LINE.test(kept) ? "" : `x-forwarded-proto: ${scheme}\r\n`;
   return `${kept.slice(0, -2)}${PUBLIC_HEADER}: 1\r\n${proto}\r\n`;

@@ -50,27 +50,27 @@ export async function openInbound(
     const listener = new ProxyListener({ handler, pools, admission, mesh });
     const address = await listener.listen(spec.listen, {
       ...port,
-      ...secured(mesh, admission, {}),
+      ...meshTlsListenOptions(mesh, admission, {}),
     });
     return { address, stop: (...times) => listener.stop(...times) };
   }
   const options = {
     errorCode: "INVALID_ARGUMENT",
     ...port,
-    ...secured(mesh, admission, {
+    ...meshTlsListenOptions(mesh, admission, {
       requiredProtocol: MESH_TCP_PROTOCOL,
       silenceMs: () => SILENCE_MS[spec.isStrict() ? "strict" : "permissive"],
     }),
     protocols: [RENEWAL_PROTOCOL, TUNNEL_STATUS_PROTOCOL, MESH_TCP_PROTOCOL],
   } as const;
   const listener = await listen(spec.listen, options, (socket) => {
-    if (mesh?.takesRenewal(socket)) return;
+    if (mesh?.tryHandleRenewal(socket)) return;
     handler.handle(new TcpExchange(service, tunnelClient(socket, mesh), pools));
   });
   return { address: listener.bound, stop: (graceMs) => listener.stop(graceMs) };
 }
 
-function secured(
+function meshTlsListenOptions(
   mesh: MeshPort | undefined,
   admission: Admission,
   alsoPlaintext: TlsOrPlaintext,
@@ -86,7 +86,7 @@ function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {
     socket,
     address: socket.remoteAddress ?? "",
     // A tunnel cannot be drained and replaced, so its caller renews the certificate instead.
-    caller: mesh?.accepted(socket, () => undefined),
+    caller: mesh?.identifyCaller(socket, () => undefined),
     preamble: NOTHING,
     status: 0,
     connected: () => void (hasStatus && socket.write(CONNECTED_LINE)),

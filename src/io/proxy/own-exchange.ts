@@ -1,7 +1,7 @@
 import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import { type HeaderList, headerLines } from "../../core/routing/message-changes.ts";
 import type { Exchange } from "../../ports/exchange.ts";
-import type { CallResult, OwnCall } from "../../ports/filter-dependencies.ts";
+import type { CallResult, FilterHttpRequest } from "../../ports/filter-dependencies.ts";
 import type { Refusal } from "../http1/refusal.ts";
 import { RequestHead } from "../http1/request-head.ts";
 import { systemClock } from "../system-clock.ts";
@@ -10,7 +10,10 @@ import type { ExchangeClient } from "./http1/exchange-client.ts";
 import { Http1Exchange } from "./http1/http1-exchange.ts";
 import { fieldsIn } from "./http2/block-fields.ts";
 import { LazyTimer } from "./lazy-timer.ts";
-import { AnswerReader, type AnswerUser } from "./translation/answer-reader.ts";
+import {
+  Http1ResponseTranslator,
+  type TranslatedResponseSink,
+} from "./translation/answer-reader.ts";
 
 const NOTHING = Buffer.alloc(0);
 
@@ -18,9 +21,9 @@ const NOTHING = Buffer.alloc(0);
 const FRAMING: ReadonlySet<string> = new Set([":status", "content-length", "trailer"]);
 
 /** Creates an exchange for a request that the proxy itself makes. See `FilterDependencies.exchangeFor`. */
-export function ownExchange(
+export function createInternalExchange(
   pools: EndpointPools,
-  call: OwnCall,
+  call: FilterHttpRequest,
   done: (result: CallResult) => void,
 ): Exchange | undefined {
   const { host, path, headers } = call;
@@ -38,7 +41,7 @@ class OwnExchange extends Http1Exchange {
 }
 
 /** Acts as the relay's client for a request of the proxy itself, and collects the response. */
-class OwnClient implements ExchangeClient, AnswerUser {
+class OwnClient implements ExchangeClient, TranslatedResponseSink {
   readonly exchange: OwnExchange;
   readonly address = "";
   readonly scheme = "http";
@@ -47,7 +50,10 @@ class OwnClient implements ExchangeClient, AnswerUser {
   readonly timer = new LazyTimer(() => this.exchange.timePassed());
   idleTimeoutMs = 0;
   isGone = false;
-  readonly #reader = new AnswerReader({ isHead: false, isOld: false, asksForReport: false }, this);
+  readonly #reader = new Http1ResponseTranslator(
+    { isHead: false, isOld: false, asksForReport: false },
+    this,
+  );
   readonly #cancelDeadline: () => void;
   readonly #maxBodyBytes: number;
   readonly #done: (result: CallResult) => void;
@@ -59,7 +65,7 @@ class OwnClient implements ExchangeClient, AnswerUser {
   constructor(
     pools: EndpointPools,
     head: RequestHead,
-    call: OwnCall,
+    call: FilterHttpRequest,
     done: (result: CallResult) => void,
   ) {
     const { host, path, timeoutMs, maxBodyBytes } = call;

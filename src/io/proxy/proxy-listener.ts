@@ -6,11 +6,11 @@ import type { Log } from "../../ports/log.ts";
 import type { MeshPort } from "../identity/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../identity/renewal-protocol.ts";
 import type { Admission } from "../listener/admission.ts";
-import { dialAgain, neverDial } from "../listener/dial.ts";
+import { blockDialing, unblockDialing } from "../listener/dial.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../listener/listen.ts";
 import { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
-import { ClientConnection, KEPT_IDLE_MS } from "./http1/client-connection.ts";
+import { CLIENT_IDLE_TIMEOUT_MS, ClientConnection } from "./http1/client-connection.ts";
 import { Http2ClientConnection } from "./http2/client-connection.ts";
 import { MUX_PROTOCOL } from "./mux/frames.ts";
 import { MuxServer } from "./mux/mux-server.ts";
@@ -84,7 +84,7 @@ export class ProxyListener {
       tokens: security.tokens && new ClientTokens(security.tokens),
       isStopping: false,
       trusts: edge?.trusts,
-      maxIdleMs: edge?.idleTimeoutMs ?? KEPT_IDLE_MS,
+      maxIdleMs: edge?.idleTimeoutMs ?? CLIENT_IDLE_TIMEOUT_MS,
       speakHttp2: (socket, bytes, caller) => {
         this.#relays.set(socket, new Http2ClientConnection(this.#context, socket, bytes, caller));
       },
@@ -134,8 +134,8 @@ export class ProxyListener {
       socket.once("close", () => this.#relays.delete(socket));
       this.#openTunnel(socket, host, undefined, refused);
     });
-    neverDial(listener.bound);
-    this.#allowDialling = () => dialAgain(listener.bound);
+    blockDialing(listener.bound);
+    this.#allowDialling = () => unblockDialing(listener.bound);
     return this.#opened(listener);
   }
 
@@ -176,9 +176,9 @@ export class ProxyListener {
   }
 
   #accept(socket: Socket): void {
-    if (this.#mesh?.takesRenewal(socket)) return;
+    if (this.#mesh?.tryHandleRenewal(socket)) return;
     const drain = (one: Socket): void => this.#relays.get(one)?.drain();
-    const caller = this.#mesh?.accepted(socket, () => drain(socket));
+    const caller = this.#mesh?.identifyCaller(socket, () => drain(socket));
     if (!("alpnProtocol" in socket) || socket.alpnProtocol !== MUX_PROTOCOL) {
       this.#serve(socket, caller);
       return;

@@ -5,7 +5,7 @@
 const MIN_BYTES_PER_SECOND = 500;
 
 /** Detects stalled uploads by their data rate, regardless of their total duration. */
-export class UploadPace {
+export class UploadRateMonitor {
   /** Received from the client so far. */
   bytes = 0;
   #bytesSeen = 0;

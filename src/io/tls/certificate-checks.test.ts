@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { type PairFiles, TestCa } from "../../../test/support/security/certificates.ts";
-import { readCaBundle, readPair } from "./certificate-checks.ts";
+import { readCaBundle, readCertificatePair } from "./certificate-checks.ts";
 
 let folder: string;
 let ca: TestCa;
@@ -15,7 +15,7 @@ beforeEach(() => {
   good = ca.issue();
 });
 
-const read = ({ cert, key }: PairFiles): unknown => readPair(cert, key, Date.now());
+const read = ({ cert, key }: PairFiles): unknown => readCertificatePair(cert, key, Date.now());
 
 function file(name: string, text: string): string {
   const path = join(folder, name);
@@ -25,7 +25,7 @@ function file(name: string, text: string): string {
 
 test("a matching certificate and key are accepted, with their chain", () => {
   const chain = file("chain.crt", readFileSync(good.cert, "utf8") + ca.pem);
-  const pair = readPair(chain, good.key, Date.now());
+  const pair = readCertificatePair(chain, good.key, Date.now());
   expect(pair.cert).toContain("BEGIN CERTIFICATE");
   expect(pair.expiresAtMs).toBeGreaterThan(Date.now());
 });
@@ -102,7 +102,7 @@ describe("errors for unusable certificate files name the file and the fix", () =
   test("an expired or not yet valid certificate is rejected", () => {
     expect(() => read(ca.issue({ days: -1 }))).toThrow(/CN=test\) expired on \d{4}-.*; renew it/);
     const yesterday = Date.now() - 86_400_000;
-    expect(() => readPair(good.cert, good.key, yesterday)).toThrow("clock right?");
+    expect(() => readCertificatePair(good.cert, good.key, yesterday)).toThrow("clock right?");
   });
 
   test("a CA bundle is rejected unless it contains an unexpired certificate", () => {

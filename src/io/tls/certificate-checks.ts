@@ -8,7 +8,7 @@ const CERTIFICATE_BEGIN = /-----BEGIN CERTIFICATE-----/g;
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 
 /** A certificate and its key, checked to belong together. */
-export interface CheckedPair {
+export interface CheckedCertificatePair {
   readonly cert: string;
   readonly key: string;
   /** The certificate's expiry, in milliseconds since 1970. */
@@ -19,22 +19,22 @@ export interface CheckedPair {
  * @param wallMs the current time, or `undefined` to skip the check of validity dates.
  * @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix.
  */
-export function readPair(
+export function readCertificatePair(
   certPath: string,
   keyPath: string,
   wallMs: number | undefined,
-): CheckedPair {
+): CheckedCertificatePair {
   const pair = { cert: readSecretFile(certPath), key: readSecretFile(keyPath) };
-  return checkPair(pair, certPath, keyPath, wallMs);
+  return checkCertificatePair(pair, certPath, keyPath, wallMs);
 }
 
 /** Validates a PEM certificate chain and key. The paths are used only in errors. Returns the chain leaf first. */
-export function checkPair(
-  { cert: given, key }: Pick<CheckedPair, "cert" | "key">,
+export function checkCertificatePair(
+  { cert: given, key }: Pick<CheckedCertificatePair, "cert" | "key">,
   certPath: string,
   keyPath: string,
   wallMs: number | undefined,
-): CheckedPair {
+): CheckedCertificatePair {
   const all = certificatesIn(given, certPath);
   const privateKey = privateKeyIn(key, keyPath);
   const leaf = all.find((one) => one.checkPrivateKey(privateKey));
@@ -85,7 +85,10 @@ export function readCaBundle(path: string, wallMs: number): string {
   const usable = certificates.find((certificate) => certificate.validToDate.getTime() > wallMs);
   if (usable === undefined) {
     const [first] = certificates;
-    throw fileUnusable(path, `its CA expired on ${day(first?.validToDate)}; put the new CA there`);
+    throw fileUnusable(
+      path,
+      `its CA expired on ${formatUtcMinute(first?.validToDate)}; put the new CA there`,
+    );
   }
   checkTlsAccepts({ ca }, path);
   return ca;
@@ -130,13 +133,13 @@ function checkDates(certificate: X509Certificate, path: string, wallMs: number):
   if (certificate.validToDate.getTime() <= wallMs) {
     throw fileUnusable(
       path,
-      `its certificate (${nameOf(certificate)}) expired on ${day(certificate.validToDate)}; renew it`,
+      `its certificate (${nameOf(certificate)}) expired on ${formatUtcMinute(certificate.validToDate)}; renew it`,
     );
   }
   if (certificate.validFromDate.getTime() > wallMs) {
     throw fileUnusable(
       path,
-      `its certificate (${nameOf(certificate)}) is valid from ${day(certificate.validFromDate)} on; is this machine's clock right?`,
+      `its certificate (${nameOf(certificate)}) is valid from ${formatUtcMinute(certificate.validFromDate)} on; is this machine's clock right?`,
     );
   }
 }
@@ -157,7 +160,7 @@ function nameOf({ subject, serialNumber }: X509Certificate): string {
 }
 
 /** Formats a date as `2026-11-21 04:32 UTC`. */
-export function day(date: Date | undefined): string {
+export function formatUtcMinute(date: Date | undefined): string {
   return date === undefined
     ? "an unknown day"
     : `${date.toISOString().slice(0, 16).replace("T", " ")} UTC`;

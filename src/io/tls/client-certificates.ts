@@ -1,7 +1,7 @@
 import type { ClientCertificate, ClientCertificates } from "../../ports/certificates.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
-import { readCaBundle, readPair } from "./certificate-checks.ts";
+import { readCaBundle, readCertificatePair } from "./certificate-checks.ts";
 import { ReloadingFiles } from "./reloading-files.ts";
 
 /** Given instead of a CA file to trust the system's CAs. */
@@ -32,7 +32,7 @@ export class ClientCertificateFiles implements ClientCertificates {
         const pair =
           cert === undefined || key === undefined
             ? { cert: undefined, key: undefined }
-            : readPair(cert, key, wallMs);
+            : readCertificatePair(cert, key, wallMs);
         return { ca: ca === undefined ? undefined : readCaBundle(ca, wallMs), ...pair };
       },
       clock,

@@ -26,14 +26,17 @@ function inRecordsOf(size: number, hello: Buffer): Buffer {
 test.each([
   ["Shop.example.com", "shop.example.com"],
   ["", ""],
-])("a complete ClientHello for %j yields the server name %j, even if split across records", async (given, name) => {
-  const hello = await helloFor(given);
-  for (const bytes of [hello, inRecordsOf(100, hello)]) {
-    for (let length = 0; length < bytes.length; length += 7)
-      expect(serverNameIn(bytes.subarray(0, length))).toBeGreaterThan(length);
-    expect(serverNameIn(bytes)).toBe(name);
-  }
-});
+])(
+  "a complete ClientHello for %j yields the server name %j, even if split across records",
+  async (given, name) => {
+    const hello = await helloFor(given);
+    for (const bytes of [hello, inRecordsOf(100, hello)]) {
+      for (let length = 0; length < bytes.length; length += 7)
+        expect(serverNameIn(bytes.subarray(0, length))).toBeGreaterThan(length);
+      expect(serverNameIn(bytes)).toBe(name);
+    }
+  },
+);
 
 test("a malformed ClientHello never makes serverNameIn throw or wait for bytes it already has", async () => {
   expect(serverNameIn(Buffer.from("GET / HTTP/1.1"))).toBe("");

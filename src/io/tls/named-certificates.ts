@@ -36,10 +36,10 @@ export function certificatesFor(
   const isInDate = (one: NamedCertificate) => one.validFromMs <= wallMs && wallMs < one.expiresAtMs;
   const inDate = all.filter(isInDate);
   const choices = [
-    () => fitting(inDate, name),
-    () => fitting(all, name),
-    () => firstOf(inDate, name),
-    () => firstOf(all, name),
+    () => certificatesMatchingName(inDate, name),
+    () => certificatesMatchingName(all, name),
+    () => fallbackCertificates(inDate, name),
+    () => fallbackCertificates(all, name),
   ];
   for (const choice of choices) {
     const found = choice();
@@ -53,7 +53,10 @@ export function certificatesFor(
  * Returns the certificates with the narrowest `host` that covers the name, or else those without a `host` that were
  * issued for the name.
  */
-export function fitting(all: readonly NamedCertificate[], name: string): NamedCertificate[] {
+export function certificatesMatchingName(
+  all: readonly NamedCertificate[],
+  name: string,
+): NamedCertificate[] {
   const covering = all.flatMap(({ host }) => (host && coversHost(host, name) ? host : []));
   const best = covering.sort(narrowestHostFirst)[0];
   const those = all.filter(({ host }) => host === best);
@@ -71,7 +74,7 @@ function withName(all: readonly NamedCertificate[], name: string): NamedCertific
   return exact.length > 0 ? exact : matching(true);
 }
 
-function firstOf(all: readonly NamedCertificate[], name: string): NamedCertificate[] {
+function fallbackCertificates(all: readonly NamedCertificate[], name: string): NamedCertificate[] {
   const forAny = all.filter(({ host }) => host === undefined);
   return withSameNames(name === "" || forAny.length === 0 ? all : forAny);
 }

@@ -1,7 +1,7 @@
 import type { ServerCertificate, ServerCertificates } from "../../ports/certificates.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
-import { day, readCaBundle, readPair } from "./certificate-checks.ts";
+import { formatUtcMinute, readCaBundle, readCertificatePair } from "./certificate-checks.ts";
 import { ReloadingFiles } from "./reloading-files.ts";
 
 /** How long before expiry to warn. Automatic renewal runs weeks earlier; if it failed, operators have a week. */
@@ -40,7 +40,7 @@ export class CertificateFiles implements ServerCertificates {
       paths: clientCa === undefined ? [cert, key] : [cert, key, clientCa],
       read: () => {
         const wallMs = clock.wallMs();
-        const pair = readPair(cert, key, checksDates ? wallMs : undefined);
+        const pair = readCertificatePair(cert, key, checksDates ? wallMs : undefined);
         checksDates = true;
         return { ...pair, clientCa: clientCa && readCaBundle(clientCa, wallMs) };
       },
@@ -77,7 +77,7 @@ export class CertificateFiles implements ServerCertificates {
     if (nowMs - this.#warnedAtMs < WARN_EVERY_MS && !isNews) return;
     this.#hasExpired = leftMs <= 0;
     this.#warnedAtMs = nowMs;
-    const fields = { file: this.path, expires: day(new Date(expiresAtMs)) };
+    const fields = { file: this.path, expires: formatUtcMinute(new Date(expiresAtMs)) };
     if (leftMs > 0) this.#log.warn(fields, "the certificate expires within a week; renew it");
     else this.#log.error(fields, "the certificate has expired and clients refuse it; renew it");
   }

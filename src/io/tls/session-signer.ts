@@ -2,7 +2,7 @@ import { createHmac } from "node:crypto";
 import { readSecretFile } from "./file-error.ts";
 
 /** The default signing key. Session tokens then hide instance ids, but a client that knows the ids can forge them. */
-const OPEN_KEY = "weir";
+const DEFAULT_SIGNING_KEY = "weir";
 
 /** The token length: 96 bits cannot be guessed, and are short enough to send with each request. */
 const CHARACTERS = 16;
@@ -13,6 +13,6 @@ const CHARACTERS = 16;
  * @throws MeshError INVALID_ARGUMENT if the file is unreadable or empty.
  */
 export function sessionSigner(keyFile: string | undefined): (text: string) => string {
-  const key = keyFile === undefined ? OPEN_KEY : readSecretFile(keyFile).trim();
+  const key = keyFile === undefined ? DEFAULT_SIGNING_KEY : readSecretFile(keyFile).trim();
   return (text) => createHmac("sha256", key).update(text).digest("base64url").slice(0, CHARACTERS);
 }

@@ -7,7 +7,7 @@ import { CHECK_EVERY_MS } from "./reloading-files.ts";
 import { CertificateFiles } from "./server-certificates.ts";
 
 /** Loads one certificate of a public port. Unusable files do not block startup, and are retried until they load. */
-export class SiteFiles {
+export class PublicCertificateLoader {
   readonly paths: PublicCertificate;
   /** `undefined` while there is an `error`. */
   current: NamedCertificate | undefined;

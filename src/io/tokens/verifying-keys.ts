@@ -12,8 +12,8 @@ const OPTIONS = {
 /** The maximum number of keys to try for a token that has no key id. */
 const MAX_CANDIDATES = 8;
 
-/** See `TokenTools.keysOf`. */
-export function keysOf(text: string): VerifyingKeys | undefined {
+/** See `TokenTools.parseVerifyingKeys`. */
+export function parseVerifyingKeys(text: string): VerifyingKeys | undefined {
   let keys: ReturnType<typeof createLocalJWKSet>;
   try {
     keys = createLocalJWKSet(JSON.parse(text));
@@ -25,7 +25,7 @@ export function keysOf(text: string): VerifyingKeys | undefined {
       try {
         const claims = decodeJwt(token);
         const { protectedHeader } = await compactVerify(token, keys, OPTIONS).catch((error) =>
-          withEach(token, error),
+          verifyWithCandidateKeys(token, error),
         );
         // With `b64: false`, the signature covers different bytes than the decoded claims. Source: RFC 7797, 7.
         return protectedHeader.b64 === false ? "malformed" : claims;
@@ -36,7 +36,7 @@ export function keysOf(text: string): VerifyingKeys | undefined {
   };
 }
 
-async function withEach(token: string, error: unknown) {
+async function verifyWithCandidateKeys(token: string, error: unknown) {
   if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
   let count = 0;
   for await (const key of error) {

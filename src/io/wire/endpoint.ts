@@ -22,7 +22,7 @@ import {
   metadataToWire,
   portsFromWire,
   portsToWire,
-  wholeNumber,
+  safeIntegerFromWire,
 } from "./parts.ts";
 
 /**
@@ -79,8 +79,8 @@ export function endpointFromWire(message: EndpointMessage): Endpoint {
     state: endpointStateFromWire(message.state),
     metadata: metadataFromWire(message.metadata),
     hash: message.hash,
-    operatorRevision: wholeNumber(message.operatorRevision, "operator_revision"),
-    firstRegistered: wholeNumber(message.firstRegistered, "first_registered"),
+    operatorRevision: safeIntegerFromWire(message.operatorRevision, "operator_revision"),
+    firstRegistered: safeIntegerFromWire(message.firstRegistered, "first_registered"),
     ...versionFromWire(message.contentVersion),
   };
 }

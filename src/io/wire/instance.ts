@@ -35,18 +35,18 @@ import {
   protocolFromWire,
   protocolToWire,
 } from "./parts.ts";
-import { sharing } from "./sharing.ts";
+import { createInterner } from "./sharing.ts";
 
 const NO_BYTES = new Uint8Array();
 
-const sharedText = sharing((text: string) => [text]);
-const sharedLocality = sharing((one: Locality) => [one.region, one.zone, one.subZone]);
-const sharedPorts = sharing((ports: readonly Port[]) => {
+const sharedText = createInterner((text: string) => [text]);
+const sharedLocality = createInterner((one: Locality) => [one.region, one.zone, one.subZone]);
+const sharedPorts = createInterner((ports: readonly Port[]) => {
   const parts: (string | number)[] = [];
   for (const { name, port, protocol } of ports) parts.push(name, port, protocol);
   return parts;
 });
-const sharedMetadata = sharing((metadata: Metadata) => {
+const sharedMetadata = createInterner((metadata: Metadata) => {
   const parts: string[] = [];
   for (const [name, value] of metadata) parts.push(name, value);
   return parts;

@@ -3,7 +3,7 @@ import { OrcaMetrics, utilizationAt } from "../../core/balancing/orca-report.ts"
 import { OrcaLoadReport } from "../../gen/xds/data/orca/v3/orca_load_report.ts";
 
 /** The trailer by which gRPC servers report their load. Source: gRFC A51. */
-export const GRPC_REPORT = "endpoint-load-metrics-bin";
+export const GRPC_LOAD_REPORT_TRAILER = "endpoint-load-metrics-bin";
 
 /** Encodes a binary ORCA report, which has the same metrics as the text format but without rounding. */
 export function encodeOrcaReport(report: ServedReport): Uint8Array {

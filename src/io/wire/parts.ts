@@ -109,13 +109,13 @@ const LARGEST = BigInt(Number.MAX_SAFE_INTEGER);
  *
  * @throws MeshError PROTOCOL_VIOLATION above 2^53 - 1, which no count reaches.
  */
-export function wholeNumber(value: bigint, field: string): number {
+export function safeIntegerFromWire(value: bigint, field: string): number {
   if (value <= LARGEST) return Number(value);
   const problem = `${field} ${value} is above ${LARGEST}`;
   throw new MeshError("PROTOCOL_VIOLATION", `${problem}; are both sides Weir?`);
 }
 
 /** Creates the error for a malformed replication message. */
-export function garbage(what: string): MeshError {
+export function malformedReplicationError(what: string): MeshError {
   return new MeshError("PROTOCOL_VIOLATION", `${what}; did a Weir replica send it?`);
 }

@@ -1,7 +1,7 @@
 import type { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { MAX_POSITIONS, type OriginPosition } from "../../core/model/version-vector.ts";
 import { OriginPosition as PositionMessage } from "../../gen/weir/v1/discovery.ts";
-import { wholeNumber } from "./parts.ts";
+import { safeIntegerFromWire } from "./parts.ts";
 
 export function encodePosition(position: OriginPosition, writer: BinaryWriter): BinaryWriter {
   return PositionMessage.encode(positionToWire(position), writer);
@@ -15,7 +15,7 @@ export function positionToWire({ replicaId, epoch, sequence }: OriginPosition): 
 export function positionsFromWire(messages: readonly PositionMessage[]): OriginPosition[] {
   return messages.slice(0, MAX_POSITIONS).map(({ replicaId, epoch, sequence }) => ({
     replicaId,
-    epoch: wholeNumber(epoch, "position.epoch"),
-    sequence: wholeNumber(sequence, "position.sequence"),
+    epoch: safeIntegerFromWire(epoch, "position.epoch"),
+    sequence: safeIntegerFromWire(sequence, "position.sequence"),
   }));
 }

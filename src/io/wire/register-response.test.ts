@@ -23,8 +23,11 @@ test.each([
   ["short", 1, 15_000],
   ["a".repeat(64), 2 ** 40, 3_000.5],
   ["generation-0", 0, 300_000],
-])("the RegisterResponse for the registration id %s round-trips through protobuf", (registrationId, generation, leaseMs) => {
-  const record = aRecord(registrationId, generation, leaseMs);
-  const bytes = Buffer.from(RegisterResponse.encode(registeredToWire(record)).finish());
-  expect(RegisterResponse.decode(bytes)).toEqual(answerTo(record));
-});
+])(
+  "the RegisterResponse for the registration id %s round-trips through protobuf",
+  (registrationId, generation, leaseMs) => {
+    const record = aRecord(registrationId, generation, leaseMs);
+    const bytes = Buffer.from(RegisterResponse.encode(registeredToWire(record)).finish());
+    expect(RegisterResponse.decode(bytes)).toEqual(answerTo(record));
+  },
+);

@@ -10,7 +10,13 @@ import {
 } from "../../core/model/names.ts";
 import { isRegistrationId } from "../../core/model/validate-names.ts";
 import type { LeaseKey } from "../../core/registry/registry.ts";
-import type { Answer, Ask, Call, CallReply, LeaseOutcome } from "../../core/replication/calls.ts";
+import type {
+  Call,
+  CallReply,
+  LeaseOutcome,
+  ReplicaCallAnswer,
+  ReplicaCallRequest,
+} from "../../core/replication/calls.ts";
 import { type ResourceKey, serviceOfResource } from "../../core/resources/resource.ts";
 import {
   type Call as CallMessage,
@@ -21,7 +27,7 @@ import {
   type PendingReply,
   type CallReply as ReplyMessage,
 } from "../../gen/weir/replication/v1/replication.ts";
-import { garbage, wholeNumber } from "./parts.ts";
+import { malformedReplicationError, safeIntegerFromWire } from "./parts.ts";
 import { pendingReasonFromWire, pendingReasonToWire } from "./pending-reason.ts";
 import { originFromWire, originToWire } from "./state-entry.ts";
 
@@ -43,7 +49,7 @@ export function replyFromWire({ origin, reply }: ReplyMessage): CallReply {
   return { type: "call-reply", origin: originFromWire(origin), answer: answerFromWire(reply) };
 }
 
-function askToWire(ask: Ask): CallMessage["call"] {
+function askToWire(ask: ReplicaCallRequest): CallMessage["call"] {
   switch (ask.kind) {
     case "renew":
       return { $case: "renew", value: { leases: ask.leases.map(leaseToWire) } };
@@ -52,18 +58,18 @@ function askToWire(ask: Ask): CallMessage["call"] {
   }
 }
 
-function askFromWire(call: CallMessage["call"]): Ask {
+function askFromWire(call: CallMessage["call"]): ReplicaCallRequest {
   switch (call?.$case) {
     case "renew":
       return { kind: "renew", leases: call.value.leases.map(leaseFromWire) };
     case "pending":
       return { kind: "pending", question: questionFromWire(call.value) };
     default:
-      throw garbage("a call is of an unknown kind");
+      throw malformedReplicationError("a call is of an unknown kind");
   }
 }
 
-function answerToWire(answer: Answer): ReplyMessage["reply"] {
+function answerToWire(answer: ReplicaCallAnswer): ReplyMessage["reply"] {
   switch (answer.kind) {
     case "renew": {
       const outcomes = answer.outcomes.map((outcome) => OUTCOMES[outcome]);
@@ -76,7 +82,7 @@ function answerToWire(answer: Answer): ReplyMessage["reply"] {
   }
 }
 
-function answerFromWire(reply: ReplyMessage["reply"]): Answer {
+function answerFromWire(reply: ReplyMessage["reply"]): ReplicaCallAnswer {
   switch (reply?.$case) {
     case "renew":
       return { kind: "renew", outcomes: reply.value.outcomes.map(outcomeFromWire) };
@@ -85,7 +91,7 @@ function answerFromWire(reply: ReplyMessage["reply"]): Answer {
     case "failure":
       return { kind: "failure", message: reply.value.message };
     default:
-      throw garbage("a reply is of an unknown kind");
+      throw malformedReplicationError("a reply is of an unknown kind");
   }
 }
 
@@ -104,14 +110,17 @@ function questionToWire(question: PendingQuestion): PendingCall {
 function questionFromWire(message: PendingCall): PendingQuestion {
   if (message.resource !== "") {
     const key = message.resource as ResourceKey;
-    const resource = { key, revision: wholeNumber(message.resourceRevision, "resource_revision") };
+    const resource = {
+      key,
+      revision: safeIntegerFromWire(message.resourceRevision, "resource_revision"),
+    };
     return { service: serviceOfResource(key), resource, lostAgentIds: message.lostAgentIds };
   }
   const { service, instanceId, registrationId } = leaseFromWire(message.lease);
-  if (registrationId === "") throw garbage("a drain names no registration");
+  if (registrationId === "") throw malformedReplicationError("a drain names no registration");
   return {
     ...{ service, instanceId, registrationId },
-    operatorRevision: wholeNumber(message.operatorRevision, "operator_revision"),
+    operatorRevision: safeIntegerFromWire(message.operatorRevision, "operator_revision"),
     lostAgentIds: message.lostAgentIds,
   };
 }
@@ -152,10 +161,10 @@ function leaseToWire(lease: LeaseKey): LeaseName {
 function leaseFromWire(message: LeaseName | undefined): LeaseKey {
   const { namespace = "", service = "", instanceId = "", registrationId = "" } = message ?? {};
   if (!isName(namespace) || !isName(service) || !isInstanceId(instanceId)) {
-    throw garbage("a call names no instance");
+    throw malformedReplicationError("a call names no instance");
   }
   if (registrationId !== "" && !isRegistrationId(registrationId)) {
-    throw garbage("a call names no registration");
+    throw malformedReplicationError("a call names no registration");
   }
   return {
     service: serviceKey(namespace, service),
@@ -182,6 +191,6 @@ function outcomeFromWire(code: OutcomeCode): LeaseOutcome {
     case OutcomeCode.LEASE_OUTCOME_NOT_OWNER:
       return "not-owner";
     default:
-      throw garbage("a lease has an unknown outcome");
+      throw malformedReplicationError("a lease has an unknown outcome");
   }
 }

@@ -3,8 +3,8 @@ import { BUCKET_COUNT } from "../../core/registry/table-digest.ts";
 import type {
   PullChunk,
   PullRequest,
+  PullSelection,
   PullStatus,
-  PullWant,
 } from "../../core/replication/messages.ts";
 import {
   type PullChunk as ChunkMessage,
@@ -12,7 +12,7 @@ import {
   type PullRequest as RequestMessage,
   PullStatus as StatusCode,
 } from "../../gen/weir/replication/v1/replication.ts";
-import { garbage, wholeNumber } from "./parts.ts";
+import { malformedReplicationError, safeIntegerFromWire } from "./parts.ts";
 import { entryFromWire, entryToWire, originFromWire, originToWire } from "./state-entry.ts";
 
 export function requestToWire(request: PullRequest): RequestMessage {
@@ -30,25 +30,25 @@ export function requestFromWire(message: RequestMessage): PullRequest {
   return {
     type: "pull-request",
     origin: originFromWire(message.origin),
-    ...{ requester, chunk, session: wholeNumber(message.session, "session") },
+    ...{ requester, chunk, session: safeIntegerFromWire(message.session, "session") },
     want: chunk === 0 ? wantFromWire(want) : { kind: "changes", afterSeq: 0 },
   };
 }
 
-function wantToWire(want: PullWant): RequestMessage["want"] {
+function wantToWire(want: PullSelection): RequestMessage["want"] {
   if (want.kind === "changes") return { $case: "afterSeq", value: BigInt(want.afterSeq) };
   const value = Buffer.alloc(want.sums.length * 4);
   for (const [i, sum] of want.sums.entries()) value.writeInt32LE(sum, i * 4);
   return { $case: "bucketSums", value };
 }
 
-function wantFromWire(want: RequestMessage["want"]): PullWant {
-  if (want === undefined) throw garbage("a pull is of an unknown kind");
+function wantFromWire(want: RequestMessage["want"]): PullSelection {
+  if (want === undefined) throw malformedReplicationError("a pull is of an unknown kind");
   if (want.$case === "afterSeq")
-    return { kind: "changes", afterSeq: wholeNumber(want.value, "after_seq") };
+    return { kind: "changes", afterSeq: safeIntegerFromWire(want.value, "after_seq") };
   const { buffer, byteOffset, byteLength } = want.value;
   const sums = new Int32Array(2 * BUCKET_COUNT);
-  if (byteLength !== sums.length * 4) throw garbage("buckets are missing");
+  if (byteLength !== sums.length * 4) throw malformedReplicationError("buckets are missing");
   const view = new DataView(buffer, byteOffset, byteLength);
   for (const i of sums.keys()) sums[i] = view.getInt32(i * 4, true);
   return { kind: "differences", sums };
@@ -74,7 +74,7 @@ export function chunkFromWire(message: ChunkMessage): PullChunk {
   return {
     type: "pull-chunk",
     origin: originFromWire(message.origin),
-    session: wholeNumber(message.session, "session"),
+    session: safeIntegerFromWire(message.session, "session"),
     status: statusFromWire(message.status),
     chunk: message.chunk,
     chunkCount: message.chunkCount,
@@ -84,7 +84,7 @@ export function chunkFromWire(message: ChunkMessage): PullChunk {
 }
 
 function knownFromWire({ origin, seq }: KnownMessage): OriginPosition {
-  return { ...originFromWire(origin), sequence: wholeNumber(seq, "seq") };
+  return { ...originFromWire(origin), sequence: safeIntegerFromWire(seq, "seq") };
 }
 
 const STATUS_CODES: Readonly<Record<PullStatus, StatusCode>> = {

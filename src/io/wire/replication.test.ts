@@ -6,9 +6,9 @@ import { aHeartbeat } from "../../../test/support/replication/replication.ts";
 import type { PendingAgent, PendingKind } from "../../core/drains/drain-barrier.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../core/model/names.ts";
 import { MAX_POSITIONS } from "../../core/model/version-vector.ts";
-import { FOR_GOOD, type ProcessState } from "../../core/registry/instance-state.ts";
+import { FINAL_GENERATION, type ProcessState } from "../../core/registry/instance-state.ts";
 import { BUCKET_COUNT } from "../../core/registry/table-digest.ts";
-import type { Answer, Ask } from "../../core/replication/calls.ts";
+import type { ReplicaCallAnswer, ReplicaCallRequest } from "../../core/replication/calls.ts";
 import { entryBytesAtMost, MESSAGE_OVERHEAD_BYTES } from "../../core/replication/entry-size.ts";
 import type {
   ChangeBatch,
@@ -46,7 +46,7 @@ const drainedEnd: ProcessState = {
 const finalEnd: ProcessState = {
   ...aProcess({ registrationId: "r-old" as RegistrationId }, { firstHlc: 0 }),
   attachment: undefined,
-  end: { generation: FOR_GOOD, adoption: 0, reason: "superseded", hlc: 7 },
+  end: { generation: FINAL_GENERATION, adoption: 0, reason: "superseded", hlc: 7 },
 };
 
 /** A process with every field set, with large numbers and unusual texts. */
@@ -112,12 +112,12 @@ const messages: [string, ReplicationMessage][] = [
 function calls(): [string, ReplicationMessage][] {
   const lease = aLease("a", "r-a");
   const question = { ...lease, registrationId: "r-a" as RegistrationId, operatorRevision: 3 };
-  const asks: Ask[] = [
+  const asks: ReplicaCallRequest[] = [
     { kind: "renew", leases: [lease, aLease("b")] },
     { kind: "pending", question: { ...question, lostAgentIds: ["x", "y"] } },
   ];
   const pending: PendingAgent[] = KINDS.map((kind) => ({ agentId: "x", kind, detail: "why" }));
-  const answers: Answer[] = [
+  const answers: ReplicaCallAnswer[] = [
     { kind: "renew", outcomes: ["done", "not-found", "superseded", "not-owner"] },
     { kind: "pending", pending, moreCount: 7, agentCount: 9, backAgentIds: ["y"] },
     { kind: "failure", message: "the disk is full" },
@@ -171,19 +171,22 @@ describe("invalid replication messages", () => {
     expect(decodeReplication("prod", bytes)).toMatchObject({ isGood: false, problem: { kind } });
   });
 
-  test.each(["", "a b", "*", ">", "__proto__/", "x".repeat(200)])("a replicated entry with the service name %j is rejected", (id) => {
-    const told: string[] = [];
-    const telling = new ReplicationWire("prod", ({ kind }) => told.push(kind));
-    const batch = aBatch([{ ...anEntry(finalEnd), service: `default/${id}` as ServiceKey }]);
-    expect(telling.decode(telling.encode(batch))).toBeUndefined();
-    expect(told).toEqual(["garbage"]);
-  });
+  test.each(["", "a b", "*", ">", "__proto__/", "x".repeat(200)])(
+    "a replicated entry with the service name %j is rejected",
+    (id) => {
+      const told: string[] = [];
+      const telling = new ReplicationWire("prod", ({ kind }) => told.push(kind));
+      const batch = aBatch([{ ...anEntry(finalEnd), service: `default/${id}` as ServiceKey }]);
+      expect(telling.decode(telling.encode(batch))).toBeUndefined();
+      expect(told).toEqual(["garbage"]);
+    },
+  );
 
   test("a call with an invalid service name, or a drain without a registration id, is rejected", () => {
     const nowhere = { service: "default/Ö" as ServiceKey, instanceId: "a" as InstanceId };
     const registrationId = "" as RegistrationId;
     const question = { ...aLease("a"), registrationId, operatorRevision: 1, lostAgentIds: [] };
-    const bad: Ask[] = [
+    const bad: ReplicaCallRequest[] = [
       { kind: "renew", leases: [{ ...nowhere, registrationId }] },
       { kind: "pending", question },
     ];

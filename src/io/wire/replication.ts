@@ -1,13 +1,13 @@
-import { announced } from "../../core/model/capabilities.ts";
+import { sanitizeCapabilities } from "../../core/model/capabilities.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type {
   ChangeBatch,
-  Control,
   Heartbeat,
   ReceivedPosition,
+  ReplicaControlMessage,
   ReplicationMessage,
 } from "../../core/replication/messages.ts";
-import type { Stray } from "../../core/replication/strays.ts";
+import type { IncompatibleReplica } from "../../core/replication/strays.ts";
 import {
   AnyVersionEnvelope,
   type ChangeBatch as ChangesMessage,
@@ -17,7 +17,7 @@ import {
   type Heartbeat as HeartbeatMessage,
   type ReceivedPosition as ReceivedMessage,
 } from "../../gen/weir/replication/v1/replication.ts";
-import { wholeNumber } from "./parts.ts";
+import { safeIntegerFromWire } from "./parts.ts";
 import { callFromWire, callToWire, replyFromWire, replyToWire } from "./replication-calls.ts";
 import { chunkFromWire, chunkToWire, requestFromWire, requestToWire } from "./replication-pull.ts";
 import { entryFromWire, entryToWire, originFromWire, originToWire } from "./state-entry.ts";
@@ -66,7 +66,7 @@ export class ReplicationWire {
     return undefined;
   }
 
-  strayOf(bytes: Uint8Array): Stray | undefined {
+  strayOf(bytes: Uint8Array): IncompatibleReplica | undefined {
     try {
       const { cluster, protocolVersion, heartbeat } = AnyVersionEnvelope.decode(bytes);
       const isOther = protocolVersion > 0 && protocolVersion !== PROTOCOL_VERSION;
@@ -152,8 +152,8 @@ function changesToWire({ origin, prevSeq, seq, entries }: ChangeBatch): ChangesM
 }
 
 function changesFromWire(message: ChangesMessage): ChangeBatch {
-  const prevSeq = wholeNumber(message.prevSeq, "prev_seq");
-  const seq = wholeNumber(message.seq, "seq");
+  const prevSeq = safeIntegerFromWire(message.prevSeq, "prev_seq");
+  const seq = safeIntegerFromWire(message.seq, "seq");
   if (seq - prevSeq !== message.entries.length) {
     throw new MeshError("PROTOCOL_VIOLATION", "a batch does not have as many entries as it says");
   }
@@ -184,13 +184,13 @@ function heartbeatFromWire(message: HeartbeatMessage): Heartbeat {
   return {
     type: "heartbeat",
     origin: originFromWire(message.origin),
-    seq: wholeNumber(message.seq, "seq"),
-    wallMs: wholeNumber(message.wallMs, "wall_ms"),
+    seq: safeIntegerFromWire(message.seq, "seq"),
+    wallMs: safeIntegerFromWire(message.wallMs, "wall_ms"),
     received: message.received.map(receivedFromWire),
-    ...{ address, softwareVersion, capabilities: announced(message.capabilities) },
+    ...{ address, softwareVersion, capabilities: sanitizeCapabilities(message.capabilities) },
     flags: { isLeaving: leaving, isIsolated: isolated, isSettled: settled },
     ...(message.streams && { streams: message.streams }),
-    ...(message.sentMs !== undefined && { sentMs: wholeNumber(message.sentMs, "sent_ms") }),
+    ...(message.sentMs !== undefined && { sentMs: safeIntegerFromWire(message.sentMs, "sent_ms") }),
   };
 }
 
@@ -215,14 +215,14 @@ function wholeMs(ms: number | undefined): bigint | undefined {
 function receivedFromWire(message: ReceivedMessage): ReceivedPosition {
   return {
     ...originFromWire(message.origin),
-    seq: wholeNumber(message.seq, "seq"),
-    silentMs: wholeNumber(message.silentMs, "silent_ms"),
-    heardEpoch: wholeNumber(message.heardEpoch, "heard_epoch"),
-    ...(message.echoMs !== undefined && { echoMs: wholeNumber(message.echoMs, "echo_ms") }),
+    seq: safeIntegerFromWire(message.seq, "seq"),
+    silentMs: safeIntegerFromWire(message.silentMs, "silent_ms"),
+    heardEpoch: safeIntegerFromWire(message.heardEpoch, "heard_epoch"),
+    ...(message.echoMs !== undefined && { echoMs: safeIntegerFromWire(message.echoMs, "echo_ms") }),
   };
 }
 
-function controlFromWire({ origin, kind }: ControlMessage): Control {
+function controlFromWire({ origin, kind }: ControlMessage): ReplicaControlMessage {
   if (kind !== ControlKind.CONTROL_KIND_LEAVE) {
     throw new MeshError("PROTOCOL_VIOLATION", "a control message is of an unknown kind");
   }

@@ -2,7 +2,7 @@ import { ResolveResponse } from "../../gen/weir/v1/discovery.ts";
 import type { SavedService } from "../../ports/last-known-good.ts";
 import { endpointFromWire, endpointToWire } from "./endpoint.ts";
 import { defaultsUnchecked } from "./instance.ts";
-import { resourcesOf, resumeFromWire, resumeToWire, serviceRecord } from "./update.ts";
+import { resumeFromWire, resumeToWire, serviceRecord, serviceResourcesFromWire } from "./update.ts";
 
 /** Encodes a service as a `weir.v1.ResolveResponse`, for an agent to save to disk. */
 export function encodeService(saved: SavedService): Uint8Array {
@@ -23,6 +23,12 @@ export function decodeService(bytes: Uint8Array): SavedService {
   if (service === "" || resume === undefined) throw new Error("a service has no name");
   const endpoints = message.endpoints.map(endpointFromWire);
   const defaults = defaultsUnchecked(said);
-  const saved = { namespace, service, endpoints, resume, ...resourcesOf(message.service) };
+  const saved = {
+    namespace,
+    service,
+    endpoints,
+    resume,
+    ...serviceResourcesFromWire(message.service),
+  };
   return defaults === undefined ? saved : { ...saved, defaults };
 }

@@ -12,7 +12,7 @@ const MAX_CHARACTERS = 512;
  * @param partsOf must return equal parts only for equal values.
  * @returns a function that returns an equal value from an earlier call, or else its argument.
  */
-export function sharing<Value>(
+export function createInterner<Value>(
   partsOf: (value: Value) => readonly (string | number)[],
 ): (value: Value) => Value {
   // Keyed by hash, because joining the parts into a key costs more than decoding them.

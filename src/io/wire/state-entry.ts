@@ -10,8 +10,8 @@ import type { Origin } from "../../core/model/origin.ts";
 import { isRegistrationId } from "../../core/model/validate-names.ts";
 import {
   type Attachment,
-  type End,
-  FOR_GOOD,
+  FINAL_GENERATION,
+  type ProcessEnd,
   type ProcessState,
 } from "../../core/registry/instance-state.ts";
 import type { StateEntry } from "../../core/replication/messages.ts";
@@ -29,7 +29,7 @@ import {
   instanceToWire,
   instanceUnchecked,
 } from "./instance.ts";
-import { garbage, wholeNumber } from "./parts.ts";
+import { malformedReplicationError, safeIntegerFromWire } from "./parts.ts";
 
 /** The maximum length of a replica id, in characters. */
 const MAX_REPLICA_ID = 128;
@@ -41,8 +41,9 @@ export function originToWire({ replicaId, epoch }: Origin): OriginMessage {
 /** @throws MeshError for a malformed origin */
 export function originFromWire(message: OriginMessage | undefined): Origin {
   const { replicaId = "", epoch = 0n } = message ?? {};
-  if (replicaId === "" || replicaId.length > MAX_REPLICA_ID) throw garbage("an origin has no name");
-  return { replicaId, epoch: wholeNumber(epoch, "epoch") };
+  if (replicaId === "" || replicaId.length > MAX_REPLICA_ID)
+    throw malformedReplicationError("an origin has no name");
+  return { replicaId, epoch: safeIntegerFromWire(epoch, "epoch") };
 }
 
 export function entryToWire({ service, id, state }: StateEntry): EntryMessage {
@@ -56,8 +57,9 @@ export function entryToWire({ service, id, state }: StateEntry): EntryMessage {
  */
 export function entryFromWire(message: EntryMessage): StateEntry {
   const { namespace, service, instanceId } = message;
-  if (!isName(namespace) || !isName(service)) throw garbage("an entry names no service");
-  if (!isInstanceId(instanceId)) throw garbage("an entry names no instance");
+  if (!isName(namespace) || !isName(service))
+    throw malformedReplicationError("an entry names no service");
+  if (!isInstanceId(instanceId)) throw malformedReplicationError("an entry names no instance");
   const id = instanceId as InstanceId;
   const state = message.processes.map(processFromWire);
   for (const { attachment, registrationId } of state) {
@@ -68,7 +70,7 @@ export function entryFromWire(message: EntryMessage): StateEntry {
         instance.service === service &&
         instance.id === id &&
         instance.registrationId === registrationId);
-    if (!isIts) throw garbage("an entry holds another instance than it names");
+    if (!isIts) throw malformedReplicationError("an entry holds another instance than it names");
   }
   return { service: serviceKey(namespace, service), id, state };
 }
@@ -87,12 +89,13 @@ function processToWire(process: ProcessState): ProcessMessage {
 
 function processFromWire(message: ProcessMessage): ProcessState {
   const { registrationId, attachment, end, operatorRevision, draining: isDraining } = message;
-  if (!isRegistrationId(registrationId)) throw garbage("an entry names no registration");
+  if (!isRegistrationId(registrationId))
+    throw malformedReplicationError("an entry names no registration");
   return {
     registrationId: registrationId as RegistrationId,
-    firstHlc: wholeNumber(message.firstRegisteredHlc, "first_registered_hlc"),
+    firstHlc: safeIntegerFromWire(message.firstRegisteredHlc, "first_registered_hlc"),
     attachment: attachment && attachmentFromWire(attachment),
-    decision: { revision: wholeNumber(operatorRevision, "operator_revision"), isDraining },
+    decision: { revision: safeIntegerFromWire(operatorRevision, "operator_revision"), isDraining },
     end: end && endFromWire(end),
   };
 }
@@ -109,32 +112,35 @@ function attachmentToWire(attachment: Attachment): AttachmentMessage {
 }
 
 function attachmentFromWire(message: AttachmentMessage): Attachment {
-  if (message.instance === undefined) throw garbage("an attachment has no instance");
+  if (message.instance === undefined)
+    throw malformedReplicationError("an attachment has no instance");
   const instance = instanceUnchecked(message.instance);
-  if (!Number.isSafeInteger(instance.generation)) throw garbage("a generation is out of range");
+  if (!Number.isSafeInteger(instance.generation))
+    throw malformedReplicationError("a generation is out of range");
   return {
     instance: message.native === "" ? instance : { ...instance, native: message.native },
     defaults: defaultsUnchecked(message.defaults),
-    adoption: wholeNumber(message.adoption, "adoption"),
+    adoption: safeIntegerFromWire(message.adoption, "adoption"),
     owner: originFromWire(message.owner),
-    revision: wholeNumber(message.revision, "revision"),
+    revision: safeIntegerFromWire(message.revision, "revision"),
     isSuspect: message.suspect,
     ...(message.provisional && { isProvisional: true }),
   };
 }
 
-function endToWire({ generation, adoption, reason, hlc }: End): EndMessage {
+function endToWire({ generation, adoption, reason, hlc }: ProcessEnd): EndMessage {
   return {
-    generation: generation === FOR_GOOD ? undefined : BigInt(generation),
+    generation: generation === FINAL_GENERATION ? undefined : BigInt(generation),
     ...{ adoption: BigInt(adoption), reason: removalReasonToWire(reason), hlc: BigInt(hlc) },
   };
 }
 
-function endFromWire({ generation, adoption, reason, hlc }: EndMessage): End {
+function endFromWire({ generation, adoption, reason, hlc }: EndMessage): ProcessEnd {
   return {
-    generation: generation === undefined ? FOR_GOOD : wholeNumber(generation, "generation"),
-    adoption: wholeNumber(adoption, "adoption"),
+    generation:
+      generation === undefined ? FINAL_GENERATION : safeIntegerFromWire(generation, "generation"),
+    adoption: safeIntegerFromWire(adoption, "adoption"),
     reason: removalReasonFromWire(reason),
-    hlc: wholeNumber(hlc, "hlc"),
+    hlc: safeIntegerFromWire(hlc, "hlc"),
   };
 }

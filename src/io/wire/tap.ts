@@ -1,4 +1,4 @@
-import type { TapAnswer, TapBatch, Tapped, TapQuestion } from "../../core/tap/tap.ts";
+import type { TapAnswer, TapBatch, TappedTraffic, TapQuestion } from "../../core/tap/tap.ts";
 import { detailsOf, type TappedRequest } from "../../core/tap/tapped-requests.ts";
 import type { AttemptCounters, ServiceCounters } from "../../core/tap/traffic-counters.ts";
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
@@ -12,7 +12,7 @@ const MAX_TEXT_LENGTH = 200;
 const MAX_NUMBER = 8.64e15;
 const MAX_UINT32 = 0xffff_ffff;
 
-type WireTapped = Pick<wire.TapResponse, keyof Tapped>;
+type WireTapped = Pick<wire.TapResponse, keyof TappedTraffic>;
 
 export function batchToWire(batch: TapBatch): wire.TapResponse {
   return { ...tappedToWire(batch), agentIds: [...batch.agentIds], gaps: [...batch.gaps] };
@@ -34,7 +34,7 @@ export function answerFromWire(message: wire.TapAnswer): TapAnswer {
   return { ...tappedFromWire(message), number: message.number, problem: text(message.problem) };
 }
 
-function tappedToWire({ requests, services, leftOut }: Tapped): WireTapped {
+function tappedToWire({ requests, services, leftOut }: TappedTraffic): WireTapped {
   return {
     requests: requests.map(requestToWire),
     services: services.map((one) => ({
@@ -56,7 +56,7 @@ function tappedToWire({ requests, services, leftOut }: Tapped): WireTapped {
   };
 }
 
-function tappedFromWire({ requests, services, leftOut }: WireTapped): Tapped {
+function tappedFromWire({ requests, services, leftOut }: WireTapped): TappedTraffic {
   return {
     requests: requests.map(requestFromWire),
     services: services.map(serviceFromWire),

@@ -1,16 +1,16 @@
-import { MAX_OPERATION_LENGTH, OTHER } from "../../core/model/operation.ts";
+import { MAX_OPERATION_LENGTH, OTHER_OPERATION } from "../../core/model/operation.ts";
 import { byCloseReason, type ConnectionCounts } from "../../core/telemetry/connection-counts.ts";
 import {
-  bucketsOf,
   halfBucketsOf,
   LATENCY_BUCKETS,
+  toWholeBuckets,
 } from "../../core/telemetry/latency-histogram.ts";
 import { validReportSeconds } from "../../core/telemetry/report-batcher.ts";
 import { requestsOfAttempts } from "../../core/telemetry/request-rows.ts";
 import {
   type EndpointTraffic,
   type InboundTraffic,
-  isToUnknown,
+  isToUnknownService,
   type OutboundTraffic,
   type RequestCount,
   SENT_NOTHING,
@@ -38,7 +38,7 @@ const PRINTABLE = /^[ -~]*$/;
 export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
   return {
     services: all.filter((one) => !one.isServed && !one.isUnknown).map(serviceToWire),
-    unknown: all.filter(isToUnknown).map(serviceToWire),
+    unknown: all.filter(isToUnknownService).map(serviceToWire),
     served: all.filter(({ isServed }) => isServed).map(serviceToWire),
   };
 }
@@ -62,7 +62,7 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
 }
 
 function endpointToWire(endpoint: EndpointTraffic): EndpointMessage {
-  const { latency, latencyLower } = bucketsOf(endpoint.latency);
+  const { latency, latencyLower } = toWholeBuckets(endpoint.latency);
   return {
     ...endpoint,
     refused: endpoint.clientErrors,
@@ -164,7 +164,7 @@ function fits(text: string, maxLength: number): boolean {
 /** Sanitises the names in a row, because they come from agents and end up in terminals and metrics. */
 function requestsFromWire(row: RequestMessage): RequestCount {
   return {
-    operation: fits(row.operation, MAX_OPERATION_LENGTH) ? row.operation : OTHER,
+    operation: fits(row.operation, MAX_OPERATION_LENGTH) ? row.operation : OTHER_OPERATION,
     endpoint: row.endpoint.length <= MAX_ENDPOINT_LENGTH ? row.endpoint : "",
     outcome: outcomeFromWire(row.outcome),
     cause: fits(row.cause, MAX_CAUSE_LENGTH) ? row.cause : "",

@@ -27,7 +27,7 @@ import type { Service as ServiceMessage } from "../../gen/weir/v1/types.ts";
 import type { UpdateEncoder } from "../../ports/update-encoder.ts";
 import { encodeEndpoint, endpointFromWire, removalFromWire, removalToWire } from "./endpoint.ts";
 import { defaultsToWire, defaultsUnchecked } from "./instance.ts";
-import { wholeNumber } from "./parts.ts";
+import { safeIntegerFromWire } from "./parts.ts";
 import { encodePosition, positionsFromWire } from "./positions.ts";
 
 /** Tags of length-delimited fields: field number * 8 + 2. */
@@ -111,7 +111,7 @@ export function serviceRecord({
   };
 }
 
-export function resourcesOf(
+export function serviceResourcesFromWire(
   record: ServiceMessage | undefined,
 ): Pick<ServiceUpdate, "resources" | "resourcesPosition"> {
   const resources = record?.resources.map((one) => ({ ...one, revision: Number(one.revision) }));
@@ -160,7 +160,7 @@ const KIND_CODES: Readonly<Record<UpdateKind, KindCode>> = {
  */
 export function updateFromWire(message: ResourceUpdate): Update {
   const { namespace, service, settled } = message;
-  const version = wholeNumber(message.version, "version");
+  const version = safeIntegerFromWire(message.version, "version");
   if (resourceTypeFromWire(message.type) === "service") {
     const defaults = defaultsUnchecked(message.serviceRecord?.defaults);
     return {
@@ -170,7 +170,7 @@ export function updateFromWire(message: ResourceUpdate): Update {
       version,
       settled,
       defaults,
-      ...resourcesOf(message.serviceRecord),
+      ...serviceResourcesFromWire(message.serviceRecord),
     };
   }
   return {
@@ -178,7 +178,7 @@ export function updateFromWire(message: ResourceUpdate): Update {
     kind: kindFromWire(message.kind),
     namespace,
     service,
-    fromVersion: wholeNumber(message.fromVersion, "from_version"),
+    fromVersion: safeIntegerFromWire(message.fromVersion, "from_version"),
     version,
     chunk: message.chunk,
     isLastChunk: message.lastChunk,
@@ -243,7 +243,13 @@ export function nonceFromWire(message: NonceMessage | undefined): Nonce {
   }
   const { namespace, service, chunk } = message;
   const type = resourceTypeFromWire(message.type);
-  return { type, namespace, service, version: wholeNumber(message.version, "version"), chunk };
+  return {
+    type,
+    namespace,
+    service,
+    version: safeIntegerFromWire(message.version, "version"),
+    chunk,
+  };
 }
 
 export function ackToWire(ack: ResourceAck): ResourceAckMessage {
@@ -273,8 +279,8 @@ export function resumeToWire({ epoch, version, digest }: ResumeToken): ResumeTok
 export function resumeFromWire(message: ResumeTokenMessage | undefined): ResumeToken | undefined {
   if (message === undefined) return undefined;
   return {
-    epoch: wholeNumber(message.epoch, "resume.epoch"),
-    version: wholeNumber(message.version, "resume.version"),
+    epoch: safeIntegerFromWire(message.epoch, "resume.epoch"),
+    version: safeIntegerFromWire(message.version, "resume.version"),
     digest: digestFromWire(message.digest),
   };
 }

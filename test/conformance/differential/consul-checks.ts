@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Prober, Side } from "./consul-side.ts";
+import type { ConsulTestClient, Prober } from "./consul-side.ts";
 
 const STATUSES = [200, 204, 299, 304, 400, 404, 429, 500, 503];
 
@@ -57,7 +57,7 @@ export async function checkProbes({ write, read, prepare }: Prober): Promise<voi
   server.close().closeAllConnections();
 }
 
-function firstResult(side: Side, name: string): Promise<unknown> {
+function firstResult(side: ConsulTestClient, name: string): Promise<unknown> {
   return waitUntil(`the check of ${name} has run`, async () => {
     const { body } = await side.get("agent/checks");
     const { Output, Status, Type } =

@@ -1,5 +1,5 @@
 /** Probes written from Consul's API reference: developer.hashicorp.com/consul/api-docs. */
-import type { Prober, Side } from "./consul-side.ts";
+import type { ConsulTestClient, Prober } from "./consul-side.ts";
 
 const TTL = { TTL: "10m" };
 const PASSING = { ...TTL, Status: "passing" };
@@ -229,15 +229,15 @@ export async function queryProbes({ read, write, prepare }: Prober): Promise<voi
       });
     }
   }
-  await write("blocking/waits", (side) => blocked(side, "200ms"));
+  await write("blocking/waits", (side) => runBlockingQuery(side, "200ms"));
   await write("blocking/wakes", (side) =>
-    blocked(side, "20s", () => side.put("agent/check/fail/service:a")),
+    runBlockingQuery(side, "20s", () => side.put("agent/check/fail/service:a")),
   );
 }
 
 /** Runs a blocking query. @returns the list lengths before and after, and the direction of the index change */
-async function blocked(
-  side: Side,
+async function runBlockingQuery(
+  side: ConsulTestClient,
   wait: string,
   change?: () => Promise<unknown>,
 ): Promise<unknown> {

@@ -1,5 +1,5 @@
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import type { Prober, Side } from "./consul-side.ts";
+import type { ConsulTestClient, Prober } from "./consul-side.ts";
 
 const SEEDS = [1, 2, 3, 4];
 const STEPS = 40;
@@ -11,7 +11,7 @@ export async function sequenceProbes({ read, prepare }: Prober): Promise<void> {
     const next = changes(seededRandom(seed));
     for (let step = 0; step < STEPS; step++) {
       const [path, body] = next();
-      const responses = new Map<Side, string>();
+      const responses = new Map<ConsulTestClient, string>();
       await prepare(async (side) => responses.set(side, await side.put(`agent/${path}`, body)));
       await read(`sequence/${seed}/${step} ${path}`, async (side) => ({
         // Deregistering an unknown ID is a documented difference, so ignore that response.

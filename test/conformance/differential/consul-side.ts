@@ -3,7 +3,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type Answer, decode, encode, type RecordType } from "dns-packet";
 
-type Ask = (side: Side) => Promise<unknown>;
+type Ask = (side: ConsulTestClient) => Promise<unknown>;
 
 export interface Prober {
   /** Sends the request to both servers once, and records the responses. */
@@ -23,7 +23,7 @@ const IGNORED = new Set([
 const UUID = /^[0-9a-f]{8}-[0-9a-f-]{27}$/;
 
 /** A client for one of the two compared servers: real Consul or Weir. */
-export class Side {
+export class ConsulTestClient {
   readonly #origin: string;
   readonly #dnsPort: number;
   readonly #program: string;
@@ -43,7 +43,10 @@ export class Side {
     const response = await this.fetch(path);
     const text = await response.text();
     const isJson = response.headers.get("content-type")?.includes("json") === true;
-    return { status: response.status, body: isJson ? plain(JSON.parse(text), without) : undefined };
+    return {
+      status: response.status,
+      body: isJson ? normalizeResponse(JSON.parse(text), without) : undefined,
+    };
   }
 
   /** Returns only whether the request succeeded, because Consul 1.7 responds with 500 to many bad requests. */
@@ -98,11 +101,11 @@ export class Side {
 }
 
 /** Drops empty fields, which Go clients treat as absent, and sorts entries, whose order Consul does not define. */
-function plain(value: unknown, without: readonly string[], key = ""): unknown {
+function normalizeResponse(value: unknown, without: readonly string[], key = ""): unknown {
   if (typeof value === "string") return UUID.test(value) ? "" : value;
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) {
-    const items = value.map((item) => plain(item, without));
+    const items = value.map((item) => normalizeResponse(item, without));
     return key.endsWith("Tags")
       ? items
       : items.sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
@@ -118,7 +121,7 @@ function plain(value: unknown, without: readonly string[], key = ""): unknown {
   const entries = Object.entries(value).filter((entry) => !isIgnored(entry));
   return Object.fromEntries(
     entries
-      .map(([name, inner]) => [name, plain(inner, without, name)] as const)
+      .map(([name, inner]) => [name, normalizeResponse(inner, without, name)] as const)
       .filter(([name, inner]) => !(isField(name) && isEmpty(inner)))
       .sort(([a], [b]) => (a < b ? -1 : 1)),
   );

@@ -9,7 +9,7 @@ import { checkProbes } from "./consul-checks.ts";
 import { commandProbes, dnsProbes } from "./consul-clients.ts";
 import { catalogProbes, queryProbes, registrationProbes } from "./consul-reference.ts";
 import { sequenceProbes } from "./consul-sequences.ts";
-import { type Prober, Side } from "./consul-side.ts";
+import { ConsulTestClient, type Prober } from "./consul-side.ts";
 
 /** The time to wait for a real Consul agent, which updates its catalog shortly after responding. */
 const SYNC_MS = 1_500;
@@ -18,7 +18,8 @@ export async function consulDifferential(stage: Stage): Promise<Comparison[]> {
   const program = await condaProgram("consul", "1.7.3");
   const [real, weir] = [await startConsul(stage, program), await startWeir(stage, program)];
   const all: Comparison[] = [];
-  const both = (ask: (side: Side) => Promise<unknown>) => Promise.all([ask(real), ask(weir)]);
+  const both = (ask: (side: ConsulTestClient) => Promise<unknown>) =>
+    Promise.all([ask(real), ask(weir)]);
   const prober: Prober = {
     async write(name, ask) {
       const [theirs, ours] = await both(ask);
@@ -54,7 +55,7 @@ export async function consulDifferential(stage: Stage): Promise<Comparison[]> {
 }
 
 /** Starts Consul with its address as its node name, because Weir names nodes by address. */
-async function startConsul(stage: Stage, program: string): Promise<Side> {
+async function startConsul(stage: Stage, program: string): Promise<ConsulTestClient> {
   const [http, dns] = [await freePort(), await freePort()];
   const ports = {
     http,
@@ -64,7 +65,7 @@ async function startConsul(stage: Stage, program: string): Promise<Side> {
     "serf-wan": -1,
     grpc: -1,
   };
-  stage.foreign("consul", [
+  stage.spawnCommand("consul", [
     ...[
       program,
       "agent",
@@ -86,17 +87,17 @@ async function startConsul(stage: Stage, program: string): Promise<Side> {
     ],
     ...Object.entries(ports).flatMap(([name, port]) => [`-${name}-port`, String(port)]),
   ]);
-  return started(new Side(http, dns, program));
+  return waitUntilListed(new ConsulTestClient(http, dns, program));
 }
 
-async function startWeir(stage: Stage, program: string): Promise<Side> {
+async function startWeir(stage: Stage, program: string): Promise<ConsulTestClient> {
   const [http, dns] = [await freePort(), await freePort()];
   const flags = ["--consul", `127.0.0.1:${http}`, "--dns", `127.0.0.1:${dns}`];
   await startControlPlane(stage, { settleAfter: "0s", flags });
-  return started(new Side(http, dns, program));
+  return waitUntilListed(new ConsulTestClient(http, dns, program));
 }
 
-async function started(side: Side): Promise<Side> {
+async function waitUntilListed(side: ConsulTestClient): Promise<ConsulTestClient> {
   await waitUntil("a server lists itself", async () => {
     const { body } = await side.get("catalog/service/consul");
     return Array.isArray(body) && body.length > 0;

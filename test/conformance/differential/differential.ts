@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { type Run, runOf } from "../../e2e/harness/scale.ts";
+import { buildRunOutcome, type Run } from "../../e2e/harness/scale.ts";
 import { Stage } from "../../e2e/harness/stage.ts";
 import { type Comparison, type Differential, differenceIn } from "./comparison.ts";
 import { consulDifferential } from "./consul.ts";
@@ -32,7 +32,7 @@ export function differential(only: string | undefined, say: (line: string) => vo
     const undocumented = differing.filter(({ probe }) => !listed.includes(probe));
     const documented = differing.length - undocumented.length;
     const outdated = listed.filter((name) => !differing.some(({ probe }) => probe === name));
-    return runOf(
+    return buildRunOutcome(
       "differential",
       { probes: all.length, undocumented: undocumented.length, documented },
       [

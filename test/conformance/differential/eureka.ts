@@ -218,7 +218,7 @@ async function send(url: string, [line, fields]: Request): Promise<unknown> {
     ...(fields && { body: JSON.stringify({ instance: { ...USUAL, ...fields } }) }),
   });
   const text = await response.text();
-  return response.ok && text !== "" ? JSON.parse(text, plain) : response.status;
+  return response.ok && text !== "" ? JSON.parse(text, normalizingReviver) : response.status;
 }
 
 /**
@@ -228,7 +228,7 @@ async function send(url: string, [line, fields]: Request): Promise<unknown> {
 const IGNORED = /^(versions__delta|actionType|instanceId|(?!lastDirty).*Timestamp)$/;
 
 /** A JSON reviver that drops ignored fields, sorts, and unifies the two spellings of `overriddenStatus`. */
-function plain(key: string, value: unknown): unknown {
+function normalizingReviver(key: string, value: unknown): unknown {
   if (IGNORED.test(key)) return undefined;
   if (Array.isArray(value))
     return value.toSorted((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));

@@ -8,8 +8,8 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import { Api, type ApiAccess } from "./api.ts";
 import { builtInImages, type Image } from "./images.ts";
-import { containerFiles, type KubeletSettings, type Running } from "./kubelet/files.ts";
-import { API_SERVICE_IP, isInside, NODE_IP, SERVICE_RANGE } from "./network.ts";
+import { containerFiles, type KubeletSettings, type RunningContainer } from "./kubelet/files.ts";
+import { API_SERVICE_IP, isInTestNamespaces, NODE_IP, SERVICE_RANGE } from "./network.ts";
 import { RealNode } from "./node/real-node.ts";
 import { kubernetesPrograms } from "./programs.ts";
 
@@ -87,7 +87,8 @@ export class Cluster {
 
   /** Must be called from a scenario that `runInNamespaces` started. */
   static async start(stage: Stage, options: ClusterOptions = {}): Promise<Cluster> {
-    if (!isInside()) throw new Error("a cluster starts only in a scenario of runInside");
+    if (!isInTestNamespaces())
+      throw new Error("a cluster starts only in a scenario of runInNamespaces");
     const cluster = new Cluster(stage, await kubernetesPrograms());
     const data = join(cluster.#folder, "etcd");
     cluster.#launch("etcd", flags({ "data-dir": data, "unsafe-no-fsync": true }));
@@ -178,9 +179,9 @@ export class Cluster {
     await this.#until("/api/v1/nodes/node");
   }
 
-  #running(name: ContainerName): Running {
+  #running(name: ContainerName): RunningContainer {
     const { running } = containerFiles(this.#stage.directory, name);
-    return JSON.parse(readFileSync(running, "utf8")) as Running;
+    return JSON.parse(readFileSync(running, "utf8")) as RunningContainer;
   }
 
   #startControllers(hasRealNode: boolean): void {
@@ -214,7 +215,7 @@ export class Cluster {
   }
 
   #launch(name: string, args: readonly string[]): Program {
-    const program = this.#stage.foreign(name, [join(this.#programs, name), ...args]);
+    const program = this.#stage.spawnCommand(name, [join(this.#programs, name), ...args]);
     // Kill the process, because a graceful shutdown waits for open watches.
     this.#stage.onClose(() => void program.signal("SIGKILL"));
     return program;

@@ -19,7 +19,7 @@ export type Outcome<T> = { readonly value: T } | { readonly error: string };
  * Calls a module's export, `(options, say) => Promise<T>`, in a process with its own network, mount and PID namespaces,
  * which `Cluster` requires. The options and the result are passed as JSON.
  */
-export async function runInside<T>(
+export async function runInNamespaces<T>(
   moduleUrl: string,
   exportName: string,
   options: unknown,

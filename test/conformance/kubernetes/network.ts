@@ -17,14 +17,15 @@ export function loadBalancerIp(clusterIp: string): string {
 }
 
 /** Whether `runInNamespaces` prepared this process's namespaces. */
-export function isInside(): boolean {
+export function isInTestNamespaces(): boolean {
   return networkInterfaces()["lo"]?.some(({ address }) => address === NODE_IP) === true;
 }
 
 /** Prepares new namespaces: a bridge for pods, the addresses of Services, and the cluster's DNS. */
 export function createNodeNetwork(): void {
   const isNew = Object.keys(networkInterfaces()).length === 0 && process.ppid === 1;
-  if (!isNew) throw new Error(`${readlinkSync("/proc/self/ns/net")} is in use: call runInside`);
+  if (!isNew)
+    throw new Error(`${readlinkSync("/proc/self/ns/net")} is in use: call runInNamespaces`);
   // `ip netns` stores its names under /run, so a private /run keeps them private too.
   execFileSync("mount", ["-t", "tmpfs", "-o", "mode=755", "run", "/run"]);
   writeFileSync("/run/resolv.conf", `nameserver ${NODE_IP}\n`);

@@ -6,11 +6,11 @@ import { existsSync, mkdirSync, readlinkSync, rmSync, writeFileSync } from "node
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { type Run, runOf } from "../../e2e/harness/scale.ts";
+import { buildRunOutcome, type Run } from "../../e2e/harness/scale.ts";
 import { Stage } from "../../e2e/harness/stage.ts";
 import { Cluster } from "./cluster.ts";
 import { programImage, scriptImage } from "./images.ts";
-import { runInside } from "./inside.ts";
+import { runInNamespaces } from "./inside.ts";
 
 interface Options {
   readonly enter: string;
@@ -37,7 +37,7 @@ export function serve({ enter, images }: Options, say: (line: string) => void): 
     writeFileSync(enter, `${script.join("\n")}\n`, { mode: 0o755 });
     say(`try: ${enter} kubectl get nodes\nlogs: ${stage.directory}\nto stop: rm ${enter}`);
     while (existsSync(enter)) await delay(500);
-    return runOf("kubernetes", {}, []);
+    return buildRunOutcome("kubernetes", {}, []);
   });
 }
 
@@ -46,7 +46,7 @@ if (process.argv[1] === import.meta.filename) {
   const enter = join(resolve(folder), "enter");
   mkdirSync(folder, { recursive: true });
   process.on("exit", () => rmSync(enter, { force: true })).on("SIGINT", () => process.exit(130));
-  await runInside(import.meta.url, "serve", { enter, images }, (line) => {
+  await runInNamespaces(import.meta.url, "serve", { enter, images }, (line) => {
     process.stderr.write(`${line}\n`);
   });
 }

@@ -1,5 +1,5 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import {
   clientFaults,
@@ -9,7 +9,7 @@ import {
   serviceFaults,
 } from "./alarm-faults.ts";
 import { startAlarmMesh, startLoneServer } from "./alarm-mesh.ts";
-import { prometheusAlerts, type ToldAlerts, weirAlarms } from "./told-alerts.ts";
+import { type AlertTracker, prometheusAlerts, weirAlarms } from "./told-alerts.ts";
 
 /** The target time from a fault to its alert. */
 const FIRES_WITHIN_MS = 30_000;
@@ -42,10 +42,10 @@ export function alarms({ alarms: scale }: Scale, say: (line: string) => void): P
       ...(lone === undefined ? [] : loneFaults(lone)),
     ];
     const told = { prometheus, weir };
-    await quiet(told);
+    await waitUntilNoAlerts(told);
     const trials: Trial[] = [];
     for (const fault of faults.slice(0, scale.isSmall ? 1 : undefined)) {
-      trials.push(await tried(stage, fault, told));
+      trials.push(await runFaultTrial(stage, fault, told));
     }
     return runOfTrials(trials);
   });
@@ -61,9 +61,9 @@ function scrapeOf(adminAddress: string): object {
   };
 }
 
-interface Told {
-  readonly prometheus: ToldAlerts;
-  readonly weir: ToldAlerts;
+interface AlertSources {
+  readonly prometheus: AlertTracker;
+  readonly weir: AlertTracker;
 }
 
 interface Trial {
@@ -75,7 +75,7 @@ interface Trial {
 }
 
 /** Waits until no alert is firing, and discards the alerts that fired during startup. */
-async function quiet({ prometheus, weir }: Told): Promise<void> {
+async function waitUntilNoAlerts({ prometheus, weir }: AlertSources): Promise<void> {
   await waitUntil(
     "nothing fires",
     () => {
@@ -87,11 +87,11 @@ async function quiet({ prometheus, weir }: Told): Promise<void> {
   weir.take();
 }
 
-async function tried(stage: Stage, fault: Fault, told: Told): Promise<Trial> {
+async function runFaultTrial(stage: Stage, fault: Fault, told: AlertSources): Promise<Trial> {
   const { name, alert, rule } = fault;
   const atMs = performance.now();
   await fault.make();
-  const until = async (source: ToldAlerts, id: string, isFiring: boolean): Promise<number> => {
+  const until = async (source: AlertTracker, id: string, isFiring: boolean): Promise<number> => {
     await waitUntil(
       `${id} ${isFiring ? "fires" : "ends"}`,
       () => {
@@ -135,5 +135,5 @@ function runOfTrials(trials: readonly Trial[]): Run {
       ...others.map((other) => `${fault.name}: ${other} fired, too`),
     ];
   });
-  return runOf("alarms", figures, shortfalls);
+  return buildRunOutcome("alarms", figures, shortfalls);
 }

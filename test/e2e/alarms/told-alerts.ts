@@ -18,14 +18,14 @@ const LONGER_S: Readonly<Record<string, number>> = { WeirNotSettled: 60 };
 const POLL_MS = 500;
 
 /** Tracks the alerts that are firing, and those that have fired. */
-export interface ToldAlerts {
+export interface AlertTracker {
   readonly now: () => ReadonlySet<string>;
   /** Resets the record to the alerts that are still firing. @returns the alerts that fired since the last call */
   readonly take: () => string[];
 }
 
 /** Starts a webhook receiver for Weir's alarms. `path` in the result is an alarms file that targets the receiver. */
-export async function weirAlarms(stage: Stage): Promise<ToldAlerts & { readonly path: string }> {
+export async function weirAlarms(stage: Stage): Promise<AlertTracker & { readonly path: string }> {
   const seen = new Set<string>();
   const present = new Map<string, string>();
   const server = createServer(async (request, response) => {
@@ -57,7 +57,7 @@ export async function weirAlarms(stage: Stage): Promise<ToldAlerts & { readonly 
   const url = `http://127.0.0.1:${port}/`;
   const settings = { webhook: { url }, groupWait: "0s", resolveAfter: "5s", rules };
   writeFileSync(path, JSON.stringify(settings));
-  return { path, ...tellerOf(() => new Set(present.values()), seen) };
+  return { path, ...createAlertTracker(() => new Set(present.values()), seen) };
 }
 
 /** Starts Prometheus with the shipped alerts, evaluated every second. @param scrapes the `scrape_configs` entries */
@@ -87,7 +87,7 @@ export async function prometheusWithAlerts(
 export async function prometheusAlerts(
   stage: Stage,
   scrapes: readonly object[],
-): Promise<ToldAlerts> {
+): Promise<AlertTracker> {
   const prometheus = await prometheusWithAlerts(stage, scrapes);
   let isOver = false;
   stage.onClose(async () => {
@@ -109,10 +109,10 @@ export async function prometheusAlerts(
   look().catch((error: unknown) => {
     if (!isOver) throw error;
   });
-  return tellerOf(() => present, seen);
+  return createAlertTracker(() => present, seen);
 }
 
-function tellerOf(now: () => ReadonlySet<string>, seen: Set<string>): ToldAlerts {
+function createAlertTracker(now: () => ReadonlySet<string>, seen: Set<string>): AlertTracker {
   return {
     now,
     take() {

@@ -1,11 +1,11 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { Network } from "../cluster/network.ts";
-import { type Run, runOf } from "../harness/scale.ts";
-import { Stage, type Started } from "../harness/stage.ts";
+import { buildRunOutcome, type Run } from "../harness/scale.ts";
+import { type SpawnedProgram, Stage } from "../harness/stage.ts";
 import { Caller, CLIENTS, type Client, speaksHttp } from "./callers.ts";
 import { type Container, outputOf } from "./containers.ts";
 import { findFailingMethod } from "./failing-method.ts";
-import { type Mesh, PATIENCE_MS, SERVICES, type Service, startMesh } from "./mesh.ts";
+import { type Mesh, SERVICES, type Service, startMesh, WAIT_TIMEOUT_MS } from "./mesh.ts";
 
 const SERVICE_NAMES = Object.keys(SERVICES) as Service[];
 
@@ -18,7 +18,7 @@ const COMPANY_PROXY = ["http_proxy=http://127.0.0.1:9", "https_proxy=http://127.
 interface Instance {
   readonly service: Service;
   readonly container: Container;
-  readonly agent: Started;
+  readonly agent: SpawnedProgram;
 }
 
 /**
@@ -45,7 +45,7 @@ export function application(say: (line: string) => void): Promise<Run> {
       clicks_to_failing_method: Math.max(...rounds.map(({ clicks }) => clicks)),
       failed_by_design: sum(({ failedByDesign }) => failedByDesign),
     };
-    return runOf("application", figures, [
+    return buildRunOutcome("application", figures, [
       ...rounds.flatMap(({ shortfalls }) => shortfalls),
       ...callers.flatMap(({ container: { name }, failures, bypassed }) => [
         ...(failures.length > 0 ? [`${name}: ${failures.length} failed: ${failures[0]}`] : []),
@@ -79,7 +79,7 @@ class Round {
       await waitUntil(
         `${service} has two instances`,
         () => this.#mesh.weir("endpoints", service, "--wait", "2"),
-        { timeoutMs: PATIENCE_MS },
+        { timeoutMs: WAIT_TIMEOUT_MS },
       );
     }
     this.#note("two instances of each service run");
@@ -144,7 +144,7 @@ class Round {
     await waitUntil(
       `${container.name} answers`,
       () => this.callers.some(({ answers }) => answers.includes(container.name)),
-      { timeoutMs: PATIENCE_MS },
+      { timeoutMs: WAIT_TIMEOUT_MS },
     );
     await this.#stop(old);
     this.#note(`${container.name} has replaced ${name}`);
@@ -212,7 +212,7 @@ class Round {
     const client = CLIENTS.findLast(({ calls }) => calls === service) as Client;
     // `timeout` forwards the stop signal to the program's children.
     const command = [...container.within(), "timeout", "1h", ...client.command];
-    const program = this.#mesh.stage.foreign(`${client.name}-without-agent`, command);
+    const program = this.#mesh.stage.spawnCommand(`${client.name}-without-agent`, command);
     const caller = new Caller(client, container, program);
     await caller.nextCall();
     await caller.stop();

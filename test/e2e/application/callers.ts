@@ -1,8 +1,8 @@
 import { createInterface } from "node:readline";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Started } from "../harness/stage.ts";
+import type { SpawnedProgram } from "../harness/stage.ts";
 import { type Container, outputOf } from "./containers.ts";
-import { PATIENCE_MS, type Service } from "./mesh.ts";
+import { type Service, WAIT_TIMEOUT_MS } from "./mesh.ts";
 
 /** A client program that is unaware of Weir. */
 export interface Client {
@@ -46,7 +46,7 @@ const TO_AGENT = "dst 127.0.0.1:15001 or dst 127.128.0.0/9";
 export class Caller {
   readonly client: Client;
   readonly container: Container;
-  readonly program: Started;
+  readonly program: SpawnedProgram;
   /** The name of the responding instance for each call that got a response. */
   readonly answers: string[] = [];
   readonly failures: string[] = [];
@@ -57,7 +57,7 @@ export class Caller {
   /** Set during shutdown, to ignore the call that the stop signal interrupts. */
   #isStopping = false;
 
-  constructor(client: Client, container: Container, program: Started) {
+  constructor(client: Client, container: Container, program: SpawnedProgram) {
     this.client = client;
     this.container = container;
     this.program = program;
@@ -72,7 +72,7 @@ export class Caller {
   async nextCall(): Promise<void> {
     const before = this.requests;
     await waitUntil(`${this.container.name} calls`, () => this.requests > before, {
-      timeoutMs: PATIENCE_MS,
+      timeoutMs: WAIT_TIMEOUT_MS,
     });
   }
 

@@ -1,6 +1,6 @@
 import { chromium } from "playwright-core";
 import { findChromium } from "../../support/third-party/chromium.ts";
-import { type Mesh, PATIENCE_MS } from "./mesh.ts";
+import { type Mesh, WAIT_TIMEOUT_MS } from "./mesh.ts";
 
 /**
  * Clicks through the dashboard to the first service's first operation, without knowledge of the fault.
@@ -14,7 +14,7 @@ export async function findFailingMethod(mesh: Mesh): Promise<{ row: string; clic
   const browser = await chromium.launch({ executablePath });
   try {
     const page = await browser.newPage();
-    page.setDefaultTimeout(PATIENCE_MS);
+    page.setDefaultTimeout(WAIT_TIMEOUT_MS);
     await page.goto(`http://${mesh.admin}/`);
     await page.getByLabel("Token").fill(token.trim());
     const troubled = page.locator(".services tbody tr:first-child", { hasText: "% fail" });

@@ -9,7 +9,7 @@ import { findPostgres } from "../../support/third-party/postgres.ts";
 import { condaProgram } from "../harness/conda-program.ts";
 import { buildGo } from "../harness/grpc-programs.ts";
 import { javaProgram } from "../harness/java-program.ts";
-import { pythonWith } from "../harness/python-packages.ts";
+import { ensurePythonPackages } from "../harness/python-packages.ts";
 
 const run = promisify(execFile);
 
@@ -38,7 +38,7 @@ export async function install(folder: string): Promise<string[]> {
     buildGo(GO_MODULE, "caller", join(SOURCES, "caller.go")),
     javaProgram(SOURCES, BUILDS, "Caller"),
     condaProgram("redis-server", "7.2.11"),
-    pythonWith(python, PYTHON_PACKAGES, "import grpc, requests"),
+    ensurePythonPackages(python, PYTHON_PACKAGES, "import grpc, requests"),
   ]);
   await mkdir(join(folder, "bin"));
   await mkdir(join(folder, "node_modules"));

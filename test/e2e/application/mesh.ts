@@ -2,12 +2,12 @@ import { chown, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Stage, Started } from "../harness/stage.ts";
+import type { SpawnedProgram, Stage } from "../harness/stage.ts";
 import { type Container, Containers, USER_ID } from "./containers.ts";
 import { install } from "./install.ts";
 
 /** A generous timeout, because many programs start concurrently. */
-export const PATIENCE_MS = 180_000;
+export const WAIT_TIMEOUT_MS = 180_000;
 
 /** The command for a PostgreSQL instance, with its own data directory and its host name as the cluster name. */
 const POSTGRES = [
@@ -41,7 +41,7 @@ export interface Mesh {
     identity: string,
     args: readonly string[],
     variables?: readonly string[],
-  ): Promise<Started>;
+  ): Promise<SpawnedProgram>;
 }
 
 /** Installs the programs, and starts the control plane on the test machine. */
@@ -59,7 +59,7 @@ export async function startMesh(stage: Stage): Promise<Mesh> {
     const token =
       tokens.get(identity) ?? weir("token", "create", "--service", identity, "--uses", "8");
     tokens.set(identity, token);
-    return stage.foreign(name, [
+    return stage.spawnCommand(name, [
       ...within(args.includes("--capture") ? ["net_admin"] : []),
       ...[...variables, `WEIR_JOIN=${(await token).trim()}`],
       ...["node", "weir/dist/apps/cli/main.js", "agent", "--state-dir", `state/${name}`],
@@ -83,7 +83,7 @@ async function startServer(stage: Stage, address: string, admin: string): Promis
   ]);
   const weir = (...args: string[]): Promise<string> => run(...args, "--server", address);
   await waitUntil("the mesh is strict", () => weir("security", "strict"), {
-    timeoutMs: PATIENCE_MS,
+    timeoutMs: WAIT_TIMEOUT_MS,
   });
   return weir;
 }

@@ -6,7 +6,7 @@ import { startAgent } from "../harness/agents.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { drainAndKill } from "../harness/drain-and-kill.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale, SERVICE } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { Visitors } from "./visitors.ts";
 
@@ -96,5 +96,5 @@ function summarise(visitors: Visitors, sessions: number, drained: Nginx, instanc
       ? []
       : [`clients are at ${visitors.instances.size} of ${instances} instances`]),
   ];
-  return runOf("sessions", figures, shortfalls);
+  return buildRunOutcome("sessions", figures, shortfalls);
 }

@@ -12,7 +12,7 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { smallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Send, SITUATIONS } from "./small-fleet-situations.ts";
@@ -27,7 +27,11 @@ export async function smallFleet(_scale: Scale, say: (line: string) => void): Pr
   const ofEnvoy = failed === 0 ? [] : [`crashed instance, Envoy: ${failed} of ${requests} failed`];
   const all = [...shortfalls, ...ofEnvoy];
   const counts = { situations: Object.keys(result.figures).length + 1, wrong: all.length };
-  return runOf("small-fleet", { ...counts, ...result.figures, envoy_failed: failed }, all);
+  return buildRunOutcome(
+    "small-fleet",
+    { ...counts, ...result.figures, envoy_failed: failed },
+    all,
+  );
 }
 
 /** Runs each situation through an agent and through the library, with default settings and no load reports. */
@@ -65,7 +69,7 @@ export function throughAgentAndLibrary(say: (line: string) => void): Promise<Run
         },
       ),
     );
-    return runOf("small-fleet", figures, shortfalls);
+    return buildRunOutcome("small-fleet", figures, shortfalls);
   });
 }
 

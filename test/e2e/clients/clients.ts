@@ -1,15 +1,15 @@
 /** The contract suites for registration clients and for agents, against three real replicas. */
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type RegistrationClient, registrationClients, WATCH_CLIENTS } from "./programs.ts";
 import { registrationEvents, registrationFaults } from "./registration-suite.ts";
-import { type Prepared, Round, type Scenario } from "./round.ts";
+import { FaultRound, type PreparedScenario, type Scenario } from "./round.ts";
 import { laggingReplica, watchFaults } from "./watch-suite.ts";
 
 interface Plan {
   readonly name: string;
-  scenarios(round: Round): Scenario[];
-  fault(round: Round): unknown;
+  scenarios(round: FaultRound): Scenario[];
+  fault(round: FaultRound): unknown;
 }
 
 const FAULTS: Record<string, Plan["fault"]> = {
@@ -44,7 +44,7 @@ export async function clients(
     scenarios,
     wrong: wrong.length,
   };
-  return runOf("clients", figures, wrong);
+  return buildRunOutcome("clients", figures, wrong);
 }
 
 function fullPlans(registering: readonly RegistrationClient[]): Plan[] {
@@ -87,7 +87,7 @@ const LAGGING: Plan = {
 };
 
 async function play(stage: Stage, plan: Plan): Promise<Run> {
-  const round = await Round.start(stage);
+  const round = await FaultRound.start(stage);
   const scenarios = plan.scenarios(round);
   const wrong: string[] = [];
   const attempt = async <T>(
@@ -104,7 +104,7 @@ async function play(stage: Stage, plan: Plan): Promise<Run> {
   const prepared = await Promise.all(
     scenarios.map((one) => attempt(one, () => one.prepare(round))),
   );
-  const inAll = (phase: (one: Prepared) => Promise<unknown> | undefined) =>
+  const inAll = (phase: (one: PreparedScenario) => Promise<unknown> | undefined) =>
     Promise.all(
       scenarios.map((one, i) => attempt(one, async () => prepared[i] && phase(prepared[i]))),
     );
@@ -113,5 +113,5 @@ async function play(stage: Stage, plan: Plan): Promise<Run> {
   const fault = Promise.resolve(plan.fault(round));
   await Promise.all([fault, inAll((one) => one.after())]);
   stage.note(`${plan.name}: ${wrong.length} wrong`);
-  return runOf(plan.name, { scenarios: scenarios.length }, wrong);
+  return buildRunOutcome(plan.name, { scenarios: scenarios.length }, wrong);
 }

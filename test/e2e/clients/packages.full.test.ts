@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn, repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
@@ -26,7 +26,7 @@ const LINTERS = [
   "types-protobuf==7.37.0.20261227",
 ];
 
-const fence = (kind: string, name: string) => fencesIn(PAGE, kind).get(name) ?? "false";
+const fence = (kind: string, name: string) => markedCodeBlocksIn(PAGE, kind).get(name) ?? "false";
 
 /** Each function builds an example in an empty folder, and returns the command that starts it. */
 const EXAMPLES = {
@@ -192,7 +192,7 @@ test.each([
   { page: PAGE, count: 2 },
   { page: "docs/tasks/xds.md", count: 4 },
 ])("the code excerpts in $page match their source files", ({ page, count }) => {
-  const shown = fencesIn(page, "file");
+  const shown = markedCodeBlocksIn(page, "file");
   expect([...shown.keys()]).toHaveLength(count);
   const withoutIndentation = (text: string) => text.replaceAll(/^\s+/gm, "");
   for (const [path, code] of shown) {

@@ -115,7 +115,7 @@ export async function registrationClients(): Promise<RegistrationClient[]> {
 /** Installs the package with its dependencies. @returns the folder for PYTHONPATH */
 export async function pythonPackage(): Promise<string> {
   const version = await runIn(tmpdir(), "python3", ["--version"]);
-  return built(`python-${version.replace(/\D/g, "")}`, ["clients/python"], (folder) =>
+  return cachedBuild(`python-${version.replace(/\D/g, "")}`, ["clients/python"], (folder) =>
     runIn(folder, "python3", [
       "-m",
       "pip",
@@ -130,7 +130,7 @@ export async function pythonPackage(): Promise<string> {
 
 function javaExample(): Promise<string> {
   const sources = ["examples/clients/java/src", "proto/weir/v1", "test/e2e/clients/drivers"];
-  return built("java", sources, (folder) => {
+  return cachedBuild("java", sources, (folder) => {
     for (const name of ["src", "pom.xml"])
       cpSync(repositoryFile(`examples/clients/java/${name}`), join(folder, name), {
         recursive: true,
@@ -147,7 +147,7 @@ function javaExample(): Promise<string> {
 }
 
 /** Caches a build until its sources change. Builds in a temporary folder, because two runs may build at once. */
-async function built(
+async function cachedBuild(
   name: string,
   sources: readonly string[],
   build: (folder: string) => Promise<unknown>,

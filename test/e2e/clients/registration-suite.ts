@@ -5,9 +5,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { EndpointState } from "../../../src/gen/weir/v1/types.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startAgent } from "../harness/agents.ts";
-import type { Started } from "../harness/stage.ts";
+import type { SpawnedProgram } from "../harness/stage.ts";
 import type { RegistrationClient } from "./programs.ts";
-import type { Prepared, Round, Scenario } from "./round.ts";
+import type { FaultRound, PreparedScenario, Scenario } from "./round.ts";
 import { Backend, Load } from "./traffic.ts";
 
 /** A client that had stopped renewing would lose its lease of 15 s within this time. */
@@ -18,25 +18,29 @@ const BEYOND_RETRY_MS = 7_000;
 
 const POLL = { intervalMs: 250 };
 
-const callers = new WeakMap<Round, Promise<number>>();
+const callers = new WeakMap<FaultRound, Promise<number>>();
 
 /** A client under test with its own service, in which a second instance can serve all requests. */
 class Subject {
-  readonly round: Round;
+  readonly round: FaultRound;
   readonly client: RegistrationClient;
   readonly backend: Backend;
   readonly load: Load;
   hasExited = false;
-  #program: Started | undefined;
+  #program: SpawnedProgram | undefined;
 
-  private constructor(round: Round, client: RegistrationClient, backend: Backend, load: Load) {
+  private constructor(round: FaultRound, client: RegistrationClient, backend: Backend, load: Load) {
     this.round = round;
     this.client = client;
     this.backend = backend;
     this.load = load;
   }
 
-  static async create(round: Round, client: RegistrationClient, step: string): Promise<Subject> {
+  static async create(
+    round: FaultRound,
+    client: RegistrationClient,
+    step: string,
+  ): Promise<Subject> {
     const name = {
       namespace: step === "namespace" ? "shop" : "default",
       service: `${client.name}-${step}`,
@@ -53,7 +57,10 @@ class Subject {
   async start(): Promise<void> {
     const { round, client, backend } = this;
     const replicas = await round.addressesStartingAt(round.victim);
-    const program = round.stage.foreign(backend.service, client.command(backend, replicas.join()));
+    const program = round.stage.spawnCommand(
+      backend.service,
+      client.command(backend, replicas.join()),
+    );
     this.#program = program;
     void program.exited.then(() => {
       this.hasExited = true;
@@ -108,7 +115,7 @@ class Subject {
   }
 }
 
-type Step = (subject: Subject) => Promise<Prepared>;
+type Step = (subject: Subject) => Promise<PreparedScenario>;
 
 /** The lifecycle steps at which a client's replica fails. */
 const STEPS: Record<string, Step> = {
@@ -278,7 +285,7 @@ function scenariosOf(
 }
 
 /** Starts the round's shared calling agent, if it is not running yet. @returns its port */
-function callerOf(round: Round): Promise<number> {
+function callerOf(round: FaultRound): Promise<number> {
   const start = async (): Promise<number> => {
     const { origin } = await startAgent(round.stage, {
       id: "caller",

@@ -9,12 +9,12 @@ import type {
 import { Instance } from "../../../src/gen/weir/v1/types.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { answer } from "../harness/control-plane.ts";
+import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Registrant } from "./programs.ts";
 
 /** A scenario that has reached the step at which the fault occurs. */
-export interface Prepared {
+export interface PreparedScenario {
   /** Runs just before the fault, after all scenarios are prepared. Use it for a short-lived step. */
   justBefore?(): Promise<unknown>;
   after(): Promise<unknown>;
@@ -23,10 +23,10 @@ export interface Prepared {
 export interface Scenario {
   readonly name: string;
   /** Each phase throws if the client breaks the contract. */
-  prepare(round: Round): Promise<Prepared>;
+  prepare(round: FaultRound): Promise<PreparedScenario>;
 }
 
-export class Round {
+export class FaultRound {
   readonly stage: Stage;
   /** The replica that suffers the fault. */
   readonly victim: Replica;
@@ -44,10 +44,10 @@ export class Round {
     this.others = others;
   }
 
-  static async start(stage: Stage): Promise<Round> {
+  static async start(stage: Stage): Promise<FaultRound> {
     const { replicas } = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(replicas);
-    return new Round(stage, replicas);
+    return new FaultRound(stage, replicas);
   }
 
   /**
@@ -83,15 +83,19 @@ export class Round {
       ...more,
     };
     const request = { instance, serviceDefaults: undefined, leaseToken: Buffer.alloc(0) };
-    await answer((done) => this.witness.registry.register(request, done));
+    await promisifyUnaryCall((done) => this.witness.registry.register(request, done));
   }
 
   async deregister(registrant: Registrant): Promise<void> {
-    await answer((done) => this.witness.registry.deregister({ lease: leaseOf(registrant) }, done));
+    await promisifyUnaryCall((done) =>
+      this.witness.registry.deregister({ lease: leaseOf(registrant) }, done),
+    );
   }
 
   async evict(registrant: Registrant): Promise<void> {
-    await answer((done) => this.witness.admin.evict({ lease: leaseOf(registrant) }, done));
+    await promisifyUnaryCall((done) =>
+      this.witness.admin.evict({ lease: leaseOf(registrant) }, done),
+    );
   }
 
   drain(registrant: Registrant, seconds: number): Promise<DrainResponse> {
@@ -99,7 +103,7 @@ export class Round {
       lease: leaseOf(registrant),
       deadline: { seconds: BigInt(seconds), nanos: 0 },
     };
-    return answer((done) => this.witness.registry.drain(request, done));
+    return promisifyUnaryCall((done) => this.witness.registry.drain(request, done));
   }
 
   async viewOf(
@@ -107,7 +111,7 @@ export class Round {
     at = this.witness,
   ): Promise<InstanceView | undefined> {
     const request = { namespace, service, metadata: new Map(), pageSize: 0, pageToken: "" };
-    const { instances } = await answer<ListInstancesResponse>((done) =>
+    const { instances } = await promisifyUnaryCall<ListInstancesResponse>((done) =>
       at.registry.listInstances(request, done),
     );
     return instances.find(({ instance }) => instance?.id === id);

@@ -7,22 +7,22 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { WATCH_CLIENTS, type WatchClient } from "./programs.ts";
-import type { Prepared, Round, Scenario } from "./round.ts";
+import type { FaultRound, PreparedScenario, Scenario } from "./round.ts";
 import { Backend, Load } from "./traffic.ts";
 
 /** An agent under test with its own service. */
 class Subject {
-  readonly round: Round;
+  readonly round: FaultRound;
   readonly #client: WatchClient;
   readonly #name: { readonly namespace: string; readonly service: string };
 
-  constructor(round: Round, client: WatchClient, step: string) {
+  constructor(round: FaultRound, client: WatchClient, step: string) {
     this.round = round;
     this.#client = client;
     this.#name = { namespace: "shop", service: `${client.name}-${step}` };
   }
 
-  async instance(id: string, more: Parameters<Round["register"]>[1] = {}): Promise<Backend> {
+  async instance(id: string, more: Parameters<FaultRound["register"]>[1] = {}): Promise<Backend> {
     const backend = await Backend.start(this.round.stage, { ...this.#name, id });
     await this.round.register(backend, more);
     return backend;
@@ -33,7 +33,10 @@ class Subject {
     const { round } = this;
     const { namespace, service } = this.#name;
     const [port, replicas] = [await freePort(), await round.addressesStartingAt(first)];
-    round.stage.foreign(service, this.#client.command(`${namespace}/${service}`, port, replicas));
+    round.stage.spawnCommand(
+      service,
+      this.#client.command(`${namespace}/${service}`, port, replicas),
+    );
     const headers = { host: `${service}.${namespace}.weir` };
     await waitUntil(
       "the agent serves",
@@ -44,7 +47,7 @@ class Subject {
   }
 }
 
-type Step = (subject: Subject) => Promise<Prepared>;
+type Step = (subject: Subject) => Promise<PreparedScenario>;
 
 /** The lifecycle steps at which an agent's replica fails. */
 const STEPS: Record<string, Step> = {
@@ -110,7 +113,7 @@ export function watchFaults(steps = Object.keys(STEPS)): Scenario[] {
 }
 
 /** The ways in which an instance stops getting requests. */
-const CHANGES: Record<string, (round: Round, backend: Backend) => Promise<unknown>> = {
+const CHANGES: Record<string, (round: FaultRound, backend: Backend) => Promise<unknown>> = {
   async weight({ stage, witness }, { namespace, service, id }) {
     const args = ["weight", `${namespace}/${service}`, id, "0", "--server", witness.address];
     const { exit, stderr } = await stage.command(args);

@@ -19,7 +19,7 @@ export interface Agreement {
   readonly check: WatcherCheck;
 }
 
-export interface Agreed {
+export interface ConvergenceResult {
   /** The time until all replicas' tables were equal and matched the expected state. */
   readonly tablesMs: number;
   /** The time until every watcher's lists also matched the expected state. */
@@ -37,7 +37,7 @@ export interface Agreed {
 export async function waitUntilAgreed(
   agreement: Agreement,
   { graceMs, timeoutMs }: { graceMs: number; timeoutMs: number },
-): Promise<Agreed> {
+): Promise<ConvergenceResult> {
   const startedAt = performance.now();
   let tablesMs: number | undefined;
   let late: readonly string[] = [];
@@ -48,9 +48,9 @@ export async function waitUntilAgreed(
     const problems = [...tableProblems, ...agreement.check.mismatches(graceMs)];
     if (problems.length === 0 || elapsedMs > timeoutMs) {
       const times = { tablesMs: tablesMs ?? elapsedMs, watchersMs: elapsedMs };
-      return { ...times, late, problems: quoted(problems) };
+      return { ...times, late, problems: truncateLines(problems) };
     }
-    if (late.length === 0 && elapsedMs > LATE_MS) late = quoted(problems);
+    if (late.length === 0 && elapsedMs > LATE_MS) late = truncateLines(problems);
     await delay(POLL_MS);
   }
 }
@@ -68,10 +68,10 @@ async function whatDiffers({ replicas, truth }: Agreement, graceMs: number): Pro
   // Also ignore changes made while the tables were being read, which only some tables include.
   const recentMs = graceMs + (performance.now() - startedAt);
   const isRecent = (key: string): boolean => truth.isRecent(key, recentMs);
-  return [...differences(tables, isRecent), ...untruths(tables, truth, isRecent)];
+  return [...differences(tables, isRecent), ...deviationsFromTruth(tables, truth, isRecent)];
 }
 
-function untruths(
+function deviationsFromTruth(
   tables: ReadonlyMap<string, ReplicaTable>,
   truth: MeshTruth,
   isRecent: (key: string) => boolean,
@@ -89,7 +89,7 @@ function untruths(
   return lines;
 }
 
-function quoted(lines: readonly string[]): string[] {
+function truncateLines(lines: readonly string[]): string[] {
   if (lines.length <= QUOTED_LINES) return [...lines];
   return [...lines.slice(0, QUOTED_LINES), `and ${lines.length - QUOTED_LINES} more`];
 }

@@ -3,7 +3,7 @@ import type { DrainResponse } from "../../../src/gen/weir/v1/registry.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { keyOf, type MeshTruth, type TrueRegistration } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
-import { answer } from "../harness/control-plane.ts";
+import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import type { Fleet } from "./fleet.ts";
 
 /** Short enough for an even rate of changes. */
@@ -167,7 +167,7 @@ export class Churn {
     truth.touched(one);
     const lease = { service, registrationId, namespace: "default", instanceId: id };
     const deadline = { seconds: 0n, nanos: 0 };
-    await answer<DrainResponse>((callback) =>
+    await promisifyUnaryCall<DrainResponse>((callback) =>
       replica.registry.drain({ lease, deadline }, callback),
     ).catch((error: { code?: number }) => {
       // ABORTED and NOT_FOUND are expected if a successor took over first.

@@ -9,7 +9,7 @@ const WORKER = fileURLToPath(new URL("crowd-worker.ts", import.meta.url));
 const WATCHERS_A_PROCESS = 100;
 
 /** Runs many watchers in a few worker processes, and passes the changes that they see to a `WatcherCheck`. */
-export class Crowd {
+export class WatcherCrowd {
   readonly #replicaOf = new Map<string, string>();
   #moves = 0;
 

@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import type { Run, Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { populate, type Side } from "./populate.ts";
+import { type PartitionSide, populate } from "./populate.ts";
 import { Trial } from "./trial.ts";
 
 /** Tests two short NATS outages (killed, then unreachable) while every replica accepts changes. */
@@ -11,7 +11,7 @@ export function natsOutage(scale: Scale, say: (line: string) => void): Promise<R
     const sizes = scale.natsOutage;
     const { nats, replicas } = await startCluster(stage, { settleAfter: scale.settleAfter });
     await waitUntilAllSettled(replicas);
-    const everybody: Side = { replicas };
+    const everybody: PartitionSide = { replicas };
     const mesh = await populate(stage, sizes.population, [everybody]);
     const trial = await Trial.start({ stage, replicas, mesh, sides: [everybody], scale: sizes });
     let published = 0;

@@ -7,7 +7,7 @@ import { type Replica, startReplica, waitUntilAllSettled } from "../harness/clus
 import type { Run, Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Machine, Network } from "./network.ts";
-import { type MeshUnderTest, populate, type Side } from "./populate.ts";
+import { type MeshUnderTest, type PartitionSide, populate } from "./populate.ts";
 import { Trial } from "./trial.ts";
 
 const MACHINES = 3;
@@ -137,7 +137,7 @@ async function startOn(
 /** Registers the same ids on each side in turn, so that each side has a different holder. */
 async function claimOnAllSides(
   { truth, fleet, churned }: MeshUnderTest,
-  sides: readonly Side[],
+  sides: readonly PartitionSide[],
   count: number,
   spared: Set<string>,
 ): Promise<number> {

@@ -5,7 +5,7 @@ import type { Replica } from "../harness/cluster.ts";
 import type { Population } from "../harness/population.ts";
 import { SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
-import { Crowd } from "./crowd.ts";
+import { WatcherCrowd } from "./crowd.ts";
 import { Fleet } from "./fleet.ts";
 import type { Machine } from "./network.ts";
 
@@ -13,7 +13,7 @@ import type { Machine } from "./network.ts";
 const WIDE_WATCHERS = 4;
 
 /** One side of a partition. Its clients, watchers and agents connect only to its replicas. */
-export interface Side {
+export interface PartitionSide {
   readonly replicas: readonly Replica[];
   /** The machine that runs the side's watchers and agents. Default: the test machine. */
   readonly machine?: Machine;
@@ -23,7 +23,7 @@ export interface MeshUnderTest {
   readonly truth: MeshTruth;
   readonly check: WatcherCheck;
   readonly fleet: Fleet;
-  readonly crowd: Crowd;
+  readonly crowd: WatcherCrowd;
   /** The services subject to churn: all except the service that receives requests. */
   readonly churned: readonly string[];
 }
@@ -35,7 +35,7 @@ export interface MeshUnderTest {
 export async function populate(
   stage: Stage,
   population: Population,
-  sides: readonly Side[],
+  sides: readonly PartitionSide[],
   host = "127.0.0.1",
 ): Promise<MeshUnderTest> {
   const { services: count, instances, clients, leaseMs } = population;
@@ -64,7 +64,7 @@ export async function populate(
     services.every((service) => truth.liveOf(service).length === instances),
   );
   stage.note(`${all.length} instances of ${count} services are registered`);
-  const crowd = new Crowd(stage, check);
+  const crowd = new WatcherCrowd(stage, check);
   const watchers = watchersOf(population, services, addresses);
   sides.forEach(({ machine }, side) => {
     const own = watchers.filter((_, i) => i % sides.length === side);

@@ -7,7 +7,7 @@ import type { Log } from "../../../src/ports/log.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** Tracks the replica of each client of one kind, and counts reconnections. */
-export class Whereabouts {
+export class ClientPlacements {
   moves = 0;
   readonly #replicaOf = new Map<string, string>();
 
@@ -36,7 +36,7 @@ export async function startMember(
   stage: Stage,
   id: string,
   controlPlane: readonly string[],
-  seen: Readonly<Record<string, Whereabouts>>,
+  seen: Readonly<Record<string, ClientPlacements>>,
 ): Promise<Mesh> {
   const info = ({ purpose = "", replica }: { purpose?: string; replica?: string }): void => {
     if (replica !== undefined) seen[purpose]?.connected(id, replica);
@@ -52,7 +52,7 @@ export async function startXdsClient(
   stage: Stage,
   index: number,
   replicas: readonly { readonly id: string; readonly address: string }[],
-  seen: Whereabouts,
+  seen: ClientPlacements,
 ): Promise<void> {
   const id = `xds-${index}`;
   let turn = index;

@@ -4,10 +4,10 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Mesh } from "../../../src/apps/library/main.ts";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { Crowd } from "./crowd.ts";
-import { startMember, startXdsClient, Whereabouts } from "./rebalance-clients.ts";
+import { WatcherCrowd } from "./crowd.ts";
+import { ClientPlacements, startMember, startXdsClient } from "./rebalance-clients.ts";
 
 const WITHIN_MS = 30_000;
 const MIN_SHARE = 0.8;
@@ -27,7 +27,11 @@ export function rebalance(scale: Scale, say: (line: string) => void): Promise<Ru
     const { replicas, addresses } = await startCluster(stage, { settleAfter: scale.settleAfter });
     await waitUntilAllSettled(replicas);
     const ids = replicas.map(({ id }) => id);
-    const seen = { watch: new Whereabouts(), attach: new Whereabouts(), xds: new Whereabouts() };
+    const seen = {
+      watch: new ClientPlacements(),
+      attach: new ClientPlacements(),
+      xds: new ClientPlacements(),
+    };
     const isFullScale = scale.settleAfter === undefined;
     const agents = isFullScale ? 300 : 60;
     const meshes = await startFleet(stage, agents, addresses, seen);
@@ -53,7 +57,7 @@ export function rebalance(scale: Scale, say: (line: string) => void): Promise<Ru
       await delay(100);
     }
     stage.note(spread());
-    const ratioOf = ({ moves, size }: Whereabouts) => moves / (FEWEST_MOVES * size);
+    const ratioOf = ({ moves, size }: ClientPlacements) => moves / (FEWEST_MOVES * size);
     const figures = {
       agents,
       share_min: rounded(shareMin()),
@@ -74,7 +78,7 @@ export function rebalance(scale: Scale, say: (line: string) => void): Promise<Ru
       figures.failed > 0 && `${figures.failed} requests failed`,
       figures.lost > 0 && `${figures.lost} registrations were lost`,
     ];
-    return runOf(
+    return buildRunOutcome(
       "rebalance",
       figures,
       shortfalls.filter((line) => line !== false),
@@ -87,7 +91,7 @@ async function startFleet(
   stage: Stage,
   count: number,
   addresses: readonly string[],
-  seen: Readonly<Record<string, Whereabouts>>,
+  seen: Readonly<Record<string, ClientPlacements>>,
 ): Promise<Mesh[]> {
   const meshes: Mesh[] = [];
   for (let i = 0; i < count; i++) {
@@ -107,7 +111,7 @@ async function startFleet(
 /** Sends POSTs from the clients in turn, and counts removed instances at each replica. @returns live counters */
 function startTraffic(stage: Stage, meshes: readonly Mesh[], addresses: readonly string[]) {
   const counts = { requests: 0, failed: 0, lost: 0 };
-  const crowd = new Crowd(stage, {
+  const crowd = new WatcherCrowd(stage, {
     watches() {},
     saw(_watcher, changes) {
       counts.lost += changes.filter(({ kind }) => kind === "removed").length;

@@ -6,7 +6,7 @@ import type {
 } from "../../../src/gen/weir/v1/registry.ts";
 import { endpointStateFromWire } from "../../../src/io/wire/endpoint.ts";
 import type { Replica } from "../harness/cluster.ts";
-import { answer } from "../harness/control-plane.ts";
+import { promisifyUnaryCall } from "../harness/control-plane.ts";
 
 /** The server's maximum page size. */
 const PAGE_SIZE = 1_000;
@@ -34,8 +34,8 @@ export async function tableOf({ registry }: Pick<Replica, "registry">): Promise<
   const services: string[] = [];
   for (let pageToken = ""; ; ) {
     const request = { namespace: "default", pageSize: PAGE_SIZE, pageToken };
-    const page = await answer<ListServicesResponse>((callback) =>
-      registry.listServices(request, new Metadata(), patience(), callback),
+    const page = await promisifyUnaryCall<ListServicesResponse>((callback) =>
+      registry.listServices(request, new Metadata(), deadlineOptions(), callback),
     );
     services.push(...page.services.map(({ name }) => name));
     if (page.nextPageToken === "") break;
@@ -58,8 +58,13 @@ async function readService(
 ): Promise<void> {
   for (let pageToken = ""; ; ) {
     const request = { service, namespace: "default", metadata: new Map(), pageSize: PAGE_SIZE };
-    const page = await answer<ListInstancesResponse>((callback) =>
-      registry.listInstances({ ...request, pageToken }, new Metadata(), patience(), callback),
+    const page = await promisifyUnaryCall<ListInstancesResponse>((callback) =>
+      registry.listInstances(
+        { ...request, pageToken },
+        new Metadata(),
+        deadlineOptions(),
+        callback,
+      ),
     ).catch((error: { code?: number }) => {
       // The service's last instance was removed after the services were listed.
       if (error.code === Status.NOT_FOUND) return { instances: [], nextPageToken: "" };
@@ -111,6 +116,6 @@ function describe(row: Row | undefined): string {
   return `${registrationId} ${state}${draining ? " draining" : ""} r${operatorRevision} w${weight} at ${address}`;
 }
 
-function patience(): CallOptions {
+function deadlineOptions(): CallOptions {
   return { deadline: Date.now() + CALL_TIMEOUT_MS };
 }

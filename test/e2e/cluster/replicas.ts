@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import type { Run, Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { populate, type Side } from "./populate.ts";
+import { type PartitionSide, populate } from "./populate.ts";
 import { Trial } from "./trial.ts";
 
 /** Kills each replica in turn, restarts NATS, freezes one replica, and cuts off another. */
@@ -12,7 +12,7 @@ export function replicas(scale: Scale, say: (line: string) => void): Promise<Run
     const cluster = await startCluster(stage, { settleAfter: scale.settleAfter });
     await waitUntilAllSettled(cluster.replicas);
     stage.note("three replicas are settled");
-    const everybody: Side = { replicas: cluster.replicas };
+    const everybody: PartitionSide = { replicas: cluster.replicas };
     const mesh = await populate(stage, sizes.population, [everybody]);
     const sides = Array.from({ length: sizes.agents }, () => everybody);
     const { replicas } = cluster;

@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { DrainOutcome, type DrainResponse } from "../../../src/gen/weir/v1/registry.ts";
 import type { MeshTruth, TrueRegistration } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
-import { answer } from "../harness/control-plane.ts";
+import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import { SERVICE } from "../harness/scale.ts";
 import type { Fleet } from "./fleet.ts";
 
@@ -83,7 +83,7 @@ export class RollingDeploy {
     const lease = { service, registrationId, namespace: "default", instanceId: id };
     const deadline = { seconds: DRAIN_SECONDS, nanos: 0 };
     try {
-      const { outcome } = await answer<DrainResponse>((callback) =>
+      const { outcome } = await promisifyUnaryCall<DrainResponse>((callback) =>
         replica.registry.drain({ lease, deadline }, callback),
       );
       return outcome === DrainOutcome.DRAIN_OUTCOME_SAFE;

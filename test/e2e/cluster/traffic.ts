@@ -3,7 +3,7 @@ import type { LoadReport } from "../../support/load/load-protocol.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import { BODY_BYTES, HOST, POST_SHARE, SERVICE, SLOW_SHARE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { Side } from "./populate.ts";
+import type { PartitionSide } from "./populate.ts";
 
 /** Real agents under a steady load of real requests. */
 export interface Traffic {
@@ -14,7 +14,7 @@ export interface Traffic {
 /** @param sides the sides, each of which gets one agent */
 export async function startTraffic(
   stage: Stage,
-  sides: readonly Side[],
+  sides: readonly PartitionSide[],
   requestsPerSecond: number,
 ): Promise<Traffic> {
   const agents = await Promise.all(

@@ -2,11 +2,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { LoadReport } from "../../support/load/load-protocol.ts";
 import { type Replica, waitUntilAllSettled } from "../harness/cluster.ts";
 import type { TrialScale } from "../harness/cluster-scale.ts";
-import { failureLines, type Run, rateShortfall, runOf } from "../harness/scale.ts";
+import { buildRunOutcome, failureLines, type Run, rateShortfall } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
-import { type Agreed, waitUntilAgreed } from "./agreement.ts";
+import { type ConvergenceResult, waitUntilAgreed } from "./agreement.ts";
 import { Churn } from "./churn.ts";
-import type { MeshUnderTest, Side } from "./populate.ts";
+import type { MeshUnderTest, PartitionSide } from "./populate.ts";
 import { RollingDeploy } from "./rolling-deploy.ts";
 import { startTraffic, type Traffic } from "./traffic.ts";
 
@@ -22,7 +22,7 @@ const UNCONFIRMED_TIMEOUT_MS = 120_000;
 /** The minimum share of the target request rate. The load generator may lag, but too few requests prove little. */
 const MIN_RATE_SHARE = 0.8;
 
-interface Healed extends Agreed {
+interface Healed extends ConvergenceResult {
   readonly fault: string;
 }
 
@@ -32,7 +32,7 @@ export interface TrialOptions {
   readonly replicas: readonly Replica[];
   readonly mesh: MeshUnderTest;
   /** Each side gets one agent that sends requests. */
-  readonly sides: readonly Side[];
+  readonly sides: readonly PartitionSide[];
 }
 
 /**
@@ -106,11 +106,11 @@ export class Trial {
     const end = await this.#waitForTheEnd();
     const report = await this.#traffic.finish();
     const all = { ...this.#figures(report, end), ...figures };
-    return runOf(name, all, this.#shortfalls(report, end));
+    return buildRunOutcome(name, all, this.#shortfalls(report, end));
   }
 
   /** Waits for exact convergence, allowing time for the leases of unconfirmed deregistrations to expire. */
-  async #waitForTheEnd(): Promise<Agreed & { readonly unconfirmed: number }> {
+  async #waitForTheEnd(): Promise<ConvergenceResult & { readonly unconfirmed: number }> {
     const { stage, scale, mesh, replicas } = this.#options;
     const unconfirmed = mesh.truth.unconfirmed();
     stage.note(`no more changes; ${unconfirmed.length} instances left without a word`);
@@ -122,7 +122,7 @@ export class Trial {
     return { ...agreed, unconfirmed: unconfirmed.length };
   }
 
-  #figures(report: LoadReport, end: Agreed & { readonly unconfirmed: number }) {
+  #figures(report: LoadReport, end: ConvergenceResult & { readonly unconfirmed: number }) {
     const { check, fleet, crowd } = this.#options.mesh;
     const problems = [...this.#healed, end].flatMap((agreed) => agreed.problems);
     const lost = problems.filter((problem) => problem.includes(" lost ")).length;
@@ -147,7 +147,7 @@ export class Trial {
     };
   }
 
-  #shortfalls(report: LoadReport, end: Agreed): string[] {
+  #shortfalls(report: LoadReport, end: ConvergenceResult): string[] {
     const { mesh, scale } = this.#options;
     const { check, fleet } = mesh;
     const late = this.#healed.filter(({ watchersMs }) => watchersMs > scale.convergeLimitMs);

@@ -20,7 +20,7 @@ interface Traffic {
 }
 
 /** A page object that drives the dashboard in a browser. */
-export class ShownDashboard {
+export class DashboardPageDriver {
   readonly errors: string[] = [];
   readonly violations: string[] = [];
   readonly #page: Page;
@@ -170,7 +170,7 @@ export async function openDashboard(
   stage: Stage,
   executablePath: string,
   admin: string,
-): Promise<ShownDashboard> {
+): Promise<DashboardPageDriver> {
   const browser = await chromium.launch({ executablePath });
   stage.onClose(() => browser.close());
   // Disables animations, which distort the contrast checks.
@@ -179,7 +179,7 @@ export async function openDashboard(
     reducedMotion: "reduce",
     locale: "en-GB",
   });
-  const dashboard = new ShownDashboard(await context.newPage(), `http://${admin}`);
+  const dashboard = new DashboardPageDriver(await context.newPage(), `http://${admin}`);
   await context.pages()[0]?.goto(`http://${admin}/`);
   return dashboard;
 }

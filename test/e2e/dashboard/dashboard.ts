@@ -7,9 +7,9 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
-import { type Program, Stage, type Started } from "../harness/stage.ts";
-import { openDashboard, type ShownDashboard } from "./dashboard-page.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { type Program, type SpawnedProgram, Stage } from "../harness/stage.ts";
+import { type DashboardPageDriver, openDashboard } from "./dashboard-page.ts";
 
 const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
 
@@ -40,7 +40,7 @@ export function dashboard(
     await page.check("without services");
     const size = [String(scale.services), String(scale.instancesEach)];
     const shop = stage.script("shop", SHOP, [plane.address, ...size]);
-    await said(shop, "calling");
+    await waitForOutput(shop, "calling");
     const startedAtMs = performance.now();
     await page.showsRate();
     const seconds = (performance.now() - startedAtMs) / 1_000;
@@ -59,12 +59,12 @@ export function dashboard(
       console_errors: page.errors.length,
       accessibility_violations: page.violations.length,
     };
-    return runOf("dashboard", figures, [...failures, ...page.errors, ...page.violations]);
+    return buildRunOutcome("dashboard", figures, [...failures, ...page.errors, ...page.violations]);
   });
 }
 
 /** Checks the accessibility of every view, in both themes and on a narrow screen. */
-async function checkViews(page: ShownDashboard): Promise<void> {
+async function checkViews(page: DashboardPageDriver): Promise<void> {
   const views = [
     "#/",
     `#/services/default/${SERVICE}`,
@@ -88,10 +88,10 @@ async function checkViews(page: ShownDashboard): Promise<void> {
 async function changeInstances(
   stage: Stage,
   plane: ControlPlane,
-  page: ShownDashboard,
+  page: DashboardPageDriver,
 ): Promise<string[]> {
   const killed = stage.script("killed", SHOP, [plane.address, SERVICE, "killed"]);
-  await said(killed, "registered");
+  await waitForOutput(killed, "registered");
   await page.open(`#/services/default/${SERVICE}`);
   await page.weigh(`${SERVICE}-1`, 250);
   const drained = await page.change("Drain", `${SERVICE}-1`, "Safe to stop");
@@ -136,7 +136,7 @@ async function statesOf(admin: string): Promise<Record<string, string>> {
   return Object.fromEntries(instances.map(({ id, state }) => [id, state]));
 }
 
-async function takePictures(page: ShownDashboard, folder: string): Promise<void> {
+async function takePictures(page: DashboardPageDriver, folder: string): Promise<void> {
   const views = {
     services: "#/",
     service: `#/services/default/${SERVICE}`,
@@ -155,7 +155,7 @@ async function kill(program: Program): Promise<void> {
 }
 
 /** Resolves when the program prints `line`. */
-function said({ child, exited }: Started, line: string): Promise<void> {
+function waitForOutput({ child, exited }: SpawnedProgram, line: string): Promise<void> {
   return new Promise((resolve, reject) => {
     let text = "";
     child.stdout?.on("data", (piece: Buffer) => {

@@ -11,12 +11,12 @@ import { type Drain, drainAndKill } from "../harness/drain-and-kill.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   failureLines,
   HOST,
   POST_SHARE,
   type Run,
   rateShortfall,
-  runOf,
   type Scale,
   SERVICE,
   SLOW_SHARE,
@@ -117,5 +117,5 @@ function summarise(
       .map(({ agentCount }) => `a drain waited for ${agentCount} of ${AGENTS.length} agents`),
     ...(retries === 0 ? [] : [`${retries} retries, although they are switched off`]),
   ];
-  return runOf("deploy", figures, shortfalls);
+  return buildRunOutcome("deploy", figures, shortfalls);
 }

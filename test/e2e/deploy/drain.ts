@@ -16,16 +16,16 @@ import {
   startCluster,
   waitUntilAllSettled,
 } from "../harness/cluster.ts";
-import { answer } from "../harness/control-plane.ts";
+import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   failureLines,
   HOST,
   POST_SHARE,
   type Run,
   rateShortfall,
-  runOf,
   type Scale,
   SERVICE,
   SLOW_SHARE,
@@ -159,7 +159,7 @@ async function replace(setting: Setting, old: Nginx, situation: Situation): Prom
   else if (situation === "reconnecting") await whileReconnecting(setting, old);
   else if (situation === "replica dies") await whileReplicaDies(setting, old);
   else {
-    const waitedMs = await safe(setting, old, situation);
+    const waitedMs = await drainUntilSafeAndKill(setting, old, situation);
     setting.tally.calmMsMax = Math.max(setting.tally.calmMsMax, waitedMs);
   }
   await registrar.deregister(old);
@@ -170,8 +170,10 @@ async function whileFrozen(setting: Setting, old: Nginx): Promise<void> {
   const program = setting.sleeper.program();
   program.signal("SIGSTOP");
   try {
-    await held(setting, old, setting.sleeper.id, [PendingReason.PENDING_REASON_NOT_ACKNOWLEDGED]);
-    const answered = safe(setting, old, "frozen");
+    await expectBlockedDrain(setting, old, setting.sleeper.id, [
+      PendingReason.PENDING_REASON_NOT_ACKNOWLEDGED,
+    ]);
+    const answered = drainUntilSafeAndKill(setting, old, "frozen");
     await delay(STILL_FROZEN_MS);
     program.signal("SIGCONT");
     await answered;
@@ -184,16 +186,16 @@ async function whileFrozen(setting: Setting, old: Nginx): Promise<void> {
 async function whileReconnecting(setting: Setting, old: Nginx): Promise<void> {
   const next = setting.relayed.find(({ agent }) => !broken.has(agent));
   if (next === undefined) {
-    await safe(setting, old, "calm");
+    await drainUntilSafeAndKill(setting, old, "calm");
     return;
   }
   broken.add(next.agent);
   next.relay.cut();
-  await held(setting, old, next.agent.id, [
+  await expectBlockedDrain(setting, old, next.agent.id, [
     PendingReason.PENDING_REASON_NOT_ACKNOWLEDGED,
     PendingReason.PENDING_REASON_DISCONNECTED,
   ]);
-  const answered = safe(setting, old, "reconnecting");
+  const answered = drainUntilSafeAndKill(setting, old, "reconnecting");
   await next.relay.stop();
   await answered;
 }
@@ -207,12 +209,14 @@ async function whileReplicaDies(setting: Setting, old: Nginx): Promise<void> {
   const victim = anyOf(live, random);
   live.splice(live.indexOf(victim), 1);
   await victim.kill();
-  await held(setting, old, victim.id, [PendingReason.PENDING_REASON_REPLICA_UNREACHABLE]);
-  await safe(setting, old, "replica dies");
+  await expectBlockedDrain(setting, old, victim.id, [
+    PendingReason.PENDING_REASON_REPLICA_UNREACHABLE,
+  ]);
+  await drainUntilSafeAndKill(setting, old, "replica dies");
 }
 
 /** Runs a drain that must reach its deadline and report `holder` as a blocker. */
-async function held(
+async function expectBlockedDrain(
   { stage, live, random, tally }: Setting,
   old: Nginx,
   holder: string,
@@ -230,7 +234,7 @@ async function held(
 }
 
 /** Drains the instance and kills it immediately on SAFE. @returns how long the server waited, in ms */
-async function safe(
+async function drainUntilSafeAndKill(
   { stage, live, random, tally }: Setting,
   old: Nginx,
   situation: Situation,
@@ -253,7 +257,7 @@ async function safe(
 function ask({ registry }: Replica, { name }: Nginx, seconds: bigint): Promise<DrainResponse> {
   const lease = { namespace: "default", service: SERVICE, instanceId: name, registrationId: "" };
   const deadline = { seconds, nanos: 0 };
-  return answer((callback) => registry.drain({ lease, deadline }, callback));
+  return promisifyUnaryCall((callback) => registry.drain({ lease, deadline }, callback));
 }
 
 function namesOf(pending: readonly PendingAgent[]): string {
@@ -292,5 +296,5 @@ async function summarise({ load, relayed, tally }: Setting, scale: Scale): Promi
       : [`a drain counted ${tally.agentCountMin} of ${everybody} agents`]),
     ...(retries === 0 ? [] : [`${retries} retries, although they are switched off`]),
   ];
-  return runOf("drain", figures, shortfalls);
+  return buildRunOutcome("drain", figures, shortfalls);
 }

@@ -7,12 +7,12 @@ import { startControlPlane, status, waitUntilSettled } from "../harness/control-
 import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   failureLines,
   HOST,
   POST_SHARE,
   type Run,
   rateShortfall,
-  runOf,
   type Scale,
   SERVICE,
   SLOW_SHARE,
@@ -87,7 +87,7 @@ export function headless(scale: Scale, say: (line: string) => void): Promise<Run
       ...rateShortfall(report, scale.requestsPerSecond * 0.8),
       ...everyAgentServed(report.served),
     ];
-    return runOf("headless", figures, shortfalls);
+    return buildRunOutcome("headless", figures, shortfalls);
   });
 }
 

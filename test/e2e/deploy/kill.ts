@@ -6,12 +6,12 @@ import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
 import { type ControlPlane, startControlPlane, status } from "../harness/control-plane.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   failureLines,
   HOST,
   POST_SHARE,
   type Run,
   rateShortfall,
-  runOf,
   type Scale,
   SERVICE,
 } from "../harness/scale.ts";
@@ -157,5 +157,5 @@ function summarise({ scale, report, retries, deaths, picks, frozenScopes }: Find
       : [`a pick ${lastPickMs} ms after death; at most ${allowedMs} ms`]),
     ...(frozenScopes === 0 ? [] : [`expiry was frozen in ${frozenScopes} scopes`]),
   ];
-  return runOf("kill", figures, shortfalls);
+  return buildRunOutcome("kill", figures, shortfalls);
 }

@@ -27,7 +27,7 @@ export function stepsOf(markdown: string): Step[] {
 }
 
 /** Whether `printed` contains the documented lines, or a JSON message with all documented fields. */
-export function shows(printed: string, documented: string): boolean {
+export function matchesDocumentedOutput(printed: string, documented: string): boolean {
   if (!documented.startsWith("{"))
     return documented.split("\n").every((line) => printed.includes(line.trim()));
   const messages = printed.match(/^\{\n[\s\S]*?^\}$/gm) ?? [];
@@ -79,10 +79,10 @@ export class GrpcurlShell {
       const printed = () => source.stdout + source.stderr;
       await waitUntil(
         "the output",
-        () => source.child.exitCode !== null || shows(printed(), output),
+        () => source.child.exitCode !== null || matchesDocumentedOutput(printed(), output),
         { timeoutMs: WAIT_MS },
       ).catch(() => undefined);
-      if (!shows(printed(), output))
+      if (!matchesDocumentedOutput(printed(), output))
         this.wrong.push(`${code}should show ${output}but printed ${printed()}`);
     }
   }

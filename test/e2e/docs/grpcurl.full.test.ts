@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { findProgram, GRPCURL } from "../../../scripts/pinned-programs.ts";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { grpcurl } from "./grpcurl.ts";
-import { shows } from "./grpcurl-shell.ts";
+import { matchesDocumentedOutput } from "./grpcurl-shell.ts";
 
 test.skipIf(!findProgram(GRPCURL) || !findNatsServer())(
   "the grpcurl commands print what the manual shows",
@@ -18,5 +18,5 @@ test.each([
   ["ERROR:", false],
 ])("matching printed output against the documented output %s returns %s", (documented, matches) => {
   const printed = JSON.stringify({ upserts: [{ id: "a", weight: 50 }] }, undefined, 2);
-  expect(shows(printed, documented)).toBe(matches);
+  expect(matchesDocumentedOutput(printed, documented)).toBe(matches);
 });

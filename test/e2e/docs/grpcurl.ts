@@ -5,7 +5,7 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startCluster } from "../harness/cluster.ts";
-import { type Run, runOf } from "../harness/scale.ts";
+import { buildRunOutcome, type Run } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { GrpcurlShell, type Step, stepsOf } from "./grpcurl-shell.ts";
 
@@ -81,6 +81,10 @@ export function grpcurl(say: (line: string) => void): Promise<Run> {
     await settled(api, "--identity", ".weir/operator");
     await run([...secured.slice(1), ...guide], secure);
 
-    return runOf("grpcurl", { commands: shell.commands, wrong: shell.wrong.length }, shell.wrong);
+    return buildRunOutcome(
+      "grpcurl",
+      { commands: shell.commands, wrong: shell.wrong.length },
+      shell.wrong,
+    );
   });
 }

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -13,7 +13,7 @@ import { ask } from "../../support/proxy/http-client.ts";
 import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 test("the manual's deploy procedure replaces a version without a failed request", async () => {
-  const recipe = fencesIn("docs/tasks/machine.md", "deploy");
+  const recipe = markedCodeBlocksIn("docs/tasks/machine.md", "deploy");
   const [cluster, cwd, port] = [await secureCluster(), scratchFolder(), await freePort()];
   const [v1, v2] = [
     await aServer((_, response) => response.end("v1")),

@@ -41,24 +41,41 @@ export async function certificateChecks(stage: Stage) {
   const judge = new Judge(stage, pebble, [a, b]);
 
   await mesh.route([SHOP, BLOG, MISDIRECTED]);
-  const first = await judge.shared("beside a host that fails validation", [SHOP, BLOG]);
+  const first = await judge.checkSharedCertificates("beside a host that fails validation", [
+    SHOP,
+    BLOG,
+  ]);
   const visitors = new Visitors(balancer.httpsPort, pebble.root, [SHOP, BLOG]);
   stage.onClose(() => visitors.stop());
   await mesh.route([SHOP, BLOG, MISDIRECTED, ADDED]);
-  await judge.shared("after the Route got a host", [ADDED]);
+  await judge.checkSharedCertificates("after the Route got a host", [ADDED]);
   visitors.hosts.push(ADDED);
   await a.takeOver();
-  await judge.shared("after a take-over", visitors.hosts, 0);
+  await judge.checkSharedCertificates("after a take-over", visitors.hosts, 0);
   await balancer.set(b, "drain");
   await b.stop();
   await b.loseDisk();
   await b.start();
-  await judge.shared("when a gateway without its disk is ready", visitors.hosts, 0);
+  await judge.checkSharedCertificates(
+    "when a gateway without its disk is ready",
+    visitors.hosts,
+    0,
+  );
   await balancer.set(b, "ready");
-  const second = await judge.shared("after a renewal", [SHOP, BLOG], STEP_MS, first);
-  await judge.reported(mesh);
+  const second = await judge.checkSharedCertificates(
+    "after a renewal",
+    [SHOP, BLOG],
+    STEP_MS,
+    first,
+  );
+  await judge.checkAlarmsAndMetrics(mesh);
   await mesh.first.kill();
-  await judge.shared("after a renewal without the first replica", [SHOP, BLOG], STEP_MS, second);
+  await judge.checkSharedCertificates(
+    "after a renewal without the first replica",
+    [SHOP, BLOG],
+    STEP_MS,
+    second,
+  );
   await judge.orderedOnce(visitors.hosts);
   await mesh.first.restart();
 
@@ -67,8 +84,8 @@ export async function certificateChecks(stage: Stage) {
   await judge.survivesDeath(() => mesh.route([...hosts, LAST]));
   pebble.program.signal("SIGKILL");
   await a.takeOver();
-  await judge.shared("after a restart without the authority", [LAST], 0);
-  await judge.keysStayed();
+  await judge.checkSharedCertificates("after a restart without the authority", [LAST], 0);
+  await judge.checkKeysStayOnGateways();
   const { checks, wrong } = judge;
   return { checks, wrong, requests: visitors.requestCount, failures: visitors.failures };
 }
@@ -88,7 +105,12 @@ class Judge {
    * Checks that all gateways serve the same valid certificate per host, with a serial that is not in `former`. @returns
    * the serials
    */
-  async shared(when: string, hosts: readonly string[], withinMs = STEP_MS, former: string[] = []) {
+  async checkSharedCertificates(
+    when: string,
+    hosts: readonly string[],
+    withinMs = STEP_MS,
+    former: string[] = [],
+  ) {
     const serials: string[] = [];
     for (const host of hosts) {
       const agreed = async () => {
@@ -121,7 +143,7 @@ class Judge {
     this.#check(attempts > 0 && attempts <= 2, `the failing host backs off: ${attempts} orders`);
   }
 
-  async reported(mesh: Mesh): Promise<void> {
+  async checkAlarmsAndMetrics(mesh: Mesh): Promise<void> {
     const alarms = await mesh.findings();
     const isNamed = alarms.includes(`acme:${MISDIRECTED} of gateway default/edge`);
     this.#check(isNamed && alarms.includes("validation failed"), "an alarm has the failing host");
@@ -145,15 +167,15 @@ class Judge {
     ]);
     await victim.stop("SIGKILL");
     this.#gateways = all.filter((one) => one !== victim);
-    await this.shared(`after ${victim.name} died in its order`, [LAST]);
+    await this.checkSharedCertificates(`after ${victim.name} died in its order`, [LAST]);
     await victim.start();
     this.#gateways = all;
-    await this.shared(`after ${victim.name} came back`, [LAST], 0);
+    await this.checkSharedCertificates(`after ${victim.name} came back`, [LAST], 0);
     const issued = (await this.#pebble.issued()).filter((one) => one.checkHost(LAST));
     this.#check(issued.length === 1, `${LAST} was issued once`);
   }
 
-  async keysStayed(): Promise<void> {
+  async checkKeysStayOnGateways(): Promise<void> {
     const { directory } = this.#stage;
     const saved = await readFile(join(directory, "a/acme", SHOP), "utf8");
     // The second line of the PEM contains part of the private key.

@@ -1,5 +1,5 @@
 /** `npm run e2e -- edge`: tests internet-facing gateways. Needs Pebble, HAProxy, NATS and Chromium. */
-import { type Run, runOf } from "../harness/scale.ts";
+import { buildRunOutcome, type Run } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { certificateChecks } from "./certificate-checks.ts";
 import { entryChecks } from "./entry-checks.ts";
@@ -36,6 +36,6 @@ export function edge(only: string | undefined, say: (line: string) => void): Pro
       requests: sumOf("requests"),
       failed: failures.length,
     };
-    return runOf("edge", figures, [...wrong, ...failures.slice(0, 10)]);
+    return buildRunOutcome("edge", figures, [...wrong, ...failures.slice(0, 10)]);
   });
 }

@@ -2,7 +2,7 @@ import { chromium } from "playwright-core";
 import { bearer } from "../../support/security/token-issuer.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 import type { Stage } from "../harness/stage.ts";
-import { type EntrySite, serve } from "./entry-checks-site.ts";
+import { type EntrySite, startStageHttpServer } from "./entry-checks-site.ts";
 
 interface Init {
   readonly method?: string;
@@ -12,7 +12,7 @@ interface Init {
 }
 
 /** Runs in the browser. Returns the status and the header names that CORS exposes, or `blocked`. */
-async function fetched([url, init]: readonly [string, Init]): Promise<string> {
+async function fetchInBrowser([url, init]: readonly [string, Init]): Promise<string> {
   const response = await fetch(url, init).catch(() => undefined);
   if (response === undefined) return "blocked";
   const visible = ["x-total", "x-secret"].filter((name) => response.headers.has(name));
@@ -29,7 +29,7 @@ export async function browserChecks(
   const executablePath = findChromium();
   if (executablePath === undefined)
     throw new Error("Chromium is missing; try: apt-get install chromium");
-  const blank = () => serve(stage, (_, response) => response.end("<!doctype html>"));
+  const blank = () => startStageHttpServer(stage, (_, response) => response.end("<!doctype html>"));
   const [own, foreign] = [
     `http://127.0.0.1:${(await blank()).port}`,
     `http://127.0.0.1:${(await blank()).port}`,
@@ -71,7 +71,7 @@ export async function browserChecks(
     const page = await browser.newPage();
     for (const [what, origin, path, init, expected] of cases) {
       await page.goto(origin);
-      const got = await page.evaluate(fetched, [
+      const got = await page.evaluate(fetchInBrowser, [
         `http://${site.gateway.address}${path}`,
         init,
       ] as const);

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { WebSocketServer } from "ws";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { type Asked, askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { askHttp1, type RoutedRequestOptions } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
 import type { Program, Stage } from "../harness/stage.ts";
@@ -16,7 +16,7 @@ const PATIENCE_MS = 60_000;
 export type EntrySite = Awaited<ReturnType<typeof startEntrySite>>;
 
 /** Starts a local HTTP server that is closed with the stage. */
-export async function serve(stage: Stage, listener: RequestListener) {
+export async function startStageHttpServer(stage: Stage, listener: RequestListener) {
   const server = createServer(listener);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const stop = (): undefined => void server.close().closeAllConnections();
@@ -32,7 +32,7 @@ export async function startEntrySite(stage: Stage) {
     new Registrar(stage, plane, service).register({ name: service, port, pid: process.pid });
   /** The method and path of each request that has passed the gateway. */
   const reached: string[] = [];
-  const shop = await serve(stage, ({ method, url, headers }, response) => {
+  const shop = await startStageHttpServer(stage, ({ method, url, headers }, response) => {
     reached.push(`${method} ${url}`);
     response.writeHead(200, { "x-total": "7", "x-secret": "1" }).end(headers["x-user"] ?? "");
   });
@@ -44,9 +44,9 @@ export async function startEntrySite(stage: Stage) {
   const apply = (spec: object) => applyRoutes(stage, plane.address, { entry: spec });
   await apply({ rules: [{ response: { status: 404 } }] });
   const gateway = await startGateway(stage, plane.address);
-  const ask = (path: string, asked: Asked = {}, client = askHttp1) =>
+  const ask = (path: string, asked: RoutedRequestOptions = {}, client = askHttp1) =>
     client(gateway.address, path, { host: "shop.example.com", ...asked });
-  return { ...verdicts(stage), gateway, reached, register, apply, ask };
+  return { ...createCheckRecorder(stage), gateway, reached, register, apply, ask };
 }
 
 async function startGateway(stage: Stage, controlPlane: string) {
@@ -69,7 +69,7 @@ async function startGateway(stage: Stage, controlPlane: string) {
 }
 
 /** Counts checks, and collects those that fail. */
-export function verdicts(stage: Stage) {
+export function createCheckRecorder(stage: Stage) {
   const result = { checks: 0, wrong: [] as string[] };
   const check = (what: string, got: unknown, expected: unknown): void => {
     const isRight = isDeepStrictEqual(got, expected);

@@ -8,11 +8,11 @@ import {
   aKeyServer,
   aSigningKey,
   bearer,
-  goodClaims,
+  validClaims,
 } from "../../support/security/token-issuer.ts";
 import type { Stage } from "../harness/stage.ts";
 import { browserChecks } from "./entry-checks-browser.ts";
-import { type EntrySite, serve, startEntrySite } from "./entry-checks-site.ts";
+import { type EntrySite, startEntrySite, startStageHttpServer } from "./entry-checks-site.ts";
 
 type SigningKey = Awaited<ReturnType<typeof aSigningKey>>;
 type KeyServer = Awaited<ReturnType<typeof aKeyServer>>;
@@ -68,8 +68,8 @@ async function tokenChecks(site: EntrySite, key: SigningKey): Promise<void> {
     "without an expiry": await key.sign({ exp: undefined as never }),
     "of another audience": await key.sign({ aud: "other" }),
     "of another issuer": await key.sign({ iss: "https://other.example.com/" }),
-    unsigned: new UnsecuredJWT(goodClaims()).encode(),
-    "signed by HMAC with the public key": await new SignJWT(goodClaims())
+    unsigned: new UnsecuredJWT(validClaims()).encode(),
+    "signed by HMAC with the public key": await new SignJWT(validClaims())
       .setProtectedHeader({ alg: "HS256", kid: "first" })
       .sign(Buffer.from(publicKey)),
     "with changed claims": `${header}.${(await key.sign({ sub: "root" })).split(".")[1]}.${signature}`,
@@ -145,7 +145,7 @@ async function keyServiceChecks(stage: Stage, site: EntrySite, jwt: object): Pro
 
 async function serviceChecks(stage: Stage, site: EntrySite): Promise<void> {
   const slow = Promise.withResolvers<() => void>();
-  const login = await serve(stage, ({ headers: { cookie } }, response) => {
+  const login = await startStageHttpServer(stage, ({ headers: { cookie } }, response) => {
     const admit = () => void response.writeHead(202, { "x-user": "bob" }).end();
     if (cookie === "s=good") admit();
     else if (cookie === "s=slow") slow.resolve(admit);

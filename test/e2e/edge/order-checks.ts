@@ -6,17 +6,17 @@ import { BoulderMock, ORDER_STEPS } from "../../support/security/boulder-mock.ts
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";
-import { verdicts } from "./entry-checks-site.ts";
+import { createCheckRecorder } from "./entry-checks-site.ts";
 import { startPebble } from "./pebble.ts";
 import { type Gateway, STEP_MS, startGateway } from "./site.ts";
 
 const [SHOP, BLOG] = ["shop.example.com", "blog.example.com"];
 
-type Verdicts = ReturnType<typeof verdicts>;
+type Verdicts = ReturnType<typeof createCheckRecorder>;
 
 /** Checks that a gateway without an email address obtains Pebble certificates before and after a restart. */
 export async function pebbleChecks(stage: Stage): Promise<Verdicts["result"]> {
-  const { check, result } = verdicts(stage);
+  const { check, result } = createCheckRecorder(stage);
   const httpPort = await freePort();
   const pebble = await startPebble(stage, httpPort, 3_600, "single-pebble");
   const address = await startServer(stage, "pebble-server");
@@ -35,7 +35,7 @@ export async function pebbleChecks(stage: Stage): Promise<Verdicts["result"]> {
 
 /** For each step of an ACME order, kills a gateway after the CA has acted and before the response arrives. */
 export async function crashChecks(stage: Stage): Promise<Verdicts["result"]> {
-  const { check, result } = verdicts(stage);
+  const { check, result } = createCheckRecorder(stage);
   const address = await startServer(stage, "crash-server");
   const applyToAll = (route: object): Promise<unknown> =>
     applyRoutes(stage, address, Object.fromEntries(ORDER_STEPS.map((step) => [step, route])));

@@ -31,7 +31,7 @@ export async function startPebble(
   // Disables authorization reuse, so that every renewal is validated again.
   const env = ["PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0"];
   const command = ["pebble", "-strict", "-config", `${name}.json`, "-dnsserver", dns];
-  const program = stage.foreign(name, ["env", ...env, ...command]);
+  const program = stage.spawnCommand(name, ["env", ...env, ...command]);
   const dispatcher = new Agent({ connect: { ca: ca.pem } });
   stage.onClose(() => dispatcher.destroy());
   const page = async (path: string): Promise<string> =>
@@ -60,7 +60,7 @@ async function startDns(stage: Stage): Promise<string> {
   const [dns, management] = [await anyAddress(), await anyAddress()];
   const off = ["-defaultIPv6", "-http01", "-https01", "-tlsalpn01"].flatMap((flag) => [flag, ""]);
   const flags = ["-dns01", dns, "-management", management, ...off];
-  stage.foreign("dns", ["env", "pebble-challtestsrv", ...flags]);
+  stage.spawnCommand("dns", ["env", "pebble-challtestsrv", ...flags]);
   const body = JSON.stringify({ host: MISDIRECTED, addresses: ["127.0.0.9"] });
   await waitUntil(
     "pebble-challtestsrv answers (apt-get install pebble)",

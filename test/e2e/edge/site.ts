@@ -137,7 +137,7 @@ export async function startBalancer(stage: Stage, httpPort: number, gateways: re
     ...section("https", httpsPort, "send-proxy-v2"),
   ];
   await writeFile(join(stage.directory, "haproxy.cfg"), `${lines.join("\n")}\n`);
-  stage.foreign("haproxy", ["env", findHaproxy() ?? "haproxy", "-db", "-f", "haproxy.cfg"]);
+  stage.spawnCommand("haproxy", ["env", findHaproxy() ?? "haproxy", "-db", "-f", "haproxy.cfg"]);
   const tell = (command: string) => text(connect(controlPort, "127.0.0.1").end(`${command}\n`));
   await waitUntil("HAProxy answers", () => tell("show info"), { timeoutMs: STEP_MS });
   return {

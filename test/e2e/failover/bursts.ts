@@ -2,29 +2,29 @@
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Stage } from "../harness/stage.ts";
-import type { Called, Way } from "./callers.ts";
+import type { CalledService, ServiceClientPath } from "./callers.ts";
 import { type Send, tcpClient } from "./clients.ts";
 import { Instance } from "./instance.ts";
-import type { Caller, Spoken } from "./scenarios.ts";
+import type { Caller, CallerProtocol } from "./scenarios.ts";
 
 /** The client timeout. Longer than Weir's request timeout, so that the proxy times out first. */
 const PATIENCE_MS = 20_000;
 
 const OVERLOAD = { requests: 3_000, pauseMs: 200, runMs: 10, maxMs: 8_000 };
 
-export interface Burst extends Called {
+export interface Burst extends CalledService {
   readonly count: number;
   /** Resolves with the number of requests that were served. */
-  run(way: Way): Promise<number>;
+  run(way: ServiceClientPath): Promise<number>;
 }
 
-type Kind = (way: Way, count: number) => Promise<number>;
+type Kind = (way: ServiceClientPath, count: number) => Promise<number>;
 
 /** Starts an instance for each burst, and returns the bursts ready to run. */
 export function prepareBursts(stage: Stage, isSmall: boolean): Promise<Burst[]> {
   const burst = async (
     name: string,
-    [caller, protocol]: readonly [Caller, Spoken],
+    [caller, protocol]: readonly [Caller, CallerProtocol],
     kind: Kind,
     count: number,
     delayMs = 0,
@@ -33,7 +33,7 @@ export function prepareBursts(stage: Stage, isSmall: boolean): Promise<Burst[]> 
     const instances = [await Instance.start(stage, { service, name: "a", protocol, delayMs })];
     return { service, caller, protocol, instances, count, run: (way) => kind(way, count) };
   };
-  const slow = (way: readonly [Caller, Spoken]) =>
+  const slow = (way: readonly [Caller, CallerProtocol]) =>
     burst("slow", way, ({ send }, count) => served(send, count), 2_000, 5_000);
   const held = (caller: Caller) => burst("held", [caller, "tcp"], heldConnections, 1_000);
   if (isSmall) return Promise.all([held("agent-tcp")]);
@@ -53,7 +53,7 @@ async function served(send: Send, count: number): Promise<number> {
 }
 
 /** Holds all connections open until each has a reply, like a database pool. @returns how many stayed open */
-async function heldConnections({ proxy }: Way, count: number): Promise<number> {
+async function heldConnections({ proxy }: ServiceClientPath, count: number): Promise<number> {
   const sockets: Socket[] = [];
   const send = tcpClient(proxy?.port ?? 0, (socket) => sockets.push(socket));
   await served(send, count);
@@ -63,7 +63,7 @@ async function heldConnections({ proxy }: Way, count: number): Promise<number> {
 }
 
 /** Limits the proxy to 5 % of the time (SIGSTOP) during a batch, then sends the burst after one idle second. */
-async function afterOverload({ send, proxy }: Way, count: number): Promise<number> {
+async function afterOverload({ send, proxy }: ServiceClientPath, count: number): Promise<number> {
   const endMs = performance.now() + OVERLOAD.maxMs;
   let isDone = false;
   const batch = served(send, OVERLOAD.requests).then(() => {

@@ -12,18 +12,18 @@ import { startControlPlane } from "../harness/control-plane.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import { channelClient, clientOf, httpClient, type Send } from "./clients.ts";
 import type { Instance } from "./instance.ts";
-import type { Caller, Spoken } from "./scenarios.ts";
+import type { Caller, CallerProtocol } from "./scenarios.ts";
 
 /** A service, and the caller through which its requests go. */
-export interface Called {
+export interface CalledService {
   readonly service: string;
   readonly caller: Caller;
-  readonly protocol: Spoken;
+  readonly protocol: CallerProtocol;
   readonly policy?: PolicyName;
   readonly instances: readonly Instance[];
 }
 
-export interface Way {
+export interface ServiceClientPath {
   readonly send: Send;
   /** The proxy's port and process, or `undefined` if the library sends the requests. */
   readonly proxy?: { readonly port: number; readonly program: Program };
@@ -35,9 +35,9 @@ const SERVICES_PER_AGENT = 16;
 /** @returns the client for each service, keyed by service name */
 export async function startCallers(
   stage: Stage,
-  all: readonly Called[],
-): Promise<ReadonlyMap<string, Way>> {
-  const isSecure = ({ caller }: Called): boolean => caller === "mtls";
+  all: readonly CalledService[],
+): Promise<ReadonlyMap<string, ServiceClientPath>> {
+  const isSecure = ({ caller }: CalledService): boolean => caller === "mtls";
   const plain = all.filter((one) => !isSecure(one));
   const ways = await Promise.all([
     plainWays(stage, plain),
@@ -46,7 +46,10 @@ export async function startCallers(
   return new Map(ways.flat());
 }
 
-async function plainWays(stage: Stage, all: readonly Called[]): Promise<[string, Way][]> {
+async function plainWays(
+  stage: Stage,
+  all: readonly CalledService[],
+): Promise<[string, ServiceClientPath][]> {
   const { address } = await startControlPlane(stage, { settleAfter: "0s" });
   const api = connectApi(address);
   stage.onClose(() => void api.close());
@@ -63,7 +66,8 @@ async function plainWays(stage: Stage, all: readonly Called[]): Promise<[string,
       await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
     });
   await Promise.all(registrations);
-  const by = (prefix: string): Called[] => all.filter(({ caller }) => caller.startsWith(prefix));
+  const by = (prefix: string): CalledService[] =>
+    all.filter(({ caller }) => caller.startsWith(prefix));
   const rules = by("gateway").map(({ service }) => ({
     matches: [{ host: `${service}.example` }],
     backends: [{ service }],
@@ -79,7 +83,10 @@ async function plainWays(stage: Stage, all: readonly Called[]): Promise<[string,
   return ways.flat();
 }
 
-async function secureWays(stage: Stage, all: readonly Called[]): Promise<[string, Way][]> {
+async function secureWays(
+  stage: Stage,
+  all: readonly CalledService[],
+): Promise<[string, ServiceClientPath][]> {
   const address = `127.0.0.1:${await freePort()}`;
   const access = ["--server", address, "--identity", "operator"];
   await weir(stage, ["init", "--state-dir", "secure", "--identity", "operator"]);
@@ -108,7 +115,7 @@ async function secureWays(stage: Stage, all: readonly Called[]): Promise<[string
   return agentWays(stage, "mtls", all, await joining(["web"]));
 }
 
-function resourcesOf({ service: name, policy, instances }: Called): object[] {
+function resourcesOf({ service: name, policy, instances }: CalledService): object[] {
   const fallback = instances.find(({ spec }) => spec.role === "fallback")?.spec.service;
   const subsetOf = (role: string, weight: number) => ({ subset: { role }, weight });
   const spec =
@@ -124,9 +131,9 @@ function resourcesOf({ service: name, policy, instances }: Called): object[] {
 async function agentWays(
   stage: Stage,
   name: string,
-  all: readonly Called[],
+  all: readonly CalledService[],
   settings: object,
-): Promise<[string, Way][]> {
+): Promise<[string, ServiceClientPath][]> {
   const requestPort = await freePort();
   const placed = await Promise.all(
     all.map(async (one) => ({
@@ -148,8 +155,8 @@ async function agentWays(
 async function gatewayWays(
   stage: Stage,
   controlPlane: string,
-  all: readonly Called[],
-): Promise<[string, Way][]> {
+  all: readonly CalledService[],
+): Promise<[string, ServiceClientPath][]> {
   const port = await freePort();
   const settings = { controlPlane, route: "edge", http: `127.0.0.1:${port}` };
   const program = await startProxy(stage, "gateway", "gateway", settings);
@@ -162,8 +169,8 @@ async function gatewayWays(
 async function libraryWays(
   stage: Stage,
   controlPlane: string,
-  all: readonly Called[],
-): Promise<[string, Way][]> {
+  all: readonly CalledService[],
+): Promise<[string, ServiceClientPath][]> {
   const mesh = await Mesh.connect({ controlPlane: [controlPlane] });
   stage.onClose(() => mesh.close(0));
   return all.map(({ service, protocol }) => {

@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { Client, credentials } from "@grpc/grpc-js";
 import { Agent, type Dispatcher, request } from "undici";
 import type { Stage } from "../harness/stage.ts";
-import type { Spoken } from "./scenarios.ts";
+import type { CallerProtocol } from "./scenarios.ts";
 
 /** Resolves with the name of the instance that served the request, or with `undefined` for a failure. */
 export type Send = (patienceMs: number) => Promise<string | undefined>;
@@ -14,7 +14,7 @@ const METHOD = "/failover.Service/Call";
 /** Creates a client for a proxy's port. @param closesConnections spreads the requests over an agent's workers */
 export function clientOf(
   stage: Stage,
-  protocol: Spoken,
+  protocol: CallerProtocol,
   port: number,
   host: string,
   closesConnections = false,

@@ -1,13 +1,13 @@
 /** Compares Weir's request success rate with Envoy's and HAProxy's under instance failures and request bursts. */
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Burst, prepareBursts } from "./bursts.ts";
-import { type Called, startCallers, type Way } from "./callers.ts";
+import { type CalledService, type ServiceClientPath, startCallers } from "./callers.ts";
 import { Instance } from "./instance.ts";
 import { PEERS, type Peer, startPeer } from "./peers.ts";
 import { CALLERS, describe, drawScenarios, LAYOUTS, type Scenario } from "./scenarios.ts";
-import { play, type Timing } from "./timeline.ts";
+import { runFailoverScenario, type Timing } from "./timeline.ts";
 
 const MIN_SUCCESS_PERCENT = 95;
 const MAX_POINTS_WORSE = 2;
@@ -22,7 +22,7 @@ const FULL: Timing = { settleMs: 10_000, measureMs: 10_000 };
 /** Short timings that end before an ejected instance's second trial, so that its traffic returns quickly. */
 const SMALL: Timing = { settleMs: 6_000, measureMs: 4_000 };
 
-type Ways = ReadonlyMap<"weir" | Peer, ReadonlyMap<string, Way>>;
+type Ways = ReadonlyMap<"weir" | Peer, ReadonlyMap<string, ServiceClientPath>>;
 
 interface Verdict {
   readonly wrong: readonly string[];
@@ -57,7 +57,7 @@ export function failover(
   });
 }
 
-async function withInstances(stage: Stage, scenario: Scenario): Promise<Scenario & Called> {
+async function withInstances(stage: Stage, scenario: Scenario): Promise<Scenario & CalledService> {
   const { service, protocol } = scenario;
   const { primaries, backups, fallbacks } = LAYOUTS[scenario.layout];
   const group = (count: number, role: "primary" | "backup" | "fallback", of = service) =>
@@ -75,12 +75,12 @@ async function withInstances(stage: Stage, scenario: Scenario): Promise<Scenario
 
 async function startWays(
   stage: Stage,
-  scenarios: readonly Called[],
+  scenarios: readonly CalledService[],
   bursts: readonly Burst[],
   peers: readonly Peer[],
 ): Promise<Ways> {
   const all = [...scenarios, ...bursts];
-  const ways = new Map<"weir" | Peer, ReadonlyMap<string, Way>>();
+  const ways = new Map<"weir" | Peer, ReadonlyMap<string, ServiceClientPath>>();
   ways.set("weir", await startCallers(stage, all));
   for (const peer of peers)
     ways.set(peer, await startPeer(stage, peer, peer === "haproxy" ? all : scenarios));
@@ -103,7 +103,7 @@ function waysTo(service: string, ways: Ways) {
 
 async function judge(
   stage: Stage,
-  scenario: Scenario & Called,
+  scenario: Scenario & CalledService,
   ways: Ways,
   timing: Timing,
   all: Record<string, number[]>,
@@ -113,7 +113,7 @@ async function judge(
     send,
     perSecond: name === "weir" ? PER_SECOND.weir : PER_SECOND.peer,
   }));
-  const { successPercents, hasReturned } = await play(
+  const { successPercents, hasReturned } = await runFailoverScenario(
     scenario,
     scenario.instances,
     senders,
@@ -159,7 +159,9 @@ function resultOf(
     worse_than_peers: worse.length,
     lowest_success_percent: Math.round(10 * Math.min(100, ...weir)) / 10,
   };
-  const { result, shortfalls } = runOf("failover", figures, [...new Set([...wrong, ...worse])]);
+  const { result, shortfalls } = buildRunOutcome("failover", figures, [
+    ...new Set([...wrong, ...worse]),
+  ]);
   const below = Object.entries(peers).map(([name, percents]) => [
     `${name}_below_95_percent`,
     percents.filter((percent) => percent < MIN_SUCCESS_PERCENT).length,

@@ -4,12 +4,12 @@ import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:
 import { createServer, type Server, type Socket } from "node:net";
 import { freePort } from "../../support/harness/free-port.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { Fault, Spoken } from "./scenarios.ts";
+import type { CallerProtocol, Fault } from "./scenarios.ts";
 
 export interface InstanceSpec {
   readonly service: string;
   readonly name: string;
-  readonly protocol: Spoken;
+  readonly protocol: CallerProtocol;
   /** Default: `primary`. */
   readonly role?: "primary" | "backup" | "fallback";
   /** The delay before each response. Default: 0. */

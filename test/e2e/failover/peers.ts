@@ -5,7 +5,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { findHaproxy } from "../../support/third-party/haproxy.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { Called, Way } from "./callers.ts";
+import type { CalledService, ServiceClientPath } from "./callers.ts";
 import { clientOf } from "./clients.ts";
 
 export const PEERS = ["envoy", "haproxy"] as const;
@@ -17,7 +17,7 @@ const TIMEOUT_MS = 1_500;
 /** Weir's default request timeout, which the other proxies use for slow services. */
 const SLOW_TIMEOUT_MS = 15_000;
 
-interface Placed extends Called {
+interface Placed extends CalledService {
   readonly port: number;
 }
 
@@ -25,12 +25,12 @@ interface Placed extends Called {
 export async function startPeer(
   stage: Stage,
   peer: Peer,
-  all: readonly Called[],
-): Promise<ReadonlyMap<string, Way>> {
+  all: readonly CalledService[],
+): Promise<ReadonlyMap<string, ServiceClientPath>> {
   const placed = await Promise.all(all.map(async (one) => ({ ...one, port: await freePort() })));
   const path = join(stage.directory, peer === "envoy" ? "envoy.json" : "haproxy.cfg");
   await writeFile(path, peer === "envoy" ? envoyConfig(placed) : haproxyConfig(placed));
-  const program = stage.foreign(peer, await commandOf(peer, path));
+  const program = stage.spawnCommand(peer, await commandOf(peer, path));
   return new Map(
     placed.map(({ service, protocol, port }) => [
       service,
@@ -49,7 +49,7 @@ async function commandOf(peer: Peer, path: string): Promise<string[]> {
 }
 
 /** Envoy and HAProxy have no fallback services, so fallback instances are configured as backups. */
-function serversOf({ instances }: Called) {
+function serversOf({ instances }: CalledService) {
   return instances.map(({ spec, port }) => ({
     port,
     isBackup: spec.role === "backup" || spec.role === "fallback",
@@ -104,14 +104,14 @@ function addressOf(port: number): object {
   return { socket_address: { address: "127.0.0.1", port_value: port } };
 }
 
-function tcpFilter({ service }: Called): object {
+function tcpFilter({ service }: CalledService): object {
   const type = `${TYPES}.filters.network.tcp_proxy.v3.TcpProxy`;
   const retries = { max_connect_attempts: 3, hash_policy: [{ source_ip: {} }] };
   const proxy = { stat_prefix: service, cluster: service, ...retries };
   return { name: "tcp", typed_config: { "@type": type, ...proxy } };
 }
 
-function httpFilter({ service }: Called): object {
+function httpFilter({ service }: CalledService): object {
   const route = {
     cluster: service,
     timeout: `${TIMEOUT_MS / 1_000}s`,
@@ -131,7 +131,7 @@ function httpFilter({ service }: Called): object {
   };
 }
 
-function envoyCluster(one: Called): object {
+function envoyCluster(one: CalledService): object {
   const policies: Record<string, string> = {
     round_robin: "ROUND_ROBIN",
     weighted_round_robin: "ROUND_ROBIN",

@@ -35,7 +35,7 @@ const DRAWS = 200;
 
 export type Fault = (typeof FAULTS)[number];
 export type Caller = keyof typeof CALLERS;
-export type Spoken = (typeof CALLERS)[Caller][number];
+export type CallerProtocol = (typeof CALLERS)[Caller][number];
 
 export interface Combination {
   readonly policy: PolicyName;
@@ -47,7 +47,7 @@ export interface Combination {
 export interface Scenario extends Combination {
   readonly service: string;
   readonly fault: Fault;
-  readonly protocol: Spoken;
+  readonly protocol: CallerProtocol;
 }
 
 const FACTORS = {
@@ -90,7 +90,7 @@ export function drawScenarios(seed: number): Scenario[] {
       ...best,
       service: `s${scenarios.length}`,
       fault: best.failure === "recovers" ? oneOf(FAULTS) : best.failure,
-      protocol: oneOf<Spoken>(CALLERS[caller]),
+      protocol: oneOf<CallerProtocol>(CALLERS[caller]),
     });
   }
   return scenarios;

@@ -40,7 +40,7 @@ interface Sample {
 }
 
 /** @param senders the first sender must be Weir's */
-export async function play(
+export async function runFailoverScenario(
   scenario: Scenario,
   instances: readonly Instance[],
   senders: readonly Sender[],

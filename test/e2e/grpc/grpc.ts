@@ -6,7 +6,7 @@ import { GrpcCaller, type GrpcReport } from "../harness/grpc-caller.ts";
 import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
 import { type GrpcPrograms, goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const SERVICE = "echo";
@@ -90,7 +90,7 @@ async function summarise(
   if (!(deviation <= MAX_SHARE_DEVIATION_PERCENT))
     shortfalls.push(`calls on one connection were not shared equally: ${sharesInWords(equal)}`);
   if (retries !== 0) shortfalls.push(`${retries} retries, although they are switched off`);
-  return runOf("grpc", figures, shortfalls);
+  return buildRunOutcome("grpc", figures, shortfalls);
 }
 
 /** The largest deviation of any instance's call count from an equal share. */

@@ -10,10 +10,10 @@ import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts
 import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   HOST,
   POST_SHARE,
   type Run,
-  runOf,
   type Scale,
   SERVICE,
 } from "../harness/scale.ts";
@@ -47,7 +47,7 @@ resolvers weir
   accepted_payload_size 8192
 `;
     await writeFile(config, haproxyConfig({ port, socket, backend: SERVICE }) + byDns);
-    stage.foreign("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
+    stage.spawnCommand("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
     const origin = `http://127.0.0.1:${port}`;
     await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
     const load = new Load({
@@ -68,6 +68,6 @@ resolvers weir
     }
     const { requests, failed } = await load.finish();
     stage.note(`by DNS, ${failed} of ${requests} requests failed`);
-    return runOf("haproxy by DNS", { dns_requests: requests, dns_failed: failed }, []);
+    return buildRunOutcome("haproxy by DNS", { dns_requests: requests, dns_failed: failed }, []);
   });
 }

@@ -16,12 +16,12 @@ import { type Drain, drainAndKill } from "../harness/drain-and-kill.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   failureLines,
   HOST,
   POST_SHARE,
   type Run,
   rateShortfall,
-  runOf,
   type Scale,
   SERVICE,
   SLOW_SHARE,
@@ -123,7 +123,7 @@ export async function startHaproxy(
   const socket = join(stage.directory, `${service}.sock`);
   const config = join(stage.directory, `haproxy-${service}.cfg`);
   await writeFile(config, haproxyConfig({ port, socket, backend: service }));
-  stage.foreign("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
+  stage.spawnCommand("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
   stage.weir("weir-haproxy", ["haproxy", "--server", address, "--socket", socket, service]);
   return `http://127.0.0.1:${port}`;
 }
@@ -157,5 +157,5 @@ function summarise(scale: Scale, report: LoadReport, drains: readonly Drain[]): 
       .filter(({ agentCount }) => agentCount !== 1)
       .map(({ agentCount }) => `a drain waited for ${agentCount} agents instead of HAProxy's`),
   ];
-  return runOf("haproxy", figures, shortfalls);
+  return buildRunOutcome("haproxy", figures, shortfalls);
 }

@@ -11,7 +11,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { TcpRelay } from "../../support/tcp/tcp-relay.ts";
-import { answer, reconnected } from "./control-plane.ts";
+import { promisifyUnaryCall, waitUntilClientsReady } from "./control-plane.ts";
 import { restartMuteServers, withNatsState } from "./nats-meta-group.ts";
 import type { Program, Stage } from "./stage.ts";
 
@@ -161,7 +161,7 @@ export async function startReplica(stage: Stage, options: ReplicaOptions): Promi
   const { registry, admin } = clientsOf(stage, address);
   return {
     ...{ id, address, adminAddress, registry, admin, cut, heal, program: () => program },
-    restart: (more) => start(more).then(() => reconnected(registry, admin)),
+    restart: (more) => start(more).then(() => waitUntilClientsReady(registry, admin)),
     kill: async () => {
       program.signal("SIGKILL");
       await program.exited;
@@ -196,7 +196,7 @@ export async function waitUntilAllSettled(replicas: readonly Replica[]): Promise
 
 async function isSettled({ admin }: Replica): Promise<boolean> {
   const options = { deadline: Date.now() + CALL_TIMEOUT_MS };
-  const { settled } = await answer<GetStatusResponse>((callback) =>
+  const { settled } = await promisifyUnaryCall<GetStatusResponse>((callback) =>
     admin.getStatus({}, new Metadata(), options, callback),
   );
   return settled;

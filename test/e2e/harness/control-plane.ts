@@ -61,18 +61,18 @@ export async function startControlPlane(
     admin.close();
     return undefined;
   });
-  const restart = () => start().then(() => reconnected(registry, admin));
+  const restart = () => start().then(() => waitUntilClientsReady(registry, admin));
   return { address, adminAddress, registry, admin, program: () => program, restart };
 }
 
 /** Waits until the clients have reconnected. Calls fail during the backoff, even if the server is back. */
-export async function reconnected(...clients: readonly Client[]): Promise<void> {
+export async function waitUntilClientsReady(...clients: readonly Client[]): Promise<void> {
   const deadline = Date.now() + START_TIMEOUT_MS;
   await Promise.all(clients.map((client) => promisify(client.waitForReady).call(client, deadline)));
 }
 
 /** A unary call as a promise: `answer((callback) => client.method(request, callback))`. */
-export function answer<Response>(
+export function promisifyUnaryCall<Response>(
   start: (callback: (error: ServiceError | null, response: Response) => void) => ClientUnaryCall,
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
@@ -81,7 +81,7 @@ export function answer<Response>(
 }
 
 export function status(plane: ControlPlane): Promise<GetStatusResponse> {
-  return answer((callback) => plane.admin.getStatus({}, callback));
+  return promisifyUnaryCall((callback) => plane.admin.getStatus({}, callback));
 }
 
 /** Waits until the server is settled. No drain is reported SAFE before that. */

@@ -2,7 +2,7 @@ import type { ControlPlane } from "./control-plane.ts";
 import type { Stage } from "./stage.ts";
 
 /** An instance that a test can drain and kill. */
-export interface Replaceable {
+export interface KillableInstance {
   readonly name: string;
   /** Kills the instance immediately. */
   kill(): Promise<unknown>;
@@ -25,7 +25,7 @@ export async function drainAndKill(
   stage: Stage,
   plane: Pick<ControlPlane, "address">,
   service: string,
-  old: Replaceable,
+  old: KillableInstance,
 ): Promise<Drain> {
   const startedAt = performance.now();
   let commandMs: number | undefined;

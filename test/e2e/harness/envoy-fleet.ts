@@ -3,7 +3,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { applyPolicy } from "./apply-policy.ts";
 import { type ControlPlane, startControlPlane, waitUntilSettled } from "./control-plane.ts";
-import { type KeptProcess, Registrar } from "./registrar.ts";
+import { type RegistrableProcess, Registrar } from "./registrar.ts";
 import type { Stage } from "./stage.ts";
 import { startEnvoy } from "./xds-clients.ts";
 
@@ -11,7 +11,7 @@ const INSTANCE = fileURLToPath(new URL("./envoy-fleet-instance.ts", import.meta.
 
 const TIMEOUT_MS = 20_000;
 
-export interface FleetInstance extends KeptProcess {
+export interface FleetInstance extends RegistrableProcess {
   readonly registrar: Registrar;
   /** Kills the process; its registration stays. */
   crash(): Promise<void>;

@@ -16,7 +16,7 @@ export async function startEureka(stage: Stage): Promise<string> {
   const port = String(await freePort());
   // By default, Eureka caches its responses for 30 s.
   const fresh = "-Deureka.server.use-read-only-response-cache=false";
-  stage.foreign("eureka", [java, fresh, ...program, port]);
+  stage.spawnCommand("eureka", [java, fresh, ...program, port]);
   const url = `http://127.0.0.1:${port}/eureka`;
   await waitUntil("Eureka answers", async () => (await fetch(`${url}/apps/`)).ok, {
     timeoutMs: START_MS,

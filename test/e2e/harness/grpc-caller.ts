@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline/promises";
 import type { GrpcPrograms } from "./grpc-programs.ts";
-import type { Stage, Started } from "./stage.ts";
+import type { SpawnedProgram, Stage } from "./stage.ts";
 
 /** The call statistics that a gRPC client program reports. */
 export interface GrpcReport {
@@ -15,12 +15,12 @@ export interface GrpcReport {
 /** Controls a gRPC client program that has one connection to an agent. Each command returns a report. */
 export class GrpcCaller {
   readonly name: string;
-  readonly #program: Started;
+  readonly #program: SpawnedProgram;
   readonly #lines: AsyncIterator<string>;
 
   constructor(stage: Stage, programs: GrpcPrograms, target: string, authority: string) {
     this.name = `${programs.language}-client`;
-    this.#program = stage.foreign(this.name, programs.call(target, authority));
+    this.#program = stage.spawnCommand(this.name, programs.call(target, authority));
     const input = this.#program.child.stdout;
     if (input === null) throw new Error(`${this.name} has no stdout`);
     this.#lines = createInterface({ input })[Symbol.asyncIterator]();

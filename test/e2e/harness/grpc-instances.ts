@@ -1,12 +1,12 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { ControlPlane } from "./control-plane.ts";
-import { type Drain, drainAndKill, type Replaceable } from "./drain-and-kill.ts";
+import { type Drain, drainAndKill, type KillableInstance } from "./drain-and-kill.ts";
 import type { GrpcCaller } from "./grpc-caller.ts";
 import type { GrpcPrograms } from "./grpc-programs.ts";
-import type { KeptProcess, Registrar } from "./registrar.ts";
+import type { RegistrableProcess, Registrar } from "./registrar.ts";
 import type { Stage } from "./stage.ts";
 
-export type GrpcInstance = KeptProcess & Replaceable;
+export type GrpcInstance = RegistrableProcess & KillableInstance;
 
 /** Starts a gRPC server, and registers it once it listens. */
 export async function startInstance(
@@ -14,9 +14,9 @@ export async function startInstance(
   registrar: Registrar,
   programs: GrpcPrograms,
   name: string,
-  more: Pick<KeptProcess, "weight" | "priority" | "metadata"> = {},
+  more: Pick<RegistrableProcess, "weight" | "priority" | "metadata"> = {},
 ): Promise<GrpcInstance> {
-  const program = stage.foreign(name, programs.serve(name));
+  const program = stage.spawnCommand(name, programs.serve(name));
   let output = "";
   program.child.stdout?.on("data", (text) => {
     output += String(text);

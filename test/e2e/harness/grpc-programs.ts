@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { javaProgram } from "./java-program.ts";
-import { pythonWith } from "./python-packages.ts";
+import { ensurePythonPackages } from "./python-packages.ts";
 
 const run = promisify(execFile);
 
@@ -36,7 +36,7 @@ export interface GrpcPrograms {
 /** @throws Error when python3 or its pip is missing, or the package index cannot be reached. */
 export async function pythonPrograms(): Promise<GrpcPrograms> {
   const packages = join(FOLDER, (PYTHON_PACKAGES[0] ?? "").replace("==", "-"));
-  const python = await pythonWith(packages, PYTHON_PACKAGES, "import grpc");
+  const python = await ensurePythonPackages(packages, PYTHON_PACKAGES, "import grpc");
   return {
     language: "python",
     serve: (name) => [...python, join(SOURCES, "server.py"), name],

@@ -4,7 +4,7 @@ import type { Scale } from "./scale.ts";
 const PATIENCE_MS = 90_000;
 
 /** Measures once at full scale. A small run shares the machine with other tests, so it retries until `isRight`. */
-export async function measured<Figure>(
+export async function measureWithRetries<Figure>(
   { isSmall }: Scale,
   measure: () => Promise<Figure>,
   isRight: (figure: Figure) => boolean,

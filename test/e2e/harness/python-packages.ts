@@ -13,7 +13,7 @@ const run = promisify(execFile);
  * @returns the command that starts Python with these packages.
  * @throws Error when python3 or its pip is missing, or the package index cannot be reached.
  */
-export async function pythonWith(
+export async function ensurePythonPackages(
   folder: string,
   packages: readonly string[],
   check: string,

@@ -2,7 +2,7 @@ import { status as Status } from "@grpc/grpc-js";
 import { LeaseResult, type RenewResponse } from "../../../src/gen/weir/v1/registry.ts";
 import type { Instance } from "../../../src/gen/weir/v1/types.ts";
 import { Health, Protocol } from "../../../src/gen/weir/v1/types.ts";
-import { answer, type ControlPlane } from "./control-plane.ts";
+import { type ControlPlane, promisifyUnaryCall } from "./control-plane.ts";
 import { startPeriodicTask } from "./periodic-task.ts";
 import type { Stage } from "./stage.ts";
 
@@ -10,7 +10,7 @@ import type { Stage } from "./stage.ts";
 const RENEW_INTERVAL_MS = 5_000;
 
 /** A local server process that can be registered as an instance. */
-export interface KeptProcess {
+export interface RegistrableProcess {
   /** The instance id. Unique in its service, and never reused. */
   readonly name: string;
   readonly port: number;
@@ -22,7 +22,7 @@ export interface KeptProcess {
   readonly metadata?: Map<string, string>;
 }
 
-interface Kept {
+interface HeldRegistration {
   readonly instance: Instance;
   generation: bigint;
 }
@@ -32,7 +32,7 @@ export class Registrar {
   readonly #plane: Pick<ControlPlane, "registry">;
   readonly #service: string;
   readonly #protocol: Protocol;
-  readonly #kept = new Map<string, Kept>();
+  readonly #kept = new Map<string, HeldRegistration>();
 
   constructor(
     stage: Stage,
@@ -46,24 +46,26 @@ export class Registrar {
     stage.onClose(startPeriodicTask(RENEW_INTERVAL_MS, () => this.#renew()));
   }
 
-  async register(one: KeptProcess): Promise<void> {
+  async register(one: RegistrableProcess): Promise<void> {
     const instance = describe(this.#service, this.#protocol, one);
-    const kept: Kept = { instance, generation: 0n };
+    const kept: HeldRegistration = { instance, generation: 0n };
     await this.#register(kept);
     this.#kept.set(one.name, kept);
   }
 
-  async deregister({ name }: KeptProcess): Promise<void> {
+  async deregister({ name }: RegistrableProcess): Promise<void> {
     const kept = this.#kept.get(name);
     this.#kept.delete(name);
     if (kept === undefined) return;
-    await answer((callback) => this.#plane.registry.deregister({ lease: leaseOf(kept) }, callback));
+    await promisifyUnaryCall((callback) =>
+      this.#plane.registry.deregister({ lease: leaseOf(kept) }, callback),
+    );
   }
 
-  async #register(kept: Kept): Promise<void> {
+  async #register(kept: HeldRegistration): Promise<void> {
     kept.generation += 1n;
     const instance = { ...kept.instance, generation: kept.generation };
-    await answer((callback) =>
+    await promisifyUnaryCall((callback) =>
       this.#plane.registry.register(
         { instance, serviceDefaults: undefined, leaseToken: Buffer.alloc(0) },
         callback,
@@ -76,7 +78,7 @@ export class Registrar {
     const all = [...this.#kept.values()];
     try {
       const leases = all.map(leaseOf);
-      const { results } = await answer<RenewResponse>((callback) =>
+      const { results } = await promisifyUnaryCall<RenewResponse>((callback) =>
         this.#plane.registry.renew({ leases }, callback),
       );
       for (const [index, kept] of all.entries()) {
@@ -88,12 +90,12 @@ export class Registrar {
   }
 }
 
-function leaseOf({ instance }: Kept) {
+function leaseOf({ instance }: HeldRegistration) {
   const { namespace, service, id, registrationId } = instance;
   return { namespace, service, instanceId: id, registrationId };
 }
 
-function describe(service: string, protocol: Protocol, one: KeptProcess): Instance {
+function describe(service: string, protocol: Protocol, one: RegistrableProcess): Instance {
   return {
     namespace: "default",
     service,

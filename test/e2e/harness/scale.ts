@@ -145,7 +145,7 @@ export interface Run {
   readonly shortfalls: readonly string[];
 }
 
-export function runOf(
+export function buildRunOutcome(
   name: string,
   figures: Record<string, number>,
   shortfalls: readonly string[],

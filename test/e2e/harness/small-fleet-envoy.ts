@@ -1,5 +1,5 @@
 import { EnvoyFleet } from "./envoy-fleet.ts";
-import { runOf } from "./scale.ts";
+import { buildRunOutcome } from "./scale.ts";
 import { Stage } from "./stage.ts";
 
 const CLIENTS = 20;
@@ -28,7 +28,7 @@ export async function smallFleetEnvoy(
     };
     await Promise.all(Array.from({ length: CLIENTS }, client));
     const shortfalls = counts.failed === 0 ? [] : [`${counts.failed} requests failed`];
-    return runOf("small-fleet-envoy", counts, shortfalls);
+    return buildRunOutcome("small-fleet-envoy", counts, shortfalls);
   });
   return counts;
 }

@@ -31,7 +31,7 @@ export interface Program {
 }
 
 /** A running program with access to its `ChildProcess`, for stdio and IPC. */
-export interface Started extends Program {
+export interface SpawnedProgram extends Program {
   readonly child: ChildProcess;
 }
 
@@ -115,18 +115,18 @@ export class Stage {
     path: string,
     args: readonly string[],
     within: readonly string[] = [],
-  ): Started {
+  ): SpawnedProgram {
     const flags = path.endsWith(".ts") ? ["--import", COMPILE_CACHE] : [];
     const command = [...within, process.execPath, ...flags, path, ...args];
     return this.#start(name, command, ["ignore", "pipe", "pipe", "ipc"]);
   }
 
   /** Starts any command with a writable stdin. The output goes to `NAME.log`. */
-  foreign(name: string, command: readonly string[]): Started {
+  spawnCommand(name: string, command: readonly string[]): SpawnedProgram {
     return this.#start(name, command, ["pipe", "pipe", "pipe"]);
   }
 
-  #start(name: string, command: readonly string[], stdio: StdioOptions): Started {
+  #start(name: string, command: readonly string[], stdio: StdioOptions): SpawnedProgram {
     const logPath = join(this.directory, `${name}.log`);
     const log = createWriteStream(logPath, { flags: "a" });
     const child = this.#fixture.spawn(command[0] ?? process.execPath, command.slice(1), {

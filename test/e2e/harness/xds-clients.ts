@@ -88,7 +88,7 @@ export async function startEnvoy(
   const adminPort = await freePort();
   const admin = `admin: { address: { socket_address: { address: 127.0.0.1, port_value: ${adminPort} } } }`;
   const apart = ["--base-id", String(adminPort), "--config-yaml", admin];
-  stage.foreign("envoy", [binary, "-c", bootstrap, ...apart, "-l", "warning"]);
+  stage.spawnCommand("envoy", [binary, "-c", bootstrap, ...apart, "-l", "warning"]);
   await waitUntil("envoy is ready", async () => {
     return (await fetch(`http://127.0.0.1:${adminPort}/ready`)).ok;
   });

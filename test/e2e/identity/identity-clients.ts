@@ -1,6 +1,6 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { GrpcCaller, GrpcReport } from "../harness/grpc-caller.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { workloadClients } from "./workload-clients.ts";
 import { startWorkloadMesh } from "./workload-mesh.ts";
@@ -44,7 +44,7 @@ export function identityClients(scale: Scale, say: (line: string) => void): Prom
     const wronglyAllowed = judge.wronglyAllowed + mesh.wrongRequests();
     if (wronglyAllowed > 0) shortfalls.push(`${wronglyAllowed} requests were wrongly allowed`);
     const figures = { clients: names.length, failed, wrongly_allowed: wronglyAllowed };
-    return runOf("identity-clients", figures, shortfalls);
+    return buildRunOutcome("identity-clients", figures, shortfalls);
   });
 }
 

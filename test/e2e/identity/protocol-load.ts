@@ -21,14 +21,14 @@ const TIMEOUT_MS = 20_000;
 const TUNNEL_LIFE_MS = 1_000;
 
 const same = (bytes: Buffer) => bytes;
-export const SAY = {
+export const ECHO_GRPC_METHOD = {
   ...{ path: "/test.Echo/Say", requestStream: false, responseStream: false },
   ...{ requestSerialize: same, requestDeserialize: same },
   ...{ responseSerialize: same, responseDeserialize: same },
 };
 
 /** Starts an echo server per service. @param seen called with each received text @returns the servers' ports */
-export async function startPrograms(stage: Stage, seen: (word: string) => void) {
+export async function startEchoServers(stage: Stage, seen: (word: string) => void) {
   const echoed = <T>(word: T) => {
     seen(String(word));
     return word;
@@ -41,7 +41,7 @@ export async function startPrograms(stage: Stage, seen: (word: string) => void) 
   const frames = createHttp2Server(({ url }, response) => response.end(echoed(url.slice(1))));
   const grpc = new GrpcServer();
   grpc.addService(
-    { say: SAY },
+    { say: ECHO_GRPC_METHOD },
     {
       say: (call: { request: Buffer }, reply: (error: null, word: Buffer) => void) =>
         reply(null, echoed(call.request)),
@@ -108,8 +108,12 @@ const CALLERS: Record<Protocol, (at: Listener) => Caller> = {
     return {
       say: (word) =>
         new Promise((resolve) =>
-          client.makeUnaryRequest(SAY.path, same, same, Buffer.from(word), (error, echo) =>
-            resolve(String(error ?? echo)),
+          client.makeUnaryRequest(
+            ECHO_GRPC_METHOD.path,
+            same,
+            same,
+            Buffer.from(word),
+            (error, echo) => resolve(String(error ?? echo)),
           ),
         ),
       close: () => client.close(),

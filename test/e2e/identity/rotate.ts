@@ -8,9 +8,9 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import { type Cluster, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
-import { PROTOCOLS, ProtocolLoad, SERVICES, startPrograms } from "./protocol-load.ts";
+import { PROTOCOLS, ProtocolLoad, SERVICES, startEchoServers } from "./protocol-load.ts";
 
 /** Certificate lifetimes in seconds. Short enough to observe automatic leaf renewal and root retirement. */
 const LIFE = { full: 30, small: 16 };
@@ -67,7 +67,7 @@ function verdict(
     refused: forbidden.flatMap(({ others }) => others).length,
   };
   const unused = PROTOCOLS.filter((one) => loads.some(({ echoed }) => !echoed[one]));
-  return runOf("rotate", figures, [
+  return buildRunOutcome("rotate", figures, [
     ...failures.slice(0, 10),
     ...held,
     ...unused.map((protocol) => `no request of ${protocol} was answered`),
@@ -114,7 +114,7 @@ class Mesh {
 
   /** Starts an agent with one instance of each service. */
   async server(id: string) {
-    const ports = await startPrograms(this.#stage, (word) => {
+    const ports = await startEchoServers(this.#stage, (word) => {
       if (word.includes(FORBIDDEN)) this.wronglySeen++;
     });
     const instances = Object.entries(SERVICES).map(([service, protocol]) => ({

@@ -5,7 +5,7 @@ import { GrpcCaller } from "../harness/grpc-caller.ts";
 import { goPrograms, nodePrograms, pythonPrograms } from "../harness/grpc-programs.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
-import { idOf, SERVICES, type Service, type WorkloadMesh } from "./workload-mesh.ts";
+import { SERVICES, type Service, serviceSpiffeIdOf, type WorkloadMesh } from "./workload-mesh.ts";
 
 /** Starts a client. @param asksForTls false for a gRPC client that uses insecure credentials */
 type StartClient = (name: string, service: Service, asksForTls?: boolean) => Promise<GrpcCaller>;
@@ -30,7 +30,7 @@ export async function workloadClients(stage: Stage, mesh: WorkloadMesh) {
     const socket = `SPIFFE_ENDPOINT_SOCKET=unix://${mesh.folder}/api.sock`;
     const xds = [`GRPC_XDS_BOOTSTRAP=${bootstrap}`, `XDS_CREDENTIALS=${asksForTls ? "1" : ""}`];
     const [target = "", ...variables] = {
-      "go-spiffe": [mesh.addresses[service], socket, `SERVER_ID=${idOf(service)}`],
+      "go-spiffe": [mesh.addresses[service], socket, `SERVER_ID=${serviceSpiffeIdOf(service)}`],
       envoy: [listeners.get(service) ?? ""],
     }[name] ?? [`xds:///${service}`, ...xds];
     const call = (to: string, authority: string) => [

@@ -21,7 +21,8 @@ import type { Stage } from "../harness/stage.ts";
 export const SERVICES = ["echo", "impostor", "stranger", "mixed", "backend"] as const;
 export type Service = (typeof SERVICES)[number];
 
-export const idOf = (service: string): string => `spiffe://weir/ns/default/svc/${service}`;
+export const serviceSpiffeIdOf = (service: string): string =>
+  `spiffe://weir/ns/default/svc/${service}`;
 
 export interface WorkloadMesh {
   /** The folder of the identity `web`, which all clients use. */
@@ -70,11 +71,11 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
       "wrong",
     );
   const other = await testAuthority();
-  const https = await other.svid(idOf("backend"), { hosts: ["backend.test"] });
+  const https = await other.svid(serviceSpiffeIdOf("backend"), { hosts: ["backend.test"] });
   const addresses = {
     echo: echo.inbound,
     impostor: await wrong({ cert, key: await read("svid-key.pem") }),
-    stranger: await wrong(pairOf(await other.svid(idOf("stranger")))),
+    stranger: await wrong(pairOf(await other.svid(serviceSpiffeIdOf("stranger")))),
     mixed: await serve(stage, createServer(), "unmarked"),
     backend: await serve(stage, createSecureServer(pairOf(https)), "backend"),
   };

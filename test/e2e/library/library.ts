@@ -6,7 +6,7 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
 import { LibraryClient } from "./library-listener.ts";
 import {
@@ -153,5 +153,5 @@ function summarise(scale: Scale, report: ClientReport, drainsMs: readonly number
     shortfalls.push(
       `the load was ${rate.toFixed(0)} calls/s instead of ${scale.requestsPerSecond}`,
     );
-  return runOf("library", figures, shortfalls);
+  return buildRunOutcome("library", figures, shortfalls);
 }

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { measured } from "../harness/measure.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { measureWithRetries } from "../harness/measure.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const LIMIT = 200;
@@ -56,7 +56,7 @@ export function rateLimit(scale: Scale, say: (line: string) => void): Promise<Ru
       const isBelow = rates.reduce((a, b) => a + b) < limit;
       load.offer(rates);
       await sleep(SETTLE_MS);
-      const result = await measured(
+      const result = await measureWithRetries(
         scale,
         () => load.measure(measureMs),
         (counts) => (isBelow ? counts.refused === 0 : errorOf(counts) <= MAX_ERROR),
@@ -85,7 +85,7 @@ export function rateLimit(scale: Scale, say: (line: string) => void): Promise<Ru
       shortfalls.push(`the rate was off by ${errors.join(", ")}`);
     if (below.refused > 0)
       shortfalls.push(`${below.refused} requests were refused below the limit`);
-    return runOf("rate-limit", figures, shortfalls);
+    return buildRunOutcome("rate-limit", figures, shortfalls);
   });
 }
 

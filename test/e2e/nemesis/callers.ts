@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Machine } from "../cluster/network.ts";
-import { describe, httpCall } from "./http-call.ts";
+import { formatHttpOutcome, httpCall } from "./http-call.ts";
 import { type Mesh, SERVICE_NAMES } from "./mesh.ts";
-import { Supervised } from "./supervised.ts";
+import { SupervisedTestProgram } from "./supervised.ts";
 import { PORTS } from "./zones.ts";
 
 /** The interval between each caller's requests. Four callers send 32 requests per second in total. */
@@ -24,7 +24,7 @@ export const STAMP_HEADER = "x-stamp";
 export interface Caller {
   readonly name: string;
   readonly machine: Machine;
-  readonly process: Supervised;
+  readonly process: SupervisedTestProgram;
   readonly origin: string;
   readonly adminOrigin: string;
   /** The domain that follows the service name in the `Host` header. */
@@ -73,7 +73,7 @@ export function sendLoad({ recorder }: Mesh, { name, origin, domain }: Caller): 
       const isServed = answer.status === 200 && answer.text === service;
       return isServed
         ? { stamp: Number(answer.headers[STAMP_HEADER] ?? 0) }
-        : { failure: describe(answer) };
+        : { failure: formatHttpOutcome(answer) };
     });
     if (!recorder.isOver) recorder.history.requests.push({ caller: name, service, ...record });
   };
@@ -98,7 +98,7 @@ async function start(
     ...settings,
   });
   const adminOrigin = `http://${settings.admin}`;
-  const process = new Supervised(mesh.recorder, `${adminOrigin}/ready`, () =>
+  const process = new SupervisedTestProgram(mesh.recorder, `${adminOrigin}/ready`, () =>
     mesh.stage.weir(name, [command, "--config", config], machine.within),
   );
   await process.start();

@@ -170,7 +170,7 @@ const FAULTS: Readonly<Record<FaultKind, Fault>> = {
 };
 
 /** Runs the faults of a schedule, and records them. Resolves when all are repaired. */
-export async function inflict(
+export async function injectScheduledFaults(
   context: FaultContext,
   schedule: readonly PlannedFault[],
 ): Promise<void> {
@@ -194,7 +194,7 @@ export async function inflict(
     await delay(Math.max(0, startMs + planned.atMs - recorder.nowMs()));
     if (planned.awaitsRedundancy) {
       await Promise.all(running.map(({ repaired }) => repaired));
-      await recorder.recovery("redundancy", () => context.mesh.redundant());
+      await recorder.recovery("redundancy", () => context.mesh.waitUntilRedundant());
       startMs = recorder.nowMs() - planned.atMs;
     }
     // Waits for overdue repairs of earlier faults that affect the same kind of process.

@@ -6,7 +6,7 @@ export interface Span {
 }
 
 /** The mechanism by which an instance registers. */
-export type Way = "agent" | "consul-ttl" | "consul-http" | "eureka" | "nacos";
+export type RegistrationMechanism = "agent" | "consul-ttl" | "consul-http" | "eureka" | "nacos";
 
 /** A fault. The span covers its injection, duration and repair. */
 export interface FaultRecord extends Span {
@@ -37,7 +37,7 @@ export interface ProcessRecord {
   readonly id: string;
   /** Unique within a run, so it identifies the process in every registry. */
   readonly port: number;
-  readonly way: Way;
+  readonly way: RegistrationMechanism;
   readonly startedMs: number;
   /** The lease duration, if the client must send heartbeats. */
   readonly leaseMs?: number;

@@ -13,7 +13,7 @@ export const KEEP_ALIVE = { keepAlive: true, timeout: 3_000 };
 const PLAIN = new PlainAgent(KEEP_ALIVE);
 
 /** An HTTP response, or the error of a request that got no response. */
-export interface Answer {
+export interface HttpCallOutcome {
   /** The HTTP status, or 0 if no response arrived. */
   readonly status: number;
   /** The body, or the error. */
@@ -34,7 +34,7 @@ export interface Call {
 }
 
 /** Sends one HTTP request. Never rejects. */
-export function httpCall(url: string, call: Call = {}): Promise<Answer> {
+export function httpCall(url: string, call: Call = {}): Promise<HttpCallOutcome> {
   const { method = "GET", json, timeoutMs = TIMEOUT_MS, agent = PLAIN } = call;
   const request = call.agent ? secureRequest : plainRequest;
   const headers = { ...(json && { "content-type": "application/json" }), ...call.headers };
@@ -55,6 +55,6 @@ export function httpCall(url: string, call: Call = {}): Promise<Answer> {
 }
 
 /** Formats a response or error as one short line for the history. */
-export function describe({ status, text }: Answer): string {
+export function formatHttpOutcome({ status, text }: HttpCallOutcome): string {
   return `${status || "no response:"} ${text.trim().slice(0, 200)}`;
 }

@@ -7,11 +7,14 @@ import { HttpRegistrar } from "./clients/http-registrar.ts";
 import { NacosRegistrar } from "./clients/nacos-registrar.ts";
 import { consulProtocol, eurekaProtocol } from "./clients/protocols.ts";
 import { LEASE_MS, type Registrant, type Registrar } from "./clients/registrar.ts";
-import type { ProcessRecord, Way } from "./history.ts";
+import type { ProcessRecord, RegistrationMechanism } from "./history.ts";
 import { type Mesh, SERVICES } from "./mesh.ts";
 
 const REGISTRARS: Readonly<
-  Record<Way, (registrant: Registrant, programPort: number) => Registrar | Promise<Registrar>>
+  Record<
+    RegistrationMechanism,
+    (registrant: Registrant, programPort: number) => Registrar | Promise<Registrar>
+  >
 > = {
   agent: startAgentRegistrar,
   "consul-ttl": (one) => new HttpRegistrar(one, consulProtocol(one)),

@@ -5,8 +5,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { Network } from "../cluster/network.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { Way } from "./history.ts";
-import { type Answer, type Call, httpCall, KEEP_ALIVE } from "./http-call.ts";
+import type { RegistrationMechanism } from "./history.ts";
+import { type Call, type HttpCallOutcome, httpCall, KEEP_ALIVE } from "./http-call.ts";
 import type { Recorder } from "./recorder.ts";
 import { ZONES } from "./schedule.ts";
 import { MACHINES_PER_ZONE, startZones, type Zone, type ZoneReplica } from "./zones.ts";
@@ -14,7 +14,7 @@ import { MACHINES_PER_ZONE, startZones, type Zone, type ZoneReplica } from "./zo
 const SETUP_TIMEOUT_MS = 120_000;
 
 /** The services, and how their instances register. */
-export const SERVICES: Readonly<Record<string, Way>> = {
+export const SERVICES: Readonly<Record<string, RegistrationMechanism>> = {
   orders: "agent",
   ledger: "agent",
   mail: "consul-ttl",
@@ -60,7 +60,7 @@ export class Mesh {
       await startZones(stage, recorder, network, serverArgs, hasOwnNats),
     );
     await mesh.#found(hasOwnNats);
-    if (hasOwnNats) await mesh.redundant();
+    if (hasOwnNats) await mesh.waitUntilRedundant();
     await mesh.#admitClients();
     return mesh;
   }
@@ -86,7 +86,7 @@ export class Mesh {
   }
 
   /** Runs a command as the operator. @returns its stdout @throws Error with its stderr if it fails */
-  async demand(args: readonly string[], servers = this.addresses()): Promise<string> {
+  async runCommandOrThrow(args: readonly string[], servers = this.addresses()): Promise<string> {
     const { exit, stdout, stderr } = await this.command(args, servers);
     if (exit !== 0) throw new Error(stderr.trim());
     return stdout.trim();
@@ -98,7 +98,7 @@ export class Mesh {
     port: "admin" | "consul" | "eureka",
     path: string,
     call: Call = {},
-  ): Promise<Answer> {
+  ): Promise<HttpCallOutcome> {
     const { bearer } = this.tokens;
     const authorization =
       port === "eureka" ? `Basic ${btoa(`weir:${bearer}`)}` : `Bearer ${bearer}`;
@@ -141,11 +141,11 @@ export class Mesh {
   }
 
   /** Waits until a self-managed cluster would survive the loss of a machine. */
-  async redundant(): Promise<void> {
+  async waitUntilRedundant(): Promise<void> {
     await waitUntil(
       "the cluster would survive a loss",
       async () => {
-        const text = await this.demand(["members", "-o", "json"]);
+        const text = await this.runCommandOrThrow(["members", "-o", "json"]);
         const { survivesLoss, reason } = JSON.parse(text).redundancy;
         if (survivesLoss === true) return true;
         await delay(2_000);
@@ -210,7 +210,7 @@ export class Mesh {
     return waitUntil(
       `weir ${args.join(" ")}`,
       () =>
-        this.demand(args, servers).catch((error: unknown) =>
+        this.runCommandOrThrow(args, servers).catch((error: unknown) =>
           delay(1_000).then(() => Promise.reject(error)),
         ),
       { timeoutMs: SETUP_TIMEOUT_MS },

@@ -8,16 +8,16 @@ import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { COMPILE_CACHE } from "../../support/programs/weir-process.ts";
 import { findLibfaketime } from "../alarms/faked-time.ts";
 import { Network } from "../cluster/network.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Caller, sendLoad, startCallers } from "./callers.ts";
 import { changeRoute, readStamps } from "./changes.ts";
 import { checkHistory, summarise } from "./checker/check-history.ts";
-import { neverReady, wrongEnd } from "./checker/end-laws.ts";
-import { RECOVERY_MS, SPREAD_MS, Timeline } from "./checker/timeline.ts";
-import { wrongTrustAtEnd } from "./checker/trust-laws.ts";
+import { finalStateViolations, neverReady } from "./checker/end-laws.ts";
+import { PROPAGATION_ALLOWANCE_MS, RECOVERY_MS, Timeline } from "./checker/timeline.ts";
+import { finalTrustViolations } from "./checker/trust-laws.ts";
 import { Deployment } from "./deploys.ts";
-import { inflict } from "./faults.ts";
+import { injectScheduledFaults } from "./faults.ts";
 import type { History } from "./history.ts";
 import { Mesh, SERVICE_NAMES } from "./mesh.ts";
 import { Recorder } from "./recorder.ts";
@@ -25,7 +25,7 @@ import { SMALL_SCHEDULE, scheduleOf } from "./schedule.ts";
 import { Operator } from "./security/operator.ts";
 import { Probes } from "./security/probes.ts";
 import { observeTrust, readRoots, readTrust } from "./security/trust-readings.ts";
-import { lookAtAll, observe, type View, viewsOf } from "./views.ts";
+import { observe, readAllViews, type View, viewsOf } from "./views.ts";
 
 /** The mean intervals between a service's deploys, and between operator actions of each kind. */
 const PAUSES_MS = {
@@ -95,7 +95,9 @@ async function exercise(
   for (const caller of callers) probes.atCaller(caller);
   observeTrust(mesh, callers);
   // Lets all setup changes propagate before the first fault.
-  await delay(SPREAD_MS + Math.max(0, lastChangeMs(recorder.history) - recorder.nowMs()) + 500);
+  await delay(
+    PROPAGATION_ALLOWANCE_MS + Math.max(0, lastChangeMs(recorder.history) - recorder.nowMs()) + 500,
+  );
   stage.note(`the mesh runs; time 0 was ${recorder.startedAt.toISOString()}`);
   const views = viewsOf(mesh, callers);
   for (const view of views) observe(mesh, view);
@@ -121,7 +123,7 @@ async function exercise(
   recorder.background(work);
   const schedule = isSmall ? SMALL_SCHEDULE : scheduleOf(seed, hasOwnNats);
   try {
-    await inflict({ mesh, callers, probes, backups: operator.backups }, schedule);
+    await injectScheduledFaults({ mesh, callers, probes, backups: operator.backups }, schedule);
   } finally {
     isBusy = false;
   }
@@ -142,7 +144,7 @@ async function lookLast(
   const [attempts, roots] = [await operator.tryEverywhere(), await readRoots(mesh)];
   return {
     lastTrust: { attempts, roots, members: readTrust(mesh, callers) },
-    last: { stamps, views: await lookAtAll(mesh, views) },
+    last: { stamps, views: await readAllViews(mesh, views) },
   };
 }
 
@@ -157,12 +159,17 @@ async function awaitEnd(
   const repairedMs = recorder.nowMs();
   await Promise.race([work, delay(END_TIMEOUT_MS / 2, undefined, { ref: false })]);
   const lastMs = Math.max(repairedMs + RECOVERY_MS, lastChangeMs(history));
-  await delay(Math.max(0, lastMs + SPREAD_MS - recorder.nowMs()));
+  await delay(Math.max(0, lastMs + PROPAGATION_ALLOWANCE_MS - recorder.nowMs()));
   for (;;) {
     const { startMs, endMs, ...last } = await recorder.timed(look);
     Object.assign(history, last);
     const timeline = new Timeline(history);
-    if ([wrongEnd, wrongTrustAtEnd, neverReady].every((law) => law(timeline).length === 0)) return;
+    if (
+      [finalStateViolations, finalTrustViolations, neverReady].every(
+        (law) => law(timeline).length === 0,
+      )
+    )
+      return;
     if (endMs > repairedMs + END_TIMEOUT_MS && timeline.isCalm({ startMs, endMs })) return;
     if (endMs > repairedMs + BUSY_TIMEOUT_MS)
       throw new Error("this machine is too busy to judge the end");
@@ -193,5 +200,5 @@ async function verdict(stage: Stage, { history, startedAt }: Recorder, seed: num
     withdrawals: confirmed("delete") + confirmed("revoke"),
     rotations: confirmed("rotate"),
   };
-  return runOf("nemesis", figures, summarise(violations));
+  return buildRunOutcome("nemesis", figures, summarise(violations));
 }

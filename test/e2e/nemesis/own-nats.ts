@@ -2,13 +2,13 @@ import { readdirSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { ProgramSignal } from "../harness/stage.ts";
-import type { Supervised } from "./supervised.ts";
+import type { SupervisedTestProgram } from "./supervised.ts";
 
 /** Injects faults into the NATS server that a replica manages. The replica restarts the server by itself. */
 export class SupervisedNats {
-  readonly #replica: { readonly process: Supervised; readonly stateDir: string };
+  readonly #replica: { readonly process: SupervisedTestProgram; readonly stateDir: string };
 
-  constructor(replica: { readonly process: Supervised; readonly stateDir: string }) {
+  constructor(replica: { readonly process: SupervisedTestProgram; readonly stateDir: string }) {
     this.#replica = replica;
   }
 

@@ -1,6 +1,6 @@
 import type { Random } from "../../../src/core/model/random.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import { RECOVERY_MS, SPREAD_MS } from "./checker/timeline.ts";
+import { PROPAGATION_ALLOWANCE_MS, RECOVERY_MS } from "./checker/timeline.ts";
 
 /** The zone indexes. Each zone has a replica, a NATS server and a caller, on three machines. */
 export const ZONES = [0, 1, 2] as const;
@@ -71,7 +71,7 @@ const DURATIONS_MS = [6_000, 20_000, 20_000, 50_000, 100_000];
 const LONG_MS = 400_000;
 
 /** A gap between faults after which all earlier changes must have propagated. */
-const CALM_MS = RECOVERY_MS + SPREAD_MS + 2_000;
+const CALM_MS = RECOVERY_MS + PROPAGATION_ALLOWANCE_MS + 2_000;
 
 /** A short gap, so that the next fault overlaps the recovery from the previous fault. */
 const HASTY_MS = 4_000;

@@ -11,7 +11,7 @@ const START_TIMEOUT_MS = 300_000;
 const RESTART_MS = 2_000;
 
 /** A program that is restarted when it exits unexpectedly, as under a service manager. */
-export class Supervised {
+export class SupervisedTestProgram {
   readonly #recorder: Recorder;
   readonly #launch: () => Program;
   readonly #probeUrl: () => string;

@@ -1,7 +1,7 @@
 import type { Caller } from "./callers.ts";
 import { NacosConnection } from "./clients/nacos-connection.ts";
 import type { ViewRecord } from "./history.ts";
-import { type Answer, describe, httpCall } from "./http-call.ts";
+import { formatHttpOutcome, type HttpCallOutcome, httpCall } from "./http-call.ts";
 import { type Mesh, SERVICE_NAMES } from "./mesh.ts";
 import type { ZoneReplica } from "./zones.ts";
 
@@ -62,7 +62,7 @@ export function observe(mesh: Mesh, view: View): void {
 }
 
 /** Reads every service through every view. */
-export async function lookAtAll(mesh: Mesh, views: readonly View[]): Promise<ViewRecord[]> {
+export async function readAllViews(mesh: Mesh, views: readonly View[]): Promise<ViewRecord[]> {
   const records: ViewRecord[] = [];
   for (const service of SERVICE_NAMES)
     records.push(...(await Promise.all(views.map((view) => look(mesh, view, service)))));
@@ -127,12 +127,14 @@ function nacosReader({ stage }: Mesh, replica: ZoneReplica): View["read"] {
 }
 
 async function readJson<Body>(
-  call: Promise<Answer>,
+  call: Promise<HttpCallOutcome>,
   parse: (body: Body) => Listing,
 ): Promise<Listing> {
   const answer = await call;
   if (answer.status === 200) return parse(JSON.parse(answer.text));
-  return answer.status === 404 ? listing([]) : { ...listing([]), refusal: describe(answer) };
+  return answer.status === 404
+    ? listing([])
+    : { ...listing([]), refusal: formatHttpOutcome(answer) };
 }
 
 function weirListing({ endpoints, isComplete }: WeirList): Listing {

@@ -8,7 +8,7 @@ import { Disk } from "./disk.ts";
 import { SupervisedNats } from "./own-nats.ts";
 import type { Recorder } from "./recorder.ts";
 import { ZONES } from "./schedule.ts";
-import { Supervised } from "./supervised.ts";
+import { SupervisedTestProgram } from "./supervised.ts";
 
 /** The standard ports, which cannot conflict because each program has its own machine. */
 export const PORTS = {
@@ -27,7 +27,7 @@ export class ZoneReplica {
   readonly name: string;
   readonly machine: Machine;
   readonly clock: FakedTime;
-  readonly process: Supervised;
+  readonly process: SupervisedTestProgram;
   /** Starts the replica once, without supervision. */
   readonly launch: () => Program;
   readonly disk: Disk;
@@ -58,7 +58,7 @@ export class ZoneReplica {
       // `--insecure` is needed because Nacos clients use plaintext.
       return stage.weir(name, ["server", "--insecure", ...more, ...this.#flags()], within);
     };
-    this.process = new Supervised(
+    this.process = new SupervisedTestProgram(
       recorder,
       () => `http://${this.address("admin")}/healthz`,
       this.launch,

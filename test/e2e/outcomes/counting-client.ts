@@ -1,7 +1,7 @@
 import { Client, credentials, status } from "@grpc/grpc-js";
 import { type Dispatcher, Pool, request } from "undici";
 import { MeshError } from "../../../src/core/model/mesh-error.ts";
-import type { Behaviour, Cell } from "./situations.ts";
+import type { Behaviour, OutcomeTestCase } from "./situations.ts";
 
 /** The client timeout for hanging requests, longer than the 1 s Route timeout. Other requests get 60 s. */
 const PATIENCE_MS = 2_500;
@@ -37,14 +37,14 @@ let lastId = 0;
 
 /** Sends the requests of one test case, and counts their outcomes as the ground truth. */
 export class CountingClient {
-  readonly cell: Cell;
+  readonly cell: OutcomeTestCase;
   counts: Record<string, number> = {};
   inFlight = 0;
   readonly #send: (behaviour: Behaviour, id: string) => Promise<string>;
   readonly close: () => void;
   #sentCount = 0;
 
-  constructor(cell: Cell, listeners: Listeners) {
+  constructor(cell: OutcomeTestCase, listeners: Listeners) {
     this.cell = cell;
     const { service, way, protocol } = cell;
     const host = way === "gateway" ? `${service}.test` : `${service}.weir`;

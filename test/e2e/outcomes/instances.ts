@@ -4,13 +4,15 @@ import type { AddressInfo } from "node:net";
 import { promisify } from "node:util";
 import { type handleUnaryCall, Server, ServerCredentials, status } from "@grpc/grpc-js";
 import type { Stage } from "../harness/stage.ts";
-import type { Behaviour, Cell } from "./situations.ts";
+import type { Behaviour, OutcomeTestCase } from "./situations.ts";
 
 const STATUSES = { Ok: 200, Fail: 500, Missing: 404, Flaky: 503 };
 const CODES = { Fail: status.INTERNAL, Missing: status.NOT_FOUND, Flaky: status.UNAVAILABLE };
 
 /** One server for each protocol, which all services share. @returns their ports */
-export async function startInstances(stage: Stage): Promise<Record<Cell["protocol"], number>> {
+export async function startInstances(
+  stage: Stage,
+): Promise<Record<OutcomeTestCase["protocol"], number>> {
   const failedOnce = new Set<string>();
   const behaviourOf = (asked: Behaviour, id: string): Behaviour => {
     if (asked !== "Flaky") return asked;

@@ -8,7 +8,7 @@ import { type Agent, startAgent } from "../harness/agents.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Listeners } from "./counting-client.ts";
 import { startInstances } from "./instances.ts";
-import type { Cell } from "./situations.ts";
+import type { OutcomeTestCase } from "./situations.ts";
 
 export const PATIENCE_MS = 120_000;
 
@@ -27,7 +27,10 @@ export interface OutcomeMesh {
 }
 
 /** Starts a strict mesh with the test cases' services, and an agent, a gateway and the library as callers. */
-export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<OutcomeMesh> {
+export async function startMesh(
+  stage: Stage,
+  cells: readonly OutcomeTestCase[],
+): Promise<OutcomeMesh> {
   const address = async () => `127.0.0.1:${await freePort()}`;
   const [controlPlane, admin, edge] = [await address(), await address(), await address()];
   const run = async (...args: string[]): Promise<string> => {
@@ -51,7 +54,7 @@ export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<O
   await weir("apply", "-f", resources);
 
   const ports = await startInstances(stage);
-  const provide = async (id: string, own: readonly Cell[]): Promise<Agent> => {
+  const provide = async (id: string, own: readonly OutcomeTestCase[]): Promise<Agent> => {
     const instances = own.map(({ service, protocol }) => ({
       ...{ service, id, probe: { none: true } },
       ports: [{ name: "main", port: ports[protocol], protocol }],
@@ -63,7 +66,7 @@ export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<O
   const providers = new Map<string, Agent>();
   for (const [name, own] of groups) providers.set(name, await provide(`at-${name}`, own));
 
-  const servicesBy = (way: Cell["way"]) =>
+  const servicesBy = (way: OutcomeTestCase["way"]) =>
     cells.flatMap((cell) => (cell.way === way ? cell.service : []));
   const caller = { timeouts: { connect: "10s" } };
   const config = { ...caller, join: await tokenOf("web"), subscribe: servicesBy("agent") };
@@ -95,7 +98,7 @@ export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<O
   };
 }
 
-function documentsOf(cells: readonly Cell[]): string {
+function documentsOf(cells: readonly OutcomeTestCase[]): string {
   const rules = cells.map(({ service }) => ({
     matches: [{ host: `${service}.test` }],
     backends: [{ service }],

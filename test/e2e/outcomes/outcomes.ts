@@ -2,11 +2,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Prometheus } from "../../support/third-party/prometheus.ts";
 import { prometheusWithAlerts } from "../alarms/told-alerts.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { CountingClient } from "./counting-client.ts";
 import { type OutcomeMesh, PATIENCE_MS, startMesh } from "./outcome-mesh.ts";
-import { cellsOf, WAYS } from "./situations.ts";
+import { OUTCOME_CALLER_KINDS, outcomeTestCasesOf } from "./situations.ts";
 
 const MAX_ERROR = 0.02;
 
@@ -46,7 +46,7 @@ interface Shown {
  */
 export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
-    const cells = cellsOf(scale.isSmall ? ["agent"] : WAYS);
+    const cells = outcomeTestCasesOf(scale.isSmall ? ["agent"] : OUTCOME_CALLER_KINDS);
     const mesh = await startMesh(stage, cells);
     const clients = cells.map((cell) => new CountingClient(cell, mesh.listeners));
     stage.onClose(async () => {
@@ -83,7 +83,7 @@ export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run
       wrong: faults.filter((own) => own.length > 0).length,
       requests: clients.reduce((sum, { counts }) => sum + sumOf(counts), 0),
     };
-    return runOf("outcomes", figures, faults.flat());
+    return buildRunOutcome("outcomes", figures, faults.flat());
   });
 }
 

@@ -41,17 +41,17 @@ export const SITUATIONS: readonly Situation[] = [
   { name: "gone", pattern: ["Ok"], isGone: true },
 ];
 
-export const WAYS = ["agent", "gateway", "library"] as const;
+export const OUTCOME_CALLER_KINDS = ["agent", "gateway", "library"] as const;
 
 /** A test case with its own service: one combination of situation, protocol and kind of caller. */
-export interface Cell {
+export interface OutcomeTestCase {
   readonly service: string;
   readonly situation: Situation;
   readonly protocol: "http1" | "grpc";
-  readonly way: (typeof WAYS)[number];
+  readonly way: (typeof OUTCOME_CALLER_KINDS)[number];
 }
 
-export function cellsOf(ways: readonly Cell["way"][]): Cell[] {
+export function outcomeTestCasesOf(ways: readonly OutcomeTestCase["way"][]): OutcomeTestCase[] {
   return ways.flatMap((way) =>
     SITUATIONS.flatMap((situation) =>
       (["http1", "grpc"] as const).map((protocol) => ({

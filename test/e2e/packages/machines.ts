@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { type Machine, Network } from "../cluster/network.ts";
-import type { Stage, Started } from "../harness/stage.ts";
+import type { SpawnedProgram, Stage } from "../harness/stage.ts";
 
 /** The uid of `nobody`, which exists on every Linux system. */
 const USER = 65_534;
@@ -38,8 +38,8 @@ export class PackagedMachine {
     stage.onClose(() => void this.#killAll());
   }
 
-  start(log: string, ...command: string[]): Started {
-    return this.#stage.foreign(log, [...this.#prefix, ...command]);
+  start(log: string, ...command: string[]): SpawnedProgram {
+    return this.#stage.spawnCommand(log, [...this.#prefix, ...command]);
   }
 
   /** Runs a command. @returns its stdout. Rejects if the command fails. */

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { type Run, runOf } from "../harness/scale.ts";
+import { buildRunOutcome, type Run } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type PackagedMachine, packagedMachines } from "./machines.ts";
 
@@ -106,7 +106,7 @@ export function threeMachines(say: (line: string) => void): Promise<Run> {
       for (const name of site.confirmed) if (!names?.includes(name)) lost.add(name);
     }
     const { commands, failed } = site.figures;
-    return runOf(
+    return buildRunOutcome(
       "three-machines",
       { ...site.figures, lost: lost.size, changes: site.confirmed.length },
       [

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { type Run, runOf } from "../harness/scale.ts";
-import { Stage, type Started } from "../harness/stage.ts";
+import { buildRunOutcome, type Run } from "../harness/scale.ts";
+import { type SpawnedProgram, Stage } from "../harness/stage.ts";
 import { packagedMachines } from "./machines.ts";
 
 /** A generous timeout that only detects hangs. */
@@ -37,12 +37,17 @@ export function tutorial(
       if (lost !== undefined) machines[lost as (typeof NAMES)[number]].lose();
       for (const name of names.match(/\w/g) ?? []) {
         stage.note(`${name}: ${code.split("\n")[0]}`);
-        const type = () => typeInto(shells.get(name) as Started, code.replaceAll("TOKEN", token));
+        const type = () =>
+          typeInto(shells.get(name) as SpawnedProgram, code.replaceAll("TOKEN", token));
         const output = await (until === undefined ? type() : repeated(type, new RegExp(until)));
         token = /weir-join-\S+/.exec(output)?.[0] ?? token;
       }
     }
-    return runOf("tutorial", { steps: steps.length }, steps.length > 0 ? [] : ["it has no steps"]);
+    return buildRunOutcome(
+      "tutorial",
+      { steps: steps.length },
+      steps.length > 0 ? [] : ["it has no steps"],
+    );
   });
 }
 
@@ -59,7 +64,7 @@ function repeated(type: () => Promise<string>, wanted: RegExp): Promise<string> 
 }
 
 /** Runs `code` in an open shell. @returns the output. Rejects if any command fails. */
-async function typeInto({ child, logPath }: Started, code: string): Promise<string> {
+async function typeInto({ child, logPath }: SpawnedProgram, code: string): Promise<string> {
   const mark = crypto.randomUUID();
   child.stdin?.write(
     `echo ${mark}; failed=0; trap 'failed=1' ERR\n{\n${code}} </dev/null\necho "${mark} $failed"\n`,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { runIn } from "../../support/programs/npm.ts";
-import { pythonWith } from "../harness/python-packages.ts";
+import { ensurePythonPackages } from "../harness/python-packages.ts";
 
 const run = promisify(execFile);
 
@@ -52,7 +52,7 @@ export async function gunicornCommand(port: number): Promise<readonly string[]> 
 
 async function pythonPrograms(): Promise<readonly WebProgram[]> {
   const check = "import flask, gunicorn, uvicorn";
-  const [env = "", path = "", ...python] = await pythonWith(
+  const [env = "", path = "", ...python] = await ensurePythonPackages(
     join(FOLDER, "python"),
     PYTHON_PACKAGES,
     check,

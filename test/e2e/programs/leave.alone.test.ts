@@ -1,14 +1,14 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { leave } from "./leave.ts";
+import { runSigtermDeploy } from "./leave.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
 test.skipIf(!hasPython)(
   "a rolling deploy by SIGTERM alone, without retries, fails no request and leaves no process running",
   async () => {
-    const { result, shortfalls } = await leave(SMALL_SCALE, () => undefined);
+    const { result, shortfalls } = await runSigtermDeploy(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);
     expect(result.figures).toMatchObject({ failed: 0, retries: 0, replaced: 2, left_behind: 0 });
   },

@@ -10,12 +10,12 @@ import {
 } from "../harness/control-plane.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   failureLines,
   HOST,
   POST_SHARE,
   type Run,
   rateShortfall,
-  runOf,
   type Scale,
   SERVICE,
   SLOW_SHARE,
@@ -44,7 +44,7 @@ interface Setting {
  * Replaces several kinds of programs under load, without retries, using only SIGTERM to `weir agent -- COMMAND`. No
  * request may fail, and no program's port may stay in use.
  */
-export function leave(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runSigtermDeploy(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const { withInstalled, deploys } = scale.leave;
     const webs = withInstalled ? await webPrograms() : PLAIN_PROGRAMS;
@@ -88,7 +88,7 @@ export function leave(scale: Scale, say: (line: string) => void): Promise<Run> {
       ...{ replaced: deploys * webs.length, left_behind: leftBehind.length },
       latency_ms_p99: report.latencyMs.p99,
     };
-    return runOf("leave", figures, [
+    return buildRunOutcome("leave", figures, [
       ...failureLines(report),
       ...rateShortfall(report, requestsPerSecond * 0.9),
       ...leftBehind.map((name) => `${name} still listened when its agent had ended`),

@@ -7,12 +7,12 @@ import { retriesOf, startAgent } from "../harness/agents.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   failureLines,
   HOST,
   POST_SHARE,
   type Run,
   rateShortfall,
-  runOf,
   type Scale,
   SERVICE,
   SLOW_SHARE,
@@ -31,7 +31,7 @@ const STEADY_MS = 3_000;
  * Reloads and then stops nginx, gunicorn and a Node server under load, each by its own signals to `weir agent -- COMMAND`.
  * No request may fail, every reload must take effect, and every agent must end with its program's exit code 0.
  */
-export function programs(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runProgramSignalChecks(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     const config = { subscribe: [SERVICE], policy: "round_robin", timeouts: { connect: "10s" } };
@@ -75,11 +75,11 @@ export function programs(scale: Scale, say: (line: string) => void): Promise<Run
     const retries = await retriesOf([front]);
     const report = await load.finish();
     const { requests, failed, posts } = report;
-    return runOf("programs", { programs: tried.length, requests, failed, posts, retries }, [
-      ...failureLines(report),
-      ...rateShortfall(report, requestsPerSecond * 0.9),
-      ...wrongExits,
-    ]);
+    return buildRunOutcome(
+      "programs",
+      { programs: tried.length, requests, failed, posts, retries },
+      [...failureLines(report), ...rateShortfall(report, requestsPerSecond * 0.9), ...wrongExits],
+    );
   });
 }
 

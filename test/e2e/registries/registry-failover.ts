@@ -9,8 +9,8 @@ import { Load } from "../../support/load/load.ts";
 import { NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
 import { condaProgram } from "../harness/conda-program.ts";
-import { measured } from "../harness/measure.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { measureWithRetries } from "../harness/measure.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const HOSTS = ["127.0.0.2", "127.0.0.3"];
@@ -60,13 +60,13 @@ export function registryFailover(scale: Scale, say: (line: string) => void): Pro
         await lists.expect(hosts, steadyMs);
         return failing.requests;
       };
-      const got = await measured(scale, count, (requests) => requests > 0 === isHealthy);
+      const got = await measureWithRetries(scale, count, (requests) => requests > 0 === isHealthy);
       if (got > 0 !== isHealthy)
         shortfalls.push(`the instance got ${got} requests; healthy: ${isHealthy}`);
     }
     const { requests, failed, failures } = await load.finish();
     shortfalls.push(...failures.map((one) => JSON.stringify(one)), ...lists.wrong.slice(0, 5));
-    return runOf(
+    return buildRunOutcome(
       "registry-failover",
       { requests, failed, lists: lists.count, wrong_lists: lists.wrong.length },
       shortfalls,
@@ -209,7 +209,7 @@ async function startHost(stage: Stage, host: string, port: number, consulPort: n
 async function startTraefik(stage: Stage, consulPort: number): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`;
   const catalog = [`endpoint.address=127.0.0.1:${consulPort}`, "refreshInterval=1s", "watch=true"];
-  stage.foreign("traefik", [
+  stage.spawnCommand("traefik", [
     await traefikBinary(),
     ...[
       "--global.checkNewVersion=false",

@@ -4,8 +4,8 @@ import { Agent, request } from "undici";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Stage } from "../harness/stage.ts";
-import { at, CALLED, OWNERS, type Owner } from "./model.ts";
-import type { Listed } from "./observation.ts";
+import { CALLED_SERVICE_PROTOCOLS, loopbackAddressAt, OWNERS, type Owner } from "./model.ts";
+import type { ListedInstanceRecord } from "./observation.ts";
 
 export const PATIENCE_MS = 60_000;
 
@@ -18,7 +18,7 @@ export interface Mesh {
   weir(...args: string[]): Promise<string>;
   /** Creates a join token for all services that the agent under test may register. */
   token(): Promise<string>;
-  listed(owner: Owner): Promise<Listed[]>;
+  listed(owner: Owner): Promise<ListedInstanceRecord[]>;
 }
 
 /** @param programs the ports of the called services */
@@ -28,8 +28,8 @@ export async function startMesh(
   programs: Readonly<Record<string, number>>,
 ): Promise<Mesh> {
   const [controlPlane, admin, frontPort] = [
-    at(await freePort()),
-    at(await freePort()),
+    loopbackAddressAt(await freePort()),
+    loopbackAddressAt(await freePort()),
     await freePort(),
   ];
   const run = async (...args: string[]): Promise<string> => {
@@ -72,16 +72,16 @@ export async function startMesh(
     "observer",
     "--bearer",
   );
-  const instances = Object.entries(CALLED).map(([service, protocol]) => ({
+  const instances = Object.entries(CALLED_SERVICE_PROTOCOLS).map(([service, protocol]) => ({
     service,
     id: service,
     probe: { none: true },
     ports: [{ name: "main", port: programs[service], protocol }],
   }));
-  const frontAdmin = at(await freePort());
+  const frontAdmin = loopbackAddressAt(await freePort());
   const settings = {
     controlPlane,
-    listen: at(frontPort),
+    listen: loopbackAddressAt(frontPort),
     admin: frontAdmin,
     stateDir: `${name}-front`,
     instances,
@@ -91,7 +91,7 @@ export async function startMesh(
   stage.weir(`${name}-front`, [
     "agent",
     "--join",
-    await tokenFor(Object.keys(CALLED)),
+    await tokenFor(Object.keys(CALLED_SERVICE_PROTOCOLS)),
     "--config-text",
     JSON.stringify(settings),
   ]);

@@ -5,14 +5,14 @@ export const ROLES = ["standalone", "workers", "sidecar", "gateway", "machine"] 
 export type Role = (typeof ROLES)[number];
 
 /** The services that the agent under test calls, with their protocols. */
-export const CALLED = {
+export const CALLED_SERVICE_PROTOCOLS = {
   pages: "http1",
   other: "http1",
   calls: "grpc",
   bytes: "tcp",
   spare: "tcp",
 } as const;
-export type Called = keyof typeof CALLED;
+export type CalledServiceName = keyof typeof CALLED_SERVICE_PROTOCOLS;
 
 /** The services that the agent under test registers or calls as. A machine has one entry for each. */
 export const OWNERS = ["web", "cart", "jobs"] as const;
@@ -30,7 +30,7 @@ export const PORT_COUNT = SLOT_COUNT + 3 + OWNERS.length * INSTANCE_IDS.length;
 export interface Slot {
   kind: "listen" | "upstream" | "named" | "tcp" | "public";
   owner: Owner;
-  service: Called;
+  service: CalledServiceName;
 }
 
 export interface Instance {
@@ -44,7 +44,7 @@ export interface Instance {
 export interface Model {
   slots: (Slot | undefined)[];
   owners: Partial<
-    Record<Owner, { route: Called | undefined; instances: Record<string, Instance> }>
+    Record<Owner, { route: CalledServiceName | undefined; instances: Record<string, Instance> }>
   >;
   admin: 0 | 1;
   common: { policy: string; accessLog: string; timeouts: { connect: string } };
@@ -94,11 +94,11 @@ export function firstModel(role: Role): Model {
 }
 
 /** Applies one to three random edits. One change in five also contains a fault. */
-export function changed(role: Role, former: Model, random: Random): Model {
+export function mutateSettingsModel(role: Role, former: Model, random: Random): Model {
   const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)] as T;
   const model = structuredClone(former);
   const owners = () => OWNERS.filter((name) => model.owners[name]);
-  const services = Object.keys(CALLED) as Called[];
+  const services = Object.keys(CALLED_SERVICE_PROTOCOLS) as CalledServiceName[];
   // The first port of a gateway has the Route that names the gateway, and a pod's upstreams are in its manifest.
   const free = model.slots.flatMap((_, i) =>
     i < { gateway: 1, sidecar: 2 }[role as string as "gateway"] ? [] : i,
@@ -196,9 +196,10 @@ export function changed(role: Role, former: Model, random: Random): Model {
   return model;
 }
 
-export const at = (port: number | undefined) => `127.0.0.1:${port}`;
+export const loopbackAddressAt = (port: number | undefined) => `127.0.0.1:${port}`;
 
-export const adminOf = (model: Model, { ports }: Site) => at(ports[SLOT_COUNT + model.admin]);
+export const adminOf = (model: Model, { ports }: Site) =>
+  loopbackAddressAt(ports[SLOT_COUNT + model.admin]);
 
 /** The host name of a named upstream. */
 export const nameOf = ({ service }: Slot) => `${service}-host`;
@@ -216,12 +217,13 @@ export function settingsOf(role: Role, model: Model, site: Site): object {
   };
   if (role === "gateway") {
     const listeners: object[] = model.slots.flatMap((slot, i) =>
-      slot ? { listen: at(ports[i]), route: `to-${slot.service}` } : [],
+      slot ? { listen: loopbackAddressAt(ports[i]), route: `to-${slot.service}` } : [],
     );
-    if (fault === "port in use") listeners.push({ listen: at(takenPort), route: "to-pages" });
+    if (fault === "port in use")
+      listeners.push({ listen: loopbackAddressAt(takenPort), route: "to-pages" });
     if (fault === "missing certificate")
       listeners.push({
-        listen: at(0),
+        listen: loopbackAddressAt(0),
         route: "to-pages",
         certificates: [{ cert: "none.crt", key: "none.key" }],
       });
@@ -230,7 +232,7 @@ export function settingsOf(role: Role, model: Model, site: Site): object {
   const owners = OWNERS.filter((name) => model.owners[name]);
   const entries = owners.map((owner) => applicationOf(owner, model, site));
   if (fault === "port in use")
-    entries.at(-1)?.tcp.push({ listen: at(takenPort), service: "bytes" });
+    entries.at(-1)?.tcp.push({ listen: loopbackAddressAt(takenPort), service: "bytes" });
   const times = { drainDeadline: "10s", closeTimeout: "2s" };
   if (role === "machine") {
     const programs: object[] = entries.map((entry, i) => ({ service: owners[i], ...entry }));
@@ -261,14 +263,14 @@ function applicationOf(owner: Owner, model: Model, { ports, programs }: Site) {
   const firstInbound = SLOT_COUNT + 3 + OWNERS.indexOf(owner) * INSTANCE_IDS.length;
   return {
     ...(listen && {
-      listen: at(listen.port),
+      listen: loopbackAddressAt(listen.port),
       routes: route ? [{ pathPrefix: "/routed", service: route }] : [],
     }),
     upstream: [
-      ...ofKind("upstream").map(({ service, port }) => `${service}=${at(port)}`),
+      ...ofKind("upstream").map(({ service, port }) => `${service}=${loopbackAddressAt(port)}`),
       ...ofKind("named").map((slot) => `${slot.service}=${nameOf(slot)}:${slot.port}`),
     ],
-    tcp: ofKind("tcp").map(({ service, port }) => ({ listen: at(port), service })),
+    tcp: ofKind("tcp").map(({ service, port }) => ({ listen: loopbackAddressAt(port), service })),
     instances: Object.entries(instances).map(
       ([id, { program, hasFixedInbound, weight, probeSeconds }]) => ({
         service: owner,
@@ -277,7 +279,7 @@ function applicationOf(owner: Owner, model: Model, { ports, programs }: Site) {
         weight,
         probe: { interval: `${probeSeconds}s`, timeout: "10s" },
         ...(hasFixedInbound && {
-          inbound: at(ports[firstInbound + INSTANCE_IDS.indexOf(id as "base")]),
+          inbound: loopbackAddressAt(ports[firstInbound + INSTANCE_IDS.indexOf(id as "base")]),
         }),
       }),
     ),

@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import {
   adminOf,
-  CALLED,
+  CALLED_SERVICE_PROTOCOLS,
   type Model,
   nameOf,
   type Owner,
@@ -45,9 +45,9 @@ export function expectationsOf(role: Role, model: Model, site: Site): Expectatio
       }),
       answer: new RegExp(protocol === "http" ? `^${target} for ${owner}$` : `^${target}$`),
     });
-    const callsTo = (target: keyof typeof CALLED, authority: string) =>
+    const callsTo = (target: keyof typeof CALLED_SERVICE_PROTOCOLS, authority: string) =>
       (({ http1: ["http", "websocket"], grpc: ["grpc"], tcp: ["tcp"] }) as const)[
-        CALLED[target]
+        CALLED_SERVICE_PROTOCOLS[target]
       ].map((protocol) => expectation(protocol, target, authority));
     if (kind !== "listen") return callsTo(service, "localhost");
     const { route } = model.owners[owner] ?? {};
@@ -76,13 +76,13 @@ function addressOf(role: Role, slot: Slot, site: Site): string {
   return address;
 }
 
-export async function page(admin: string, path: string): Promise<string> {
+export async function fetchAdminPageText(admin: string, path: string): Promise<string> {
   const response = await fetch(`http://${admin}${path}`, { headers: { connection: "close" } });
   return `${response.status === 200 ? "" : response.status}${await response.text()}`;
 }
 
 /** An instance as the control plane lists it. */
-export interface Listed {
+export interface ListedInstanceRecord {
   readonly id: string;
   readonly registrationId: string;
   readonly weight: number;
@@ -96,7 +96,7 @@ export async function observe(
   role: Role,
   model: Model,
   site: Site,
-  listed: (owner: Owner) => Promise<Listed[]>,
+  listed: (owner: Owner) => Promise<ListedInstanceRecord[]>,
 ): Promise<string[]> {
   const admin = adminOf(model, site);
   const answers = expectationsOf(role, model, site).map(
@@ -118,7 +118,9 @@ export async function observe(
         `instance ${owner}/${id}: ${weight} ${health} at port ${site.ports.indexOf(inbound?.port ?? 0)}`,
     ),
   );
-  const settings = (JSON.parse(await page(admin, "/config")) as { name: string; value: unknown }[])
+  const settings = (
+    JSON.parse(await fetchAdminPageText(admin, "/config")) as { name: string; value: unknown }[]
+  )
     .filter(({ name }) => name !== "controlPlane" && name !== "join")
     .map(({ name, value }) => `setting ${name}: ${JSON.stringify(value)}`);
   const lines = [
@@ -128,7 +130,7 @@ export async function observe(
       upstreamHosts(role, owner, site).map(([name]) => `host of ${owner}: ${name}`),
     ),
     ...settings,
-    `serving: ${await page(admin, "/serving")}`,
+    `serving: ${await fetchAdminPageText(admin, "/serving")}`,
   ];
   const neutral = (line: string) =>
     line

@@ -6,16 +6,16 @@ import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { MAIN } from "../../support/programs/weir-process.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
 import { type Mesh, startMesh } from "./mesh.ts";
 import {
   adminOf,
-  CALLED,
-  changed,
+  CALLED_SERVICE_PROTOCOLS,
   firstModel,
   INSTANCE_IDS,
   type Model,
+  mutateSettingsModel,
   OWNERS,
   type Owner,
   PORT_COUNT,
@@ -24,7 +24,13 @@ import {
   type Site,
   settingsOf,
 } from "./model.ts";
-import { type Expectation, expectationsOf, hostsFileOf, observe, page } from "./observation.ts";
+import {
+  type Expectation,
+  expectationsOf,
+  fetchAdminPageText,
+  hostsFileOf,
+  observe,
+} from "./observation.ts";
 import { type Counts, Flow, startProgram } from "./traffic.ts";
 
 const RELOADS_PER_ROLE = { full: 40, small: 4 };
@@ -53,7 +59,7 @@ export function reload(
 ): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const programs: Record<string, number> = {};
-    for (const [name, protocol] of Object.entries(CALLED))
+    for (const [name, protocol] of Object.entries(CALLED_SERVICE_PROTOCOLS))
       programs[name] = await startProgram(stage, name, protocol);
     for (const name of INSTANCE_IDS.flatMap((id) => [`${id}-0`, `${id}-1`]))
       programs[name] = await startProgram(stage, name, "http1");
@@ -111,7 +117,7 @@ export function reload(
       fd_growth: fileGrowth,
       heap_growth_kib: Math.round(heapGrowth / 1_024),
     };
-    return runOf("reload", figures, problems.slice(0, 20));
+    return buildRunOutcome("reload", figures, problems.slice(0, 20));
   });
 }
 
@@ -138,7 +144,7 @@ class Trial {
     this.#reference = reference;
     this.#results = results;
     this.#model = firstModel(role);
-    this.#agent = stage.foreign(role, [
+    this.#agent = stage.spawnCommand(role, [
       process.execPath,
       "--import",
       HEAP_PROBE,
@@ -156,7 +162,7 @@ class Trial {
     await this.#startFlows();
     let before = await this.#usage();
     for (let i = 1; i <= count; i++) {
-      await this.#change(changed(this.#role, this.#model, random));
+      await this.#change(mutateSettingsModel(this.#role, this.#model, random));
       // The first reloads load and compile code, so the baseline is taken after them.
       if (i !== Math.ceil(count / 2)) continue;
       await this.#change(first, false);
@@ -316,7 +322,7 @@ class Trial {
   }
 
   async #countedCalls(): Promise<number> {
-    const metrics = await page(adminOf(this.#model, this.#subject.site), "/metrics");
+    const metrics = await fetchAdminPageText(adminOf(this.#model, this.#subject.site), "/metrics");
     const ofWeb = metrics
       .split("\n")
       .filter((line) => /^weir_agent_outcomes_total\{(program="default\/web",)?service/.test(line));
@@ -346,7 +352,7 @@ class Trial {
   #served(model: Model, { site }: Place): Promise<boolean> {
     return waitUntil(
       `the ${this.#role} serves`,
-      async () => (await page(adminOf(model, site), "/serving")) === "serving\n",
+      async () => (await fetchAdminPageText(adminOf(model, site), "/serving")) === "serving\n",
     );
   }
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials, Server as GrpcServer, ServerCredentials } from "@grpc/grpc-js";
 import { WebSocket, WebSocketServer } from "ws";
 import type { Stage } from "../harness/stage.ts";
-import { SAY } from "../identity/protocol-load.ts";
+import { ECHO_GRPC_METHOD } from "../identity/protocol-load.ts";
 
 const TIMEOUT_MS = 20_000;
 const PAUSE_MS = 40;
@@ -26,7 +26,7 @@ export async function startProgram(
   else if (protocol === "grpc") {
     const grpc = new GrpcServer();
     grpc.addService(
-      { say: SAY },
+      { say: ECHO_GRPC_METHOD },
       {
         say: (_: unknown, reply: (error: null, word: Buffer) => void) =>
           reply(null, Buffer.from(name)),
@@ -81,7 +81,7 @@ function callerOf({ protocol, host, port, authority, path = "/" }: Call): Caller
       "grpc.enable_channelz": 0,
     };
     const client = new Client(`${host}:${port}`, credentials.createInsecure(), options);
-    const { path: method, requestSerialize: same } = SAY;
+    const { path: method, requestSerialize: same } = ECHO_GRPC_METHOD;
     return {
       ask: () =>
         new Promise((resolve) =>

@@ -2,13 +2,13 @@ import { expect, test } from "vitest";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
-import { needs } from "../harness/needs.ts";
+import { installProgramsOrSkip } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { canary } from "./canary.ts";
 
 test("every kind of client follows a split to a new version and back, and no request fails", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
-  await needs(context, pythonPrograms, envoyBinary);
+  await installProgramsOrSkip(context, pythonPrograms, envoyBinary);
   const { result, shortfalls } = await canary(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ failed: 0 });

@@ -10,7 +10,7 @@ import { type Replica, startCluster, waitUntilAllSettled } from "../harness/clus
 import { startInstance } from "../harness/grpc-instances.ts";
 import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { HOST, type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
+import { buildRunOutcome, HOST, type Run, type Scale, SERVICE } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
 import { applyRoutes, labelsOf, startVersion } from "./versions.ts";
@@ -127,7 +127,7 @@ export function canary(scale: Scale, say: (line: string) => void): Promise<Run> 
     };
     const isOff = !(figures.share_error_max <= MAX_SHARE_ERROR);
     const off = isOff ? ["a share is off by more than a fifth"] : [];
-    return runOf("canary", figures, [...failures.slice(0, 10), ...off]);
+    return buildRunOutcome("canary", figures, [...failures.slice(0, 10), ...off]);
   });
 }
 

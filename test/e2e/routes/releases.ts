@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { KeptProcess, Registrar } from "../harness/registrar.ts";
+import type { RegistrableProcess, Registrar } from "../harness/registrar.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startVersion } from "./versions.ts";
 
@@ -10,7 +10,7 @@ import { startVersion } from "./versions.ts";
 
 type Version = Parameters<typeof startVersion>[2];
 
-export interface Team {
+export interface ReleaseScenarioContext {
   readonly stage: Stage;
   readonly service: string;
   readonly registrar: Registrar;
@@ -24,25 +24,25 @@ export interface Team {
 }
 
 /** A release scenario. @returns the final state of its rollout */
-export type Release = (team: Team) => Promise<string>;
+export type Release = (team: ReleaseScenarioContext) => Promise<string>;
 
-export const OLD = { failedShare: 0.005, delayMs: 20 };
+export const BASELINE_VERSION_BEHAVIOUR = { failedShare: 0.005, delayMs: 20 };
 
 function check(isRight: boolean, what: string): void {
   if (!isRight) throw new Error(what);
 }
 
 async function deploy(
-  { stage, registrar }: Team,
+  { stage, registrar }: ReleaseScenarioContext,
   name: string,
-  version: Version = OLD,
-): Promise<KeptProcess> {
+  version: Version = BASELINE_VERSION_BEHAVIOUR,
+): Promise<RegistrableProcess> {
   const process = await startVersion(stage, name, version);
   await registrar.register(process);
   return process;
 }
 
-async function rollout(team: Team, action: string, ...flags: string[]) {
+async function rollout(team: ReleaseScenarioContext, action: string, ...flags: string[]) {
   const { exit, stdout, stderr } = await team.weir(
     "rollout",
     action,
@@ -60,7 +60,7 @@ async function rollout(team: Team, action: string, ...flags: string[]) {
   };
 }
 
-async function apply({ stage, service, weir }: Team, document: object | string) {
+async function apply({ stage, service, weir }: ReleaseScenarioContext, document: object | string) {
   const file = join(stage.directory, `${service}.yaml`);
   await writeFile(file, typeof document === "string" ? document : JSON.stringify(document));
   return weir("apply", "-f", file, "--wait");
@@ -68,7 +68,7 @@ async function apply({ stage, service, weir }: Team, document: object | string) 
 
 /** Sends 200 requests, and checks that `version` serves between `least` and `most` percent. */
 async function checkShare(
-  team: Team,
+  team: ReleaseScenarioContext,
   version: string,
   least: number,
   most: number,
@@ -82,10 +82,10 @@ async function checkShare(
 }
 
 /** Builds a scenario that runs `weir rollout start --wait` under load, and expects the state `wanted`. */
-export function judged(
+export function releaseExpecting(
   fresh: Version,
   wanted: "promoted" | "rolled-back",
-  old: Version = OLD,
+  old: Version = BASELINE_VERSION_BEHAVIOUR,
   why = "",
 ): Release {
   return async (team) => {
@@ -104,7 +104,7 @@ export function judged(
 }
 
 /** Deploys v1 and v2, starts a rollout, and pauses it once every agent has applied the first step. */
-async function halfWay(team: Team, steps: string): Promise<KeptProcess> {
+async function halfWay(team: ReleaseScenarioContext, steps: string): Promise<RegistrableProcess> {
   await deploy(team, "v1");
   const fresh = await deploy(team, "v2");
   await rollout(team, "start", "--to=version=v2", `--steps=${steps}`, "--step-time=1h");
@@ -114,16 +114,22 @@ async function halfWay(team: Team, steps: string): Promise<KeptProcess> {
 }
 
 export const RELEASES = {
-  good: judged(OLD, "promoted"),
-  errors: judged({ ...OLD, failedShare: 0.05 }, "rolled-back"),
-  slow: judged({ ...OLD, delayMs: 90 }, "rolled-back"),
-  hangs: judged({ ...OLD, failedShare: 0.33, fault: "hang" }, "rolled-back"),
-  "not-found": judged({ failedShare: 1, fault: "404" }, "rolled-back"),
-  repair: judged(OLD, "promoted", { ...OLD, failedShare: 0.6 }),
-  "one-operation": judged(
-    { ...OLD, failedShare: 0.25, faultyPath: "/pay" },
+  good: releaseExpecting(BASELINE_VERSION_BEHAVIOUR, "promoted"),
+  errors: releaseExpecting({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.05 }, "rolled-back"),
+  slow: releaseExpecting({ ...BASELINE_VERSION_BEHAVIOUR, delayMs: 90 }, "rolled-back"),
+  hangs: releaseExpecting(
+    { ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.33, fault: "hang" },
     "rolled-back",
-    OLD,
+  ),
+  "not-found": releaseExpecting({ failedShare: 1, fault: "404" }, "rolled-back"),
+  repair: releaseExpecting(BASELINE_VERSION_BEHAVIOUR, "promoted", {
+    ...BASELINE_VERSION_BEHAVIOUR,
+    failedShare: 0.6,
+  }),
+  "one-operation": releaseExpecting(
+    { ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.25, faultyPath: "/pay" },
+    "rolled-back",
+    BASELINE_VERSION_BEHAVIOUR,
     "GET /pay",
   ),
   async silent(team) {

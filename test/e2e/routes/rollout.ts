@@ -11,15 +11,20 @@ import {
   waitUntilAllSettled,
 } from "../harness/cluster.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { judged, OLD, RELEASES, type Release } from "./releases.ts";
+import {
+  BASELINE_VERSION_BEHAVIOUR,
+  RELEASES,
+  type Release,
+  releaseExpecting,
+} from "./releases.ts";
 
 /** The small run's releases. The latency threshold is relaxed, because a busy machine distorts latency. */
 const SMALL = {
   releases: {
-    good: judged({ ...OLD, failedShare: 0 }, "promoted"),
-    errors: judged({ ...OLD, failedShare: 0.5 }, "rolled-back"),
+    good: releaseExpecting({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0 }, "promoted"),
+    errors: releaseExpecting({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.5 }, "rolled-back"),
   },
   plan: ["--steps=20,50,100", "--step-time=10s", "--latency-ratio=10"],
 };
@@ -135,7 +140,7 @@ function resultOf(ends: readonly End[], count: number, say: (line: string) => vo
     simulated_most_wrong: Math.max(...simulated.map(({ wrong }) => wrong)),
   };
   const off = simulated.filter(({ wrong }) => wrong > count / 100);
-  return runOf("rollout", figures, [
+  return buildRunOutcome("rollout", figures, [
     ...problems,
     ...off.map(({ kind, wrong }) => `${wrong} generated releases of the kind ${kind} end wrongly`),
   ]);

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { KeptProcess } from "../harness/registrar.ts";
+import type { RegistrableProcess } from "../harness/registrar.ts";
 import type { Stage } from "../harness/stage.ts";
 
 const INSTANCE = fileURLToPath(new URL("./version-instance.ts", import.meta.url));
@@ -16,7 +16,7 @@ export async function startVersion(
   stage: Stage,
   name: string,
   { failedShare = 0, delayMs = 0, fault = "500", faultyPath = "" } = {},
-): Promise<KeptProcess> {
+): Promise<RegistrableProcess> {
   const { child, pid } = stage.script(name, INSTANCE, [
     name,
     `${failedShare}`,

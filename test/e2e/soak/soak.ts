@@ -13,10 +13,17 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { measured } from "../harness/measure.ts";
+import { measureWithRetries } from "../harness/measure.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { failureLines, HOST, type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
-import { type Program, Stage, type Started } from "../harness/stage.ts";
+import {
+  buildRunOutcome,
+  failureLines,
+  HOST,
+  type Run,
+  type Scale,
+  SERVICE,
+} from "../harness/scale.ts";
+import { type Program, type SpawnedProgram, Stage } from "../harness/stage.ts";
 
 const PROBE = new URL("heap-probe.mjs", import.meta.url).href;
 const PROBED = ["env", `NODE_OPTIONS=--expose-gc --import ${PROBE}`];
@@ -65,7 +72,7 @@ export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
     };
     const before = await half().then(weigh);
     await half();
-    const after = await measured(scale, weigh, (heaps) =>
+    const after = await measureWithRetries(scale, weigh, (heaps) =>
       heaps.every((mb, i) => mb <= MAX_GROWTH * (before[i] ?? 0)),
     );
     const [server = 0, ...ofAgents] = after.map((mb, i) =>
@@ -83,7 +90,7 @@ export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
     };
     const grown =
       Math.max(server, ...ofAgents) <= MAX_GROWTH ? [] : ["a heap grew by more than a tenth"];
-    return runOf("soak", figures, [
+    return buildRunOutcome("soak", figures, [
       ...failureLines(report),
       ...previews.failures.slice(0, 5),
       ...grown,
@@ -92,7 +99,7 @@ export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
 }
 
 async function heapMb(program: Program): Promise<number> {
-  const { child } = program as Started;
+  const { child } = program as SpawnedProgram;
   child.send("heap");
   const [bytes] = await once(child, "message");
   return Number((bytes / 2 ** 20).toFixed(2));
@@ -165,7 +172,7 @@ class Previews {
     };
     // An agent waits 2 s for a new name, which a busy machine can exceed.
     const isInTime = ({ text }: { text: string }) => !text.includes(`${SERVICE_WAIT_MS} ms`);
-    const { statusCode, text } = await measured(this.#scale, ask, isInTime);
+    const { statusCode, text } = await measureWithRetries(this.#scale, ask, isInTime);
     if (statusCode !== 200) this.failures.push(`${name} through ${id}: ${text}`);
   }
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Machine } from "../cluster/network.ts";
-import type { Stage, Started } from "../harness/stage.ts";
+import type { SpawnedProgram, Stage } from "../harness/stage.ts";
 import type { Artifacts } from "./artifacts.ts";
 
 /** The timeout of every wait. Longer than the job timeouts of the systemd units. */
@@ -31,7 +31,7 @@ export class Container {
   readonly #stage: Stage;
   readonly #cgroups: readonly string[];
   readonly #command: readonly string[];
-  #nspawn: Started | undefined;
+  #nspawn: SpawnedProgram | undefined;
   #initPid: number | undefined;
 
   constructor(stage: Stage, artifacts: Artifacts, name: string, machine: Machine) {
@@ -76,7 +76,7 @@ export class Container {
   /** Resolves when systemd has finished its start jobs. */
   async boot(): Promise<void> {
     const isFirstBoot = this.#nspawn === undefined;
-    this.#nspawn = this.#stage.foreign(this.name, this.#command);
+    this.#nspawn = this.#stage.spawnCommand(this.name, this.#command);
     const { pid, exited } = this.#nspawn;
     void exited.then(() => {
       this.#initPid = undefined;

@@ -1,6 +1,6 @@
 import { appendFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import type { Stage } from "../harness/stage.ts";
 import { type Container, LIMIT_MS } from "./container.ts";
 
@@ -19,7 +19,7 @@ export class Operator {
   steps = 0;
   readonly lost = new Set<string>();
   readonly #runbooks = new Map(
-    PAGES.flatMap((page) => [...fencesIn(`docs/${page}.md`, "systemd")]),
+    PAGES.flatMap((page) => [...markedCodeBlocksIn(`docs/${page}.md`, "systemd")]),
   );
   readonly unusedRunbooks = new Set(this.#runbooks.keys());
   readonly #acknowledged: string[] = [];

@@ -1,8 +1,8 @@
 /** `npm run e2e -- systemd`: tests the lifecycle of a packaged cluster under a real systemd. See README.md. */
 
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { type Machine, Network } from "../cluster/network.ts";
-import { type Run, runOf } from "../harness/scale.ts";
+import { buildRunOutcome, type Run } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { Container } from "./container.ts";
@@ -65,11 +65,15 @@ export function systemd(say: (line: string) => void): Promise<Run> {
     }
     await load.stop();
     const [{ steps, lost }, { requests, failed }] = [operator, load];
-    return runOf("systemd", { steps, wrong: wrong.length, requests, failed, lost: lost.size }, [
-      ...wrong,
-      ...(failed > 0 ? [`${failed} requests failed`] : []),
-      ...(lost.size > 0 ? [`the Routes ${[...lost]} were lost`] : []),
-    ]);
+    return buildRunOutcome(
+      "systemd",
+      { steps, wrong: wrong.length, requests, failed, lost: lost.size },
+      [
+        ...wrong,
+        ...(failed > 0 ? [`${failed} requests failed`] : []),
+        ...(lost.size > 0 ? [`the Routes ${[...lost]} were lost`] : []),
+      ],
+    );
   });
 }
 
@@ -212,7 +216,7 @@ async function restoreOntoNewMachines(site: Site): Promise<void> {
 /** Follows the credential theft runbooks. The last one invalidates all certificates, so it runs without load. */
 async function handleTheft({ spares, operator, load }: Site): Promise<void> {
   const [d, e] = spares;
-  const runbooks = fencesIn("docs/tasks/security.md", "runbook");
+  const runbooks = markedCodeBlocksIn("docs/tasks/security.md", "runbook");
   const follow = (name: string): Promise<string> => {
     const code = (runbooks.get(name) ?? "false")
       .replace("cp-2", e.name)

@@ -11,9 +11,9 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { type Drain, drainAndKill, type Replaceable } from "../harness/drain-and-kill.ts";
-import { type KeptProcess, Registrar } from "../harness/registrar.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { type Drain, drainAndKill, type KillableInstance } from "../harness/drain-and-kill.ts";
+import { type RegistrableProcess, Registrar } from "../harness/registrar.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { Sessions } from "./sessions.ts";
 import { pgbenchSession, webSocketSession } from "./tcp-clients.ts";
@@ -21,7 +21,7 @@ import { pgbenchSession, webSocketSession } from "./tcp-clients.ts";
 /** The number of concurrent clients of each kind. */
 const CLIENTS = 2;
 
-type Instance = KeptProcess & Replaceable;
+type Instance = RegistrableProcess & KillableInstance;
 
 /** A service whose instances are replaced one after another. */
 interface Fleet {
@@ -138,5 +138,5 @@ function summarise({ requests, failed, errors }: Sessions, drains: readonly Drai
     replaced: drains.length,
     drain_wait_ms_max: Math.round(Math.max(...drains.map(({ waitedMs }) => waitedMs))),
   };
-  return runOf("tcp", figures, errors.slice(0, 10));
+  return buildRunOutcome("tcp", figures, errors.slice(0, 10));
 }

@@ -1,6 +1,12 @@
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
-import { accepts, append, byRecipe, recipe, type Subject } from "./subject.ts";
+import {
+  appendToFileScript,
+  recipe,
+  type ServerUnderTest,
+  subjectFieldsFromRecipe,
+  tcpConnectCheckScript,
+} from "./subject.ts";
 
 export const SOCKET_IO = ["socket.io@4.8.1", "socket.io-client@4.8.1"];
 
@@ -24,14 +30,14 @@ try:
 except pika.exceptions.AMQPError as error: exit(repr(error))
 END`;
 
-const rabbitmq = (): Subject => ({
+const rabbitmq = (): ServerUnderTest => ({
   service: "rabbitmq",
   agents: ['weir agent --join "$TOKEN" --config rabbitmq.yaml'],
   client: recipe("client", "rabbitmq"),
   install:
-    append("rabbitmq.yaml", recipe("settings", "rabbitmq")) +
-    append("rabbitmq.conf", RABBITMQ_SETTINGS) +
-    append("plugins", "[rabbitmq_management]."),
+    appendToFileScript("rabbitmq.yaml", recipe("settings", "rabbitmq")) +
+    appendToFileScript("rabbitmq.conf", RABBITMQ_SETTINGS) +
+    appendToFileScript("plugins", "[rabbitmq_management]."),
   servers: [
     // Erlang would otherwise start this daemon itself, and leave it running.
     "epmd",
@@ -43,7 +49,7 @@ const rabbitmq = (): Subject => ({
     put users/web '{"password": "secret", "tags": "administrator"}'; put permissions/%2F/web '{"configure": ".*", "write": ".*", "read": ".*"}'
     curl -sf -u web:secret -X DELETE http://127.0.0.1:15672/api/users/guest`,
   prelude: "",
-  isUp: accepts("rabbitmq", 5672),
+  isUp: tcpConnectCheckScript("rabbitmq", 5672),
   query: pika("print(echo('42'))"),
   hold: pika(
     "print(sum(connection.sleep(int(os.environ['GAP']) if i else 0) or int(echo('1')) for i in range(int(os.environ['COUNT']))))",
@@ -87,15 +93,15 @@ const natsClient = (code: string, pass = "secret") =>
     code,
   );
 
-const nats = (): Subject => ({
-  ...byRecipe("nats"),
+const nats = (): ServerUnderTest => ({
+  ...subjectFieldsFromRecipe("nats"),
   install: "",
   // A NATS server listens on one address only, so direct and mesh clients get separate servers.
   servers: ["127.0.0.1", "10.0.0.7"].map(
     (ip) => `${findNatsServer()} --addr ${ip} --user web --pass secret`,
   ),
   prelude: "",
-  isUp: accepts("nats", 4222),
+  isUp: tcpConnectCheckScript("nats", 4222),
   query: natsClient('console.log(await echo("42"))'),
   hold: natsClient(HOLD),
   interrupted: [
@@ -126,11 +132,11 @@ const chatClient = (code: string, options = "") =>
     code,
   );
 
-const socketIo = (): Subject => ({
+const socketIo = (): ServerUnderTest => ({
   service: "chat",
   agents: ['weir agent --join "$TOKEN" --service chat --port 3000'],
   client: "--upstream chat:3000",
-  install: append("chat.cjs", CHAT),
+  install: appendToFileScript("chat.cjs", CHAT),
   servers: ["127.0.0.1", "10.0.0.7"].map((ip) => `node chat.cjs ${ip}`),
   prelude: "",
   // An HTTP service's port stays open and returns 503 while the server is down, so a real client must check.
@@ -156,4 +162,4 @@ const socketIo = (): Subject => ({
   },
 });
 
-export const brokers = (): Subject[] => [rabbitmq(), nats(), socketIo()];
+export const brokers = (): ServerUnderTest[] => [rabbitmq(), nats(), socketIo()];

@@ -1,6 +1,12 @@
 /** Database test subjects. The servers also listen on their machine's address, for the direct clients only. */
 import { findPostgres } from "../../support/third-party/postgres.ts";
-import { accepts, append, byRecipe, recipe, type Subject } from "./subject.ts";
+import {
+  appendToFileScript,
+  recipe,
+  type ServerUnderTest,
+  subjectFieldsFromRecipe,
+  tcpConnectCheckScript,
+} from "./subject.ts";
 
 const AS_POSTGRES = "setpriv --reuid postgres --regid postgres --clear-groups";
 
@@ -11,16 +17,16 @@ function postgres(
   prepare: string,
   settings: string,
   more = "",
-): Subject {
+): ServerUnderTest {
   const [bin, data] = [findPostgres(), `$HOME/${service}-data`];
   return {
-    ...byRecipe(service),
+    ...subjectFieldsFromRecipe(service),
     install: `install -d -o postgres ${data}; cd ${data}; ${AS_POSTGRES} ${bin}/initdb --no-sync -D .\n${prepare}`,
     servers: [`${AS_POSTGRES} ${bin}/postgres -D ${data} -k ${data} -c fsync=off ${settings}`],
     stopSignal: "SIGINT",
     initialise: `psql -h ${data} -U postgres -c "create user web createdb password 'secret'"`,
     prelude: `export PGHOST=${host} PGUSER=web PGPASSWORD=secret PGDATABASE=postgres ${more}`,
-    isUp: accepts(host, 5432),
+    isUp: tcpConnectCheckScript(host, 5432),
     query: "psql -Atc 'select 42'",
     hold: "ticks 'select pg_backend_pid();' | psql -At | same",
     interrupted: [
@@ -54,18 +60,18 @@ function postgres(
   };
 }
 
-const MANAGED = `${append("pg_hba.conf", "hostssl all all 10.0.0.0/8 scram-sha-256")}
+const MANAGED = `${appendToFileScript("pg_hba.conf", "hostssl all all 10.0.0.0/8 scram-sha-256")}
 ${AS_POSTGRES} openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=db.example.com -keyout server.key -out server.crt`;
 
-const mariadb = (): Subject => ({
-  ...byRecipe("mariadb"),
-  install: `${append("my.cnf", recipe("settings", "mariadb"))}mariadb-install-db --no-defaults --user=mysql --datadir=$HOME/mariadb-data`,
+const mariadb = (): ServerUnderTest => ({
+  ...subjectFieldsFromRecipe("mariadb"),
+  install: `${appendToFileScript("my.cnf", recipe("settings", "mariadb"))}mariadb-install-db --no-defaults --user=mysql --datadir=$HOME/mariadb-data`,
   servers: [
     "mariadbd --defaults-file=my.cnf --user=mysql --datadir=$HOME/mariadb-data --socket=$HOME/mariadb-data/socket --bind-address=127.0.0.1,10.0.0.7",
   ],
   initialise: `mariadb --no-defaults -S mariadb-data/socket -e "grant all on *.* to web@'10.0.0.7' identified by 'secret'"`,
   prelude: `LOGIN='--no-defaults -h mariadb -u web -psecret'; sql() { mariadb $LOGIN --skip-reconnect -Nn "$@"; }`,
-  isUp: accepts("mariadb", 3306),
+  isUp: tcpConnectCheckScript("mariadb", 3306),
   query: "sql -e 'select 42'",
   hold: "ticks 'select connection_id();' | sql | same",
   interrupted: [
@@ -92,7 +98,7 @@ const mariadb = (): Subject => ({
   },
 });
 
-function redisClients(host: string, scenarios: Subject["scenarios"]) {
+function redisClients(host: string, scenarios: ServerUnderTest["scenarios"]) {
   return {
     prelude: `export REDISCLI_AUTH=secret; cli() { redis-cli -c -h ${host} "$@"; }`,
     query: "cli set answer 42 >/dev/null && cli get answer",
@@ -112,11 +118,11 @@ function redisClients(host: string, scenarios: Subject["scenarios"]) {
 
 const REDIS = "--requirepass secret --save '' --repl-diskless-sync-delay 0";
 
-const redis = (): Subject => ({
-  ...byRecipe("redis"),
+const redis = (): ServerUnderTest => ({
+  ...subjectFieldsFromRecipe("redis"),
   install: "",
   servers: [`redis-server ${REDIS} --bind 127.0.0.1 10.0.0.7`],
-  isUp: accepts("redis", 6379),
+  isUp: tcpConnectCheckScript("redis", 6379),
   ...redisClients("redis", {
     "dump and restore": [
       `seq 1000000 | cli -x set from_$WAY; cli dump from_$WAY | head -c -1 | cli -x restore to_$WAY 0; cli get to_$WAY | cksum`,
@@ -133,11 +139,11 @@ const NODES = [1, 2, 3];
 const forNode = (text: string, n: number) =>
   text.replaceAll("cache-1", `cache-${n}`).replaceAll("10.0.0.11", `10.0.0.1${n}`);
 
-const redisCluster = (): Subject => ({
-  ...byRecipe("cache"),
+const redisCluster = (): ServerUnderTest => ({
+  ...subjectFieldsFromRecipe("cache"),
   agents: NODES.map((n) => forNode(recipe("server", "cache"), n)),
   install: NODES.map((n) =>
-    append(`cache-${n}.conf`, forNode(recipe("settings", "cache"), n)),
+    appendToFileScript(`cache-${n}.conf`, forNode(recipe("settings", "cache"), n)),
   ).join(""),
   // The nodes share one machine, so each needs an explicit source address.
   servers: NODES.map(
@@ -145,7 +151,7 @@ const redisCluster = (): Subject => ({
       `redis-server cache-${n}.conf ${REDIS} --cluster-config-file nodes-${n}.conf --bind-source-addr 10.0.0.1${n}`,
   ),
   initialise: "redis-cli -a secret --cluster create 10.0.0.1{1,2,3}:6379 --cluster-yes",
-  isUp: NODES.map((n) => accepts(`cache-${n}`, 6379)).join(" && "),
+  isUp: NODES.map((n) => tcpConnectCheckScript(`cache-${n}`, 6379)).join(" && "),
   ...redisClients("cache-1", {
     "redirects name hosts": [
       "for key in a c; do redis-cli -h cache-1 get $key; done",
@@ -163,11 +169,11 @@ print(sum(cluster.incr(f'$WAY{i}') for i in range(300)), sorted(node.host for no
     "cli set a 1 | grep -q OK && cli set b 1 | grep -q OK && cli set c 42 >/dev/null && cli get c",
 });
 
-export const databases = (): Subject[] => [
+export const databases = (): ServerUnderTest[] => [
   postgres(
     "postgres",
     "postgres",
-    append("pg_hba.conf", recipe("settings", "postgres")),
+    appendToFileScript("pg_hba.conf", recipe("settings", "postgres")),
     "-h 127.0.0.1,10.0.0.7",
   ),
   postgres(

@@ -7,7 +7,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { MAIN } from "../../support/programs/weir-process.ts";
-import type { Stage, Started } from "../harness/stage.ts";
+import type { SpawnedProgram, Stage } from "../harness/stage.ts";
 
 export const PATIENCE_MS = 180_000;
 export const CERTIFICATE_SECONDS = 30;
@@ -24,7 +24,7 @@ const HOSTS = {
 
 export type Way = "direct" | "mesh";
 
-export interface Shell extends Started {
+export interface Shell extends SpawnedProgram {
   output(): string;
 }
 
@@ -46,7 +46,7 @@ export async function openSite(stage: Stage) {
   const addresses = Object.keys(HOSTS)
     .slice(1)
     .map((ip) => `ip addr add ${ip}/32 dev lo`);
-  const holder = stage.foreign("network", [
+  const holder = stage.spawnCommand("network", [
     "unshare",
     "--net",
     "sh",
@@ -69,7 +69,7 @@ export async function openSite(stage: Stage) {
       `WAY=${way}`,
       "LANG=C.UTF-8",
     ];
-    const started = stage.foreign(name, [
+    const started = stage.spawnCommand(name, [
       "nsenter",
       `--net=/proc/${holder.pid}/ns/net`,
       "unshare",

@@ -1,10 +1,10 @@
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 
 /** A client's shell script and its expected output, which keeps two identical failures from passing. */
 export type Scenario = readonly [script: string, expected: RegExp];
 
 /** A server under test, with its real clients. The commands are shell scripts. */
-export interface Subject {
+export interface ServerUnderTest {
   readonly service: string;
   /** The commands that start the servers' sidecar agents. */
   readonly agents: readonly string[];
@@ -31,18 +31,19 @@ export interface Subject {
 
 /** Returns a code block of docs/tasks/databases.md, so that the run tests the documented commands. */
 export function recipe(kind: "server" | "client" | "settings", name: string): string {
-  const text = fencesIn("docs/tasks/databases.md", kind).get(name);
+  const text = markedCodeBlocksIn("docs/tasks/databases.md", kind).get(name);
   if (text === undefined) throw new Error(`the manual has no ${kind} recipe for ${name}`);
   return text;
 }
 
-export const byRecipe = (service: string) => ({
+export const subjectFieldsFromRecipe = (service: string) => ({
   service,
   agents: [recipe("server", service)],
   client: recipe("client", service),
 });
 
-export const accepts = (host: string, port: number) => `(: </dev/tcp/${host}/${port})`;
+export const tcpConnectCheckScript = (host: string, port: number) =>
+  `(: </dev/tcp/${host}/${port})`;
 
-export const append = (path: string, text: string) =>
+export const appendToFileScript = (path: string, text: string) =>
   `cat >>${path} <<'END'\n${text.trim()}\nEND\n`;

@@ -2,12 +2,12 @@ import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { runIn } from "../../support/programs/npm.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { brokers, SOCKET_IO } from "./brokers.ts";
 import { databases } from "./databases.ts";
 import { CERTIFICATE_SECONDS, openSite, PATIENCE_MS, type Shell, type Site } from "./site.ts";
-import type { Scenario, Subject } from "./subject.ts";
+import type { Scenario, ServerUnderTest } from "./subject.ts";
 
 const PACKAGES = [
   "postgresql",
@@ -67,19 +67,23 @@ export function transparent({ only }: Scale, say: (line: string) => void): Promi
     await Promise.all(holds);
     for (const trial of trials.toReversed()) await trial.restart();
     const { scenarios, differences, problems } = results;
-    return runOf("transparent", { programs: subjects.length, scenarios, differences }, problems);
+    return buildRunOutcome(
+      "transparent",
+      { programs: subjects.length, scenarios, differences },
+      problems,
+    );
   });
 }
 
 /** Runs the scenarios of one server directly and through the mesh, and compares the outputs. */
 class Trial {
-  readonly #subject: Subject;
+  readonly #subject: ServerUnderTest;
   readonly #site: Site;
   readonly #stage: Stage;
   readonly #results: Results;
   #servers: Shell[] = [];
 
-  constructor(subject: Subject, site: Site, stage: Stage, results: Results) {
+  constructor(subject: ServerUnderTest, site: Site, stage: Stage, results: Results) {
     this.#subject = subject;
     this.#site = site;
     this.#stage = stage;

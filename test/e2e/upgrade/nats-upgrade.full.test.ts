@@ -6,7 +6,7 @@ import { findProgram, NATS_SERVER, OLD_NATS_SERVER } from "../../../scripts/pinn
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startCluster } from "../harness/cluster.ts";
 import { waitForMetaGroup, withNatsState } from "../harness/nats-meta-group.ts";
-import { runOf } from "../harness/scale.ts";
+import { buildRunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const LIMIT_MS = 120_000;
@@ -90,7 +90,7 @@ test
             });
           }
         });
-        return runOf("nats-upgrade", {}, []);
+        return buildRunOutcome("nats-upgrade", {}, []);
       },
     );
   },

@@ -8,13 +8,13 @@ import type { Stage } from "../harness/stage.ts";
 import { Ledger } from "./upgrade-ledger.ts";
 import { startLoad } from "./upgrade-load.ts";
 import {
-  ask,
-  inOrder,
   newAgent,
   newReplica,
+  requestJsonOrThrow,
   storageShortfalls,
   type UpgradedAgent,
   type UpgradedReplica,
+  upgradeOrderOf,
 } from "./upgrade-processes.ts";
 import { type Release, releaseAt } from "./upgrade-release.ts";
 
@@ -40,7 +40,7 @@ export async function plainUpgrade(stage: Stage, earlier: Release, scale: Scale)
   const { ledger, replicas, agents } = fleet;
   const finish = startLoad(stage, scale, agents);
   // Using the same order in both directions tests each release's agents against the other release's replicas.
-  const order = inOrder(scale, replicas, agents);
+  const order = upgradeOrderOf(scale, replicas, agents);
   const shortfalls: string[] = [];
   for (const [way, release] of [
     ["up", releaseAt(MAIN)],
@@ -159,7 +159,7 @@ async function waitingShortfalls(
   replica: UpgradedReplica,
   replicas: readonly UpgradedReplica[],
 ): Promise<string[]> {
-  const { members, waiting } = await ask<Members>(replica.admin, "/members");
+  const { members, waiting } = await requestJsonOrThrow<Members>(replica.admin, "/members");
   const older = replicas.slice(replicas.indexOf(replica) + 1).map(({ id }) => id);
   const [own, ...others] = members.map(({ capabilities }) => capabilities.join());
   // If both builds have the same capabilities, no feature is blocked.

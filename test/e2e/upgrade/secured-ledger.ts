@@ -1,8 +1,12 @@
 /** Tracks the changes confirmed during the upgrade of a strict cluster, and checks that they stay in effect. */
 import { HOST, SERVICE } from "../harness/scale.ts";
-import { type Answer, httpCall } from "../nemesis/http-call.ts";
+import { type HttpCallOutcome, httpCall } from "../nemesis/http-call.ts";
 import type { SecuredFleet } from "./secured-fleet.ts";
-import { ask, type UpgradedAgent, type UpgradedReplica } from "./upgrade-processes.ts";
+import {
+  requestJsonOrThrow,
+  type UpgradedAgent,
+  type UpgradedReplica,
+} from "./upgrade-processes.ts";
 
 const ANSWER_LIMIT_MS = 30_000;
 
@@ -138,7 +142,7 @@ export class SecuredLedger {
     const { resources }: { resources: { kind: string; name: string }[] } = await read("get");
     const { mode, revoked }: { mode: string; revoked: string[] } = await read("ca", "status");
     const path = `/instances?service=${SERVICE}`;
-    const instances = await ask<{ id: string }[]>(
+    const instances = await requestJsonOrThrow<{ id: string }[]>(
       replica.admin,
       path,
       "GET",
@@ -166,7 +170,7 @@ export class SecuredLedger {
     return this.#broken(facts);
   }
 
-  #get(admin: string, path: string, token?: string): Promise<Answer> {
+  #get(admin: string, path: string, token?: string): Promise<HttpCallOutcome> {
     const headers = { connection: "close", ...(token && { authorization: `Bearer ${token}` }) };
     return httpCall(`http://${admin}${path}`, { headers, timeoutMs: ANSWER_LIMIT_MS });
   }

@@ -6,7 +6,7 @@ import type { Stage } from "../harness/stage.ts";
 import { SecuredFleet } from "./secured-fleet.ts";
 import { SecuredLedger } from "./secured-ledger.ts";
 import { startLoad } from "./upgrade-load.ts";
-import { inOrder, storageShortfalls, type UpgradedReplica } from "./upgrade-processes.ts";
+import { storageShortfalls, type UpgradedReplica, upgradeOrderOf } from "./upgrade-processes.ts";
 import { type Release, releaseAt } from "./upgrade-release.ts";
 
 /** How long a confirmed change may take to arrive everywhere, on a busy machine. */
@@ -33,7 +33,7 @@ export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scal
   const finish = startLoad(stage, scale, callers);
   // Interleaves callers and servers, so that each release's callers are tested against the other release's servers.
   const agents = callers.flatMap((caller, at) => [caller, ...servers.slice(at, at + 1)]);
-  const order = inOrder(scale, replicas, agents);
+  const order = upgradeOrderOf(scale, replicas, agents);
   for (const [way, release] of [
     ["up", releaseAt(MAIN)],
     ["back", earlier],

@@ -3,7 +3,11 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
-import { ask, type UpgradedAgent, type UpgradedReplica } from "./upgrade-processes.ts";
+import {
+  requestJsonOrThrow,
+  type UpgradedAgent,
+  type UpgradedReplica,
+} from "./upgrade-processes.ts";
 
 const SLOW_MS = 2_000;
 
@@ -54,13 +58,13 @@ export class Ledger {
     const Port = await this.instance(id);
     const Check = { HTTP: `http://127.0.0.1:${Port}/healthz`, Interval: "2s", Status: "passing" };
     const service = { ID: id, Name: SERVICE, Address: "127.0.0.1", Port, Check };
-    await ask(replica.consul, "/v1/agent/service/register", "PUT", service);
+    await requestJsonOrThrow(replica.consul, "/v1/agent/service/register", "PUT", service);
     this.#kept.set(id, replica);
   }
 
   /** Drains the instance and waits for SAFE. Any later request to the instance is recorded as a lost drain. */
   async drain({ admin }: UpgradedReplica, instance: string): Promise<void> {
-    const answer = await ask<{ outcome: string }>(admin, "/drain", "POST", {
+    const answer = await requestJsonOrThrow<{ outcome: string }>(admin, "/drain", "POST", {
       service: SERVICE,
       instance,
     });
@@ -70,7 +74,7 @@ export class Ledger {
   }
 
   async applyPolicy({ admin }: UpgradedReplica, service: string, balancing: string): Promise<void> {
-    await ask(admin, "/policy", "POST", { service, balancing });
+    await requestJsonOrThrow(admin, "/policy", "POST", { service, balancing });
     this.#policies.set(service, balancing);
   }
 
@@ -82,16 +86,19 @@ export class Ledger {
 
   /** @returns what the replica lacks now */
   async missingAtReplica(replica: UpgradedReplica): Promise<string[]> {
-    const listed = await ask<{ id: string; draining: boolean }[]>(
+    const listed = await requestJsonOrThrow<{ id: string; draining: boolean }[]>(
       replica.admin,
       `/instances?service=${SERVICE}`,
     );
     const missing = this.#missing(new Map(listed.map(({ id, draining }) => [id, draining])));
     for (const [service, balancing] of this.#policies) {
-      const policy = await ask<{ balancing?: string }>(replica.admin, `/policy?service=${service}`);
+      const policy = await requestJsonOrThrow<{ balancing?: string }>(
+        replica.admin,
+        `/policy?service=${service}`,
+      );
       if (policy.balancing !== balancing) missing.push(`policy of ${service}`);
     }
-    const kept = await ask<object>(replica.consul, "/v1/agent/services");
+    const kept = await requestJsonOrThrow<object>(replica.consul, "/v1/agent/services");
     for (const [id, registrar] of this.#kept)
       if (registrar === replica && !(id in kept)) missing.push(`Consul's registration of ${id}`);
     return missing;
@@ -99,8 +106,9 @@ export class Ledger {
 
   /** @returns what the agent lacks now */
   async missingAtAgent({ admin }: UpgradedAgent): Promise<string[]> {
-    const [service] = (await ask<AgentEndpoints>(admin, `/endpoints?service=default/${SERVICE}`))
-      .services;
+    const [service] = (
+      await requestJsonOrThrow<AgentEndpoints>(admin, `/endpoints?service=default/${SERVICE}`)
+    ).services;
     const states = (service?.endpoints ?? []).map(
       ({ id, state }) => [id, state === "draining"] as const,
     );

@@ -1,12 +1,12 @@
 import { Load } from "../../support/load/load.ts";
 import {
   BODY_BYTES,
+  buildRunOutcome,
   failureLines,
   HOST,
   POST_SHARE,
   type Run,
   rateShortfall,
-  runOf,
   type Scale,
   SLOW_SHARE,
 } from "../harness/scale.ts";
@@ -38,7 +38,7 @@ export function startLoad(
   return async ({ lost, size }, shortfalls) => {
     const report = await load.finish();
     const { requests, failed } = report;
-    return runOf("upgrade", { requests, failed, lost: lost.size, checked: size }, [
+    return buildRunOutcome("upgrade", { requests, failed, lost: lost.size, checked: size }, [
       ...failureLines(report),
       ...Array.from(lost, ([what, where]) => `lost ${what}: ${where}`),
       ...(scale.isSmall ? [] : rateShortfall(report, 0.9 * requestsPerSecond)),

@@ -15,7 +15,7 @@ const ANSWER_LIMIT_MS = 30_000;
 const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 /** @throws Error for any status but 2xx */
-export async function ask<Answer>(
+export async function requestJsonOrThrow<Answer>(
   at: string,
   path: string,
   method = "GET",
@@ -54,7 +54,7 @@ function until(program: Program, what: string, check: () => Promise<boolean>): P
   ]);
 }
 
-export interface Replaceable {
+export interface UpgradableProcess {
   readonly id: string;
   /** The admin address of the running process. */
   readonly admin: string;
@@ -63,16 +63,16 @@ export interface Replaceable {
 }
 
 /** @returns the processes in upgrade order. A small run upgrades only one replica and two agents. */
-export function inOrder(
+export function upgradeOrderOf(
   { isSmall, upgrade }: Scale,
-  replicas: readonly Replaceable[],
-  agents: readonly Replaceable[],
-): Replaceable[] {
+  replicas: readonly UpgradableProcess[],
+  agents: readonly UpgradableProcess[],
+): UpgradableProcess[] {
   const groups = isSmall ? [replicas.slice(0, 1), agents.slice(0, 2)] : [replicas, agents];
   return (upgrade?.agentsFirst ? groups.toReversed() : groups).flat();
 }
 
-export interface UpgradedReplica extends Replaceable {
+export interface UpgradedReplica extends UpgradableProcess {
   readonly grpc: string;
   readonly consul: string;
   readonly stateDir: string;
@@ -113,7 +113,7 @@ export async function newReplica(
       await stop(program);
       program = stage.script(id, main, args);
       await until(program, `settled with ${version}`, async () => {
-        const status = await ask<{ isSettled: boolean; softwareVersion: string }>(
+        const status = await requestJsonOrThrow<{ isSettled: boolean; softwareVersion: string }>(
           admin,
           "/status",
           "GET",
@@ -131,7 +131,7 @@ export async function storageShortfalls(
   { id, admin, stateDir }: UpgradedReplica,
   bearer?: string,
 ): Promise<string[]> {
-  const { degraded } = await ask<{ degraded: string[] }>(
+  const { degraded } = await requestJsonOrThrow<{ degraded: string[] }>(
     admin,
     "/status",
     "GET",
@@ -142,7 +142,7 @@ export async function storageShortfalls(
   return [...degraded, ...setAside].map((problem) => `${id} could not use its state: ${problem}`);
 }
 
-export interface UpgradedAgent extends Replaceable {
+export interface UpgradedAgent extends UpgradableProcess {
   readonly origin: string;
 }
 
@@ -173,8 +173,11 @@ export async function newAgent(stage: Stage, id: string, settings: object): Prom
       ];
       const [former, successor] = [program, stage.script(id, main, args)];
       await until(successor, "ready, with its instances registered", async () => {
-        await ask(next, "/ready");
-        const { instances } = await ask<{ instances: { status: string }[] }>(next, "/instances");
+        await requestJsonOrThrow(next, "/ready");
+        const { instances } = await requestJsonOrThrow<{ instances: { status: string }[] }>(
+          next,
+          "/instances",
+        );
         return instances.every(({ status }) => status === "registered");
       });
       [program, admin] = [successor, next];

@@ -1,5 +1,5 @@
 import { MAIN } from "../../support/programs/weir-process.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { plainUpgrade } from "./plain-upgrade.ts";
 import { securedUpgrade } from "./secured-upgrade.ts";
@@ -29,5 +29,5 @@ export async function upgrade(scale: Scale, say: (line: string) => void): Promis
       figures[figure] = (figures[figure] ?? 0) + Number(value);
     shortfalls.push(...part.shortfalls.map((line) => `${name}: ${line}`));
   }
-  return runOf("upgrade", figures, shortfalls);
+  return buildRunOutcome("upgrade", figures, shortfalls);
 }

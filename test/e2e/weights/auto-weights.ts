@@ -9,7 +9,7 @@ import type { Cluster, Replica } from "../harness/cluster.ts";
 import type { Scale } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { OpenLoop } from "./open-loop.ts";
-import { type Part, weir } from "./part.ts";
+import { runWeirOnCluster, type WeightsPartResult } from "./part.ts";
 
 const INSTANCES = fileURLToPath(new URL("queue-instances.ts", import.meta.url));
 
@@ -35,7 +35,11 @@ const MAX_SWING = 0.2;
 type Weights = readonly number[];
 
 /** Tests automatic weights: HAProxy sends an open-loop load to five instances, one of them three times slower. */
-export async function autoWeights(stage: Stage, cluster: Cluster, scale: Scale): Promise<Part> {
+export async function autoWeights(
+  stage: Stage,
+  cluster: Cluster,
+  scale: Scale,
+): Promise<WeightsPartResult> {
   const servers = cluster.addresses.join(",");
   const args = [servers, SERVICE, ...[SLOTS, ...TIMES_MS].map(String)];
   await once(stage.script("queue-instances", INSTANCES, args).child, "message");
@@ -49,14 +53,14 @@ export async function autoWeights(stage: Stage, cluster: Cluster, scale: Scale):
   );
 
   if (scale.isSmall) {
-    await weir(stage, cluster, ["apply", "-f", file]);
+    await runWeirOnCluster(stage, cluster, ["apply", "-f", file]);
     return slowOneLosesWeight(stage, cluster, new OpenLoop(origin, SMALL_UTILISATION * capacity));
   }
   const load = new OpenLoop(origin, UTILISATION * capacity);
   stage.onClose(() => load.finish());
   const startedAtMs = performance.now();
   await delay(WINDOW_MS);
-  await weir(stage, cluster, ["apply", "-f", file]);
+  await runWeirOnCluster(stage, cluster, ["apply", "-f", file]);
   const settledAtMs = performance.now() + SETTLE_MS;
   const ramp = await sample(cluster.replicas, SETTLE_MS);
   stage.note(`the slow instance's weight: ${distinct(ramp.map(([slow]) => slow)).join(", ")}`);
@@ -85,7 +89,11 @@ export async function autoWeights(stage: Stage, cluster: Cluster, scale: Scale):
   return { requests: load.requests, failures: load.failures, figures, shortfalls };
 }
 
-async function slowOneLosesWeight(stage: Stage, cluster: Cluster, load: OpenLoop): Promise<Part> {
+async function slowOneLosesWeight(
+  stage: Stage,
+  cluster: Cluster,
+  load: OpenLoop,
+): Promise<WeightsPartResult> {
   stage.onClose(() => load.finish());
   const slowWeight = await waitUntil(
     "every replica halves the slow one's weight",
@@ -114,7 +122,7 @@ async function loseReplicas(stage: Stage, cluster: Cluster, before: Weights) {
     samples.push(...(await sample(others, AFTER_LOSS_MS)));
     return lost;
   };
-  const computes = await computerOf(stage, cluster);
+  const computes = await weightComputingReplicaOf(stage, cluster);
   const lost = await lose(leads, leads === computes ? "leads and computes" : "leads");
   if (leads !== computes) {
     await lost.restart();
@@ -128,11 +136,13 @@ async function loseReplicas(stage: Stage, cluster: Cluster, before: Weights) {
 }
 
 async function leaderOf(stage: Stage, cluster: Cluster): Promise<string> {
-  return JSON.parse(await weir(stage, cluster, ["members", "-o", "json"])).leader;
+  return JSON.parse(await runWeirOnCluster(stage, cluster, ["members", "-o", "json"])).leader;
 }
 
-async function computerOf(stage: Stage, cluster: Cluster): Promise<string> {
-  const { weights } = JSON.parse(await weir(stage, cluster, ["explain", SERVICE, "-o", "json"]));
+async function weightComputingReplicaOf(stage: Stage, cluster: Cluster): Promise<string> {
+  const { weights } = JSON.parse(
+    await runWeirOnCluster(stage, cluster, ["explain", SERVICE, "-o", "json"]),
+  );
   return /replica (\S+)$/.exec(weights)?.[1] ?? "";
 }
 

@@ -2,7 +2,7 @@ import type { Cluster } from "../harness/cluster.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** The result of one part of the weights scenario. */
-export interface Part {
+export interface WeightsPartResult {
   readonly requests: number;
   readonly failures: readonly string[];
   readonly figures: Readonly<Record<string, number>>;
@@ -10,7 +10,11 @@ export interface Part {
 }
 
 /** Runs a command against the cluster. @returns its output */
-export async function weir(stage: Stage, cluster: Cluster, args: string[]): Promise<string> {
+export async function runWeirOnCluster(
+  stage: Stage,
+  cluster: Cluster,
+  args: string[],
+): Promise<string> {
   const { exit, stdout, stderr } = await stage.command([
     ...args,
     "--server",

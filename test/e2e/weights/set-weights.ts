@@ -9,12 +9,12 @@ import type { Cluster, Replica } from "../harness/cluster.ts";
 import type { GrpcCaller } from "../harness/grpc-caller.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
-import { measured } from "../harness/measure.ts";
+import { measureWithRetries } from "../harness/measure.ts";
 import { Registrar } from "../harness/registrar.ts";
 import { failureLines, HOST, type Scale, SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
-import { type Part, weir } from "./part.ts";
+import { runWeirOnCluster, type WeightsPartResult } from "./part.ts";
 
 const GRPC_SERVICE = "echo";
 const VERSIONS = { a: "v1", b: "v2", c: "v2" };
@@ -37,7 +37,11 @@ const MAX_SHARE_ERROR = 0.2;
 type Counts = Map<string, number>;
 
 /** Changes weights while an agent, Envoy, HAProxy and grpcio send requests, using different replicas. */
-export async function setWeights(stage: Stage, cluster: Cluster, scale: Scale): Promise<Part> {
+export async function setWeights(
+  stage: Stage,
+  cluster: Cluster,
+  scale: Scale,
+): Promise<WeightsPartResult> {
   const { changes, requests, requestsPerSecond } = scale.isSmall ? SMALL : FULL;
   const [first, second, third] = cluster.replicas as [Replica, Replica, Replica];
   await startInstances(stage, first);
@@ -55,9 +59,9 @@ export async function setWeights(stage: Stage, cluster: Cluster, scale: Scale): 
   const errors: number[] = [];
   for (const { args, weights } of changes) {
     for (const service of [SERVICE, GRPC_SERVICE])
-      await weir(stage, cluster, ["weight", service, ...args]);
+      await runWeirOnCluster(stage, cluster, ["weight", service, ...args]);
     await delay(1_000);
-    const found = await measured(
+    const found = await measureWithRetries(
       scale,
       () => shareErrors(count, weights, requests),
       (ofClients) => Math.max(...ofClients) <= MAX_SHARE_ERROR,

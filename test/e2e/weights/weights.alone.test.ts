@@ -4,15 +4,15 @@ import { findHaproxy } from "../../support/third-party/haproxy.ts";
 import { findNginx } from "../../support/third-party/nginx.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
-import { needs } from "../harness/needs.ts";
+import { installProgramsOrSkip } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { weights } from "./weights.ts";
+import { runWeightsScenario } from "./weights.ts";
 
 test("every kind of client follows configured weights, and a slow instance's weight drops automatically", async (context) => {
   const tools = [findNatsServer(), findNginx(), findHaproxy()];
   context.skip(tools.includes(undefined), "nats-server, nginx or haproxy is not installed");
-  await needs(context, pythonPrograms, envoyBinary);
-  const { result, shortfalls } = await weights(SMALL_SCALE, () => undefined);
+  await installProgramsOrSkip(context, pythonPrograms, envoyBinary);
+  const { result, shortfalls } = await runWeightsScenario(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ failed: 0 });
 });

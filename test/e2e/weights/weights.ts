@@ -1,21 +1,21 @@
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { autoWeights } from "./auto-weights.ts";
-import type { Part } from "./part.ts";
+import type { WeightsPartResult } from "./part.ts";
 import { setWeights } from "./set-weights.ts";
 
 const PARTS = { set: setWeights, auto: autoWeights };
 
 /** Tests manual and load-based weights with three replicas. `--only set|auto` runs one part. */
-export function weights(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runWeightsScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   const { only } = scale;
   const chosen = Object.entries(PARTS).filter(([name]) => only === undefined || name === only);
   if (chosen.length === 0) throw new Error(`--only is set or auto, not ${only}`);
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(cluster.replicas);
-    const parts: Part[] = [];
+    const parts: WeightsPartResult[] = [];
     for (const [, run] of chosen) parts.push(await run(stage, cluster, scale));
     const failures = parts.flatMap((part) => part.failures);
     const requests = parts.reduce((sum, part) => sum + part.requests, 0);
@@ -24,6 +24,9 @@ export function weights(scale: Scale, say: (line: string) => void): Promise<Run>
       ...parts.map((part) => part.figures),
     );
     const failed = failures.slice(0, 5).map((line) => `a request failed: ${line}`);
-    return runOf("weights", figures, [...failed, ...parts.flatMap((part) => part.shortfalls)]);
+    return buildRunOutcome("weights", figures, [
+      ...failed,
+      ...parts.flatMap((part) => part.shortfalls),
+    ]);
   });
 }

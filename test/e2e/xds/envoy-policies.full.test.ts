@@ -2,19 +2,19 @@ import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { EnvoyFleet } from "../harness/envoy-fleet.ts";
-import { needs } from "../harness/needs.ts";
-import { runOf } from "../harness/scale.ts";
+import { installProgramsOrSkip } from "../harness/needs.ts";
+import { buildRunOutcome } from "../harness/scale.ts";
 import { smallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
 import { Stage } from "../harness/stage.ts";
 
 function withEnvoy(name: string, body: (fleet: EnvoyFleet, stage: Stage) => Promise<void>) {
   test(name, async (context) => {
-    await needs(context, envoyBinary);
+    await installProgramsOrSkip(context, envoyBinary);
     await Stage.run(
       () => undefined,
       async (stage) => {
         await body(await EnvoyFleet.start(stage, ["app", "cart"]), stage);
-        return runOf(name, {}, []);
+        return buildRunOutcome(name, {}, []);
       },
     );
   });
@@ -23,7 +23,7 @@ function withEnvoy(name: string, body: (fleet: EnvoyFleet, stage: Stage) => Prom
 const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
 /** Sends `count` requests. @returns the names of the responding instances, sorted and comma-separated */
-async function reached(request: (i: number) => Promise<{ body: string }>, count = 30) {
+async function respondingInstances(request: (i: number) => Promise<{ body: string }>, count = 30) {
   const names = new Set<string>();
   for (let i = 0; i < count; i++) names.add((await request(i)).body);
   return [...names].sort().join();
@@ -51,7 +51,7 @@ async function aBrowserAt(fleet: EnvoyFleet, name: string) {
 }
 
 test("no request fails while one of three instances has crashed and is still listed", async (context) => {
-  await needs(context, envoyBinary);
+  await installProgramsOrSkip(context, envoyBinary);
   expect(await smallFleetEnvoy()).toEqual({ requests: 1_000, failed: 0 });
 });
 
@@ -60,10 +60,10 @@ withEnvoy(
   async (fleet) => {
     const [, b] = await fleet.join("app", ["a", "b"]);
     const failing = () => fleet.get("/app", { "x-fail": "a" });
-    await until("a is ejected", async () => (await reached(failing)) === "b");
+    await until("a is ejected", async () => (await respondingInstances(failing)) === "b");
     await b?.registrar.deregister(b);
     await until("b has left", async () => (await fleet.get("/app")).body !== "b");
-    expect(await reached(() => fleet.get("/app"), 5)).toBe("a");
+    expect(await respondingInstances(() => fleet.get("/app"), 5)).toBe("a");
   },
 );
 
@@ -72,7 +72,7 @@ withEnvoy(
   async (fleet) => {
     const [a] = await fleet.join("app", ["a", "b"]);
     const slow = Array.from({ length: 60 }, () => fleet.get("/app", { "x-delay-ms": "1500" }));
-    await reached(() => fleet.get("/app"), 5);
+    await respondingInstances(() => fleet.get("/app"), 5);
     await a?.crash();
     expect((await Promise.all(slow)).filter(({ status }) => status !== 200)).toEqual([]);
   },
@@ -86,18 +86,20 @@ withEnvoy(
     for (const service of ["cart", "app"])
       await fleet.apply(service, { policy: "adaptive", session: "cookie:home" });
     const [user, unlucky] = [await aBrowserAt(fleet, "a"), await aBrowserAt(fleet, "a")];
-    expect(await reached((i) => user.get(i % 2 ? "/app" : "/cart"))).toMatch(/^a,[xy]$/);
+    expect(await respondingInstances((i) => user.get(i % 2 ? "/app" : "/cart"))).toMatch(
+      /^a,[xy]$/,
+    );
     expect([...user.jar.keys()]).toEqual(["home.default.app.xds", "home.default.cart.xds"]);
 
-    expect(await reached(() => unlucky.get("/app", { "x-fail": "a" }), 6)).toBe("a");
+    expect(await respondingInstances(() => unlucky.get("/app", { "x-fail": "a" }), 6)).toBe("a");
     await until(
       "new users avoid a",
-      async () => (await reached(() => fleet.get("/app"))) === "b,c",
+      async () => (await respondingInstances(() => fleet.get("/app"))) === "b,c",
     );
-    expect(await reached(() => user.get())).toBe("a");
+    expect(await respondingInstances(() => user.get())).toBe("a");
 
     await a?.crash();
-    expect(await reached(() => user.get())).toMatch(/^[bc]$/);
+    expect(await respondingInstances(() => user.get())).toMatch(/^[bc]$/);
   },
 );
 
@@ -109,8 +111,11 @@ withEnvoy("a session in a header stays at weight 0, and ends with the policy", a
   const again = () => fleet.get("/app", { "x-home": headers.get("x-home") ?? "" });
   const home = instances.find(({ name }) => name === body);
   await home?.registrar.register({ ...home, weight: 0 });
-  await until("no new users", async () => !(await reached(() => fleet.get("/app"))).includes(body));
-  expect(await reached(again)).toBe(body);
+  await until(
+    "no new users",
+    async () => !(await respondingInstances(() => fleet.get("/app"))).includes(body),
+  );
+  expect(await respondingInstances(again)).toBe(body);
   await fleet.apply("app", { policy: "round_robin" });
   await until("no sessions", async () => (await again()).body !== body);
 });
@@ -125,10 +130,13 @@ withEnvoy(
     expect(stdout).toContain("xds-policy-unsupported");
     expect(stdout).not.toContain("xds-no-session-filter");
     const drain = stage.command(["drain", "app", "a", "--server", fleet.plane.address]);
-    await until("no new users", async () => (await reached(() => fleet.get("/app"))) === "b");
-    expect(await reached(() => user.get(), 5)).toBe("a");
+    await until(
+      "no new users",
+      async () => (await respondingInstances(() => fleet.get("/app"))) === "b",
+    );
+    expect(await respondingInstances(() => user.get(), 5)).toBe("a");
     expect((await drain).stdout).toContain("SAFE");
-    expect(await reached(() => user.get())).toBe("b");
+    expect(await respondingInstances(() => user.get())).toBe("b");
   },
 );
 
@@ -143,10 +151,12 @@ withEnvoy("hashOn chooses the key, and maxLoad spreads a busy one", async (fleet
   for (const [hashOn, request] of Object.entries(requests)) {
     await fleet.apply("app", { policy: "source_hash", hashOn });
     await until(`hashing on ${hashOn}`, async () => {
-      const ofOneKey = await reached((i) => request(7, i));
-      return ofOneKey.length === 1 && (await reached((i) => request(i, 0), 60)) === "a,b,c";
+      const ofOneKey = await respondingInstances((i) => request(7, i));
+      return (
+        ofOneKey.length === 1 && (await respondingInstances((i) => request(i, 0), 60)) === "a,b,c"
+      );
     });
-    expect(await reached(() => fleet.get("/app"))).toHaveLength(1);
+    expect(await respondingInstances(() => fleet.get("/app"))).toHaveLength(1);
   }
   const busy = async () => {
     const all = Array.from({ length: 30 }, () => fleet.get("/app", { "x-delay-ms": "300" }));

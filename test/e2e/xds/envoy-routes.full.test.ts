@@ -3,9 +3,9 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
-import { needs } from "../harness/needs.ts";
+import { installProgramsOrSkip } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { runOf } from "../harness/scale.ts";
+import { buildRunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
 import { applyRoutes, startVersion } from "../routes/versions.ts";
@@ -38,7 +38,7 @@ const RULES = [
 ];
 
 test("Envoy follows a service's route rules, and no request fails while a rule change adds an Envoy cluster", async (context) => {
-  await needs(context, envoyBinary);
+  await installProgramsOrSkip(context, envoyBinary);
   await Stage.run(() => undefined, scenario);
 });
 
@@ -109,5 +109,5 @@ async function scenario(stage: Stage) {
   isChanging = false;
   await Promise.all(asking);
   expect([...bodies].sort()).toEqual(["v1", "v2"]);
-  return runOf("envoy-routes", {}, []);
+  return buildRunOutcome("envoy-routes", {}, []);
 }

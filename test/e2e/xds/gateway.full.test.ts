@@ -2,15 +2,15 @@ import { execFileSync } from "node:child_process";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { runIn } from "../../support/programs/npm.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { startControlPlane } from "../harness/control-plane.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
-import { needs } from "../harness/needs.ts";
-import { runOf } from "../harness/scale.ts";
+import { installProgramsOrSkip } from "../harness/needs.ts";
+import { buildRunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
 
@@ -35,14 +35,14 @@ function outcomeOf({ status, headers, body }: Awaited<ReturnType<typeof ask>>): 
 }
 
 test("an Envoy gateway routes external requests as documented in docs/tasks/xds.md", async (context) => {
-  await needs(context, envoyBinary);
+  await installProgramsOrSkip(context, envoyBinary);
   await Stage.run(
     () => undefined,
     async (stage) => {
       const plane = await startControlPlane(stage, { settleAfter: "1s" });
       for (const service of ["hello", "shop/orders"]) await serve(stage, plane.address, service);
       const [plain, secure] = [await freePort(), await freePort()];
-      const shown = fencesIn("docs/tasks/xds.md", "gateway").get("edge.yaml") ?? "";
+      const shown = markedCodeBlocksIn("docs/tasks/xds.md", "gateway").get("edge.yaml") ?? "";
       const own = shown.replace("0.0.0.0:8080", `127.0.0.1:${plain}`);
       const tls = `tls: { certificate: ${stage.directory}/edge.crt, key: ${stage.directory}/edge.key }`;
       makeCertificate(stage.directory);
@@ -74,7 +74,7 @@ test("an Envoy gateway routes external requests as documented in docs/tasks/xds.
         expect(outcomeOf(withHeader), settings).toBe(underscore);
         expect(outcomeOf(await ask({ port }, { path: "/a%2Fb" })), settings).toBe(slash);
       }
-      return runOf("gateway", {}, []);
+      return buildRunOutcome("gateway", {}, []);
     },
   );
 });

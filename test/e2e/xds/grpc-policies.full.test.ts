@@ -9,15 +9,15 @@ import { applyPolicy } from "../harness/apply-policy.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
-import { needs } from "../harness/needs.ts";
+import { installProgramsOrSkip } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { runOf } from "../harness/scale.ts";
+import { buildRunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
 test("gRPC for Python hashes on a header, and keeps sessions until sessionDrain expires", async (context) => {
-  await needs(context, pythonPrograms);
+  await installProgramsOrSkip(context, pythonPrograms);
   await Stage.run(() => undefined, scenario);
 });
 
@@ -49,7 +49,7 @@ async function scenario(stage: Stage) {
   expect(await reached(() => ({ cookie }))).toBe(name);
   expect((await drain).stdout).toContain("SAFE");
   expect(await reached(() => ({ cookie }))).toBe(other);
-  return runOf("grpc-policies", {}, []);
+  return buildRunOutcome("grpc-policies", {}, []);
 }
 
 async function aClient(stage: Stage, server: string) {
@@ -61,7 +61,11 @@ async function aClient(stage: Stage, server: string) {
   const command = (await pythonPrograms())
     .call("xds:///echo", "")
     .map((word) => word.replace(/client\.py$/, "keyed.py"));
-  const { child } = stage.foreign("client", ["env", `GRPC_XDS_BOOTSTRAP=${bootstrap}`, ...command]);
+  const { child } = stage.spawnCommand("client", [
+    "env",
+    `GRPC_XDS_BOOTSTRAP=${bootstrap}`,
+    ...command,
+  ]);
   const lines = createInterface({ input: child.stdout as Readable })[Symbol.asyncIterator]();
   return async (metadata: object): Promise<{ name: string; cookie: string }> => {
     child.stdin?.write(`${JSON.stringify(metadata)}\n`);

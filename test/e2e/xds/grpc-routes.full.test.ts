@@ -4,9 +4,9 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
-import { needs } from "../harness/needs.ts";
+import { installProgramsOrSkip } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { runOf } from "../harness/scale.ts";
+import { buildRunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startXdsClients } from "../harness/xds-clients.ts";
 import { applyRoutes, labelsOf } from "../routes/versions.ts";
@@ -14,7 +14,7 @@ import { applyRoutes, labelsOf } from "../routes/versions.ts";
 const v = (version: string) => ({ subset: { version } });
 
 test("gRPC xDS clients follow the route rules that they support, and ignore the other rules", async (context) => {
-  await needs(context, pythonPrograms);
+  await installProgramsOrSkip(context, pythonPrograms);
   await Stage.run(() => undefined, scenario);
 });
 
@@ -63,5 +63,5 @@ async function scenario(stage: Stage) {
   await follow([toNew({ headers: { "x-beta": { present: false } } })], { v2: 20 });
   await follow([{ backends: [v("v3")] }], { v1: 20 });
   await follow([{ fault: { abort: { status: 404 } } }], { failed: 20 });
-  return runOf("grpc-routes", {}, []);
+  return buildRunOutcome("grpc-routes", {}, []);
 }

@@ -4,7 +4,7 @@ import type { Drain } from "../harness/drain-and-kill.ts";
 import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startXdsClients } from "../harness/xds-clients.ts";
 
@@ -40,6 +40,6 @@ export function xdsDeploy(scale: Scale, say: (line: string) => void): Promise<Ru
       replaced: drains.length,
       drain_ms_max: Math.round(Math.max(...drains.map(({ commandMs }) => commandMs))),
     };
-    return runOf("xds-deploy", figures, failures.slice(0, 10));
+    return buildRunOutcome("xds-deploy", figures, failures.slice(0, 10));
   });
 }

@@ -1,6 +1,6 @@
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
-import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn, repositoryFile } from "../../support/docs/text-fences.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import type { ControlPlane } from "../harness/control-plane.ts";
@@ -19,7 +19,7 @@ export async function runExamples(
   });
   const folder = join(stage.directory, "examples");
   await cp(repositoryFile("examples/xds"), folder, { recursive: true });
-  const lines = fencesIn("docs/tasks/xds.md", "run");
+  const lines = markedCodeBlocksIn("docs/tasks/xds.md", "run");
   const packages = join(folder, "packages");
   const environment = terminalEnvironment({
     GRPC_XDS_BOOTSTRAP: join(stage.directory, "python-bootstrap.json"),

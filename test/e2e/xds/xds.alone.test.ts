@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
-import { needs } from "../harness/needs.ts";
+import { installProgramsOrSkip } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { xds } from "./xds.ts";
+import { runXdsScenario } from "./xds.ts";
 
 test("unmodified gRPC programs and Envoy follow changes to a service through xDS", async (context) => {
-  await needs(context, pythonPrograms, envoyBinary);
-  const { result, shortfalls } = await xds(SMALL_SCALE, () => undefined);
+  await installProgramsOrSkip(context, pythonPrograms, envoyBinary);
+  const { result, shortfalls } = await runXdsScenario(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ clients: 3, failed: 0 });
 });

@@ -11,7 +11,7 @@ import type { GrpcCaller, GrpcReport } from "../harness/grpc-caller.ts";
 import { type GrpcInstance, startInstance } from "../harness/grpc-instances.ts";
 import { type GrpcPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startXdsClients } from "../harness/xds-clients.ts";
 import { runExamples } from "./xds-examples.ts";
@@ -21,8 +21,8 @@ const SERVICE = "echo";
 /** A change reaches a client within milliseconds, or within seconds if the client has to reconnect. */
 const CHANGE_TIMEOUT_MS = 20_000;
 
-const LOOK = 20;
-const PROOF = 400;
+const CALLS_PER_POLL = 20;
+const VERIFICATION_CALLS = 400;
 
 /** The allowed deviation of a traffic share from its weight. gRPC clients choose localities at random. */
 const MAX_DEVIATION = 0.1;
@@ -44,7 +44,7 @@ type Shares = Readonly<Record<string, number>>;
  * Unmodified xDS clients follow a service through its lifecycle: it starts, scales up, changes weights, fails over,
  * drains, disappears and returns, and its control plane crashes.
  */
-export function xds(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runXdsScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     await waitUntilSettled(plane);
@@ -64,7 +64,7 @@ export function xds(scale: Scale, say: (line: string) => void): Promise<Run> {
     const { situations, shortfalls } = setting;
     shortfalls.push(...(await runExamples(stage, plane, scale.xds.clients)));
     const figures = { clients: clients.length, situations, failed: shortfalls.length };
-    return runOf("xds", figures, shortfalls);
+    return buildRunOutcome("xds", figures, shortfalls);
   });
 }
 
@@ -154,7 +154,7 @@ function apply({ stage, plane }: Setting, balancing: string): Promise<void> {
 /** Expects every client's calls to fail immediately with "unavailable". */
 function expectNoInstance(setting: Setting, when: string): Promise<void> {
   const isRefused = ({ failures }: GrpcReport): boolean =>
-    failures.length === LOOK && failures.every((line) => /unavailable/i.test(line));
+    failures.length === CALLS_PER_POLL && failures.every((line) => /unavailable/i.test(line));
   return expectAll(setting, when, async (client) => {
     await until(client, when, isRefused);
     return undefined;
@@ -168,9 +168,10 @@ function expectShares(setting: Setting, when: string, shares: Shares): Promise<v
     Object.keys(answered).sort().join() === Object.keys(shares).sort().join();
   return expectAll(setting, when, async (client) => {
     await until(client, when, isRight);
-    const report = await client.equal(PROOF);
+    const report = await client.equal(VERIFICATION_CALLS);
     const isEqual = Object.entries(shares).every(
-      ([name, share]) => Math.abs((report.answered[name] ?? 0) / PROOF - share) < MAX_DEVIATION,
+      ([name, share]) =>
+        Math.abs((report.answered[name] ?? 0) / VERIFICATION_CALLS - share) < MAX_DEVIATION,
     );
     return isRight(report) && isEqual ? undefined : inWords(report);
   });
@@ -185,7 +186,7 @@ async function until(
   await waitUntil(
     `${client.name} ${when}`,
     async () => {
-      last = await client.equal(LOOK);
+      last = await client.equal(CALLS_PER_POLL);
       return isRight(last);
     },
     { timeoutMs: CHANGE_TIMEOUT_MS },

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { listedProcesses } from "../../../src/apps/cli/programs/process-tree.ts";
+import { listProcessesWithPs } from "../../../src/apps/cli/programs/process-tree.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
@@ -31,7 +31,7 @@ function isListening(port: number): Promise<boolean> {
 }
 
 /** Starts `weir agent -- COMMAND` without a control plane, and waits until the program listens. */
-async function started(command: (server: string) => string) {
+async function startAgentWithCommand(command: (server: string) => string) {
   const cwd = scratchFolder();
   writeFileSync(join(cwd, "server.cjs"), SERVER);
   const port = await freePort();
@@ -50,13 +50,15 @@ test.each([
   },
   { between: "a daemon's way of starting", command: (server: string) => `${server} 600000; true` },
 ])("a program started through $between exits with its agent", async ({ command }) => {
-  const { agent, port } = await started(command);
+  const { agent, port } = await startAgentWithCommand(command);
   await agent.end("SIGTERM");
   expect(await isListening(port)).toBe(false);
 });
 
 test("repeated SIGINT immediately terminates the agent's whole process tree [full]", async () => {
-  const { agent, port } = await started((server) => `trap "" TERM; ${server} 600000; true`);
+  const { agent, port } = await startAgentWithCommand(
+    (server) => `trap "" TERM; ${server} 600000; true`,
+  );
   const insisting = setInterval(() => agent.child.kill("SIGINT"), 100);
   await agent.exited;
   clearInterval(insisting);
@@ -64,13 +66,13 @@ test("repeated SIGINT immediately terminates the agent's whole process tree [ful
 });
 
 test("a program does not outlive an agent that was killed with SIGKILL [full]", async () => {
-  const { agent, port } = await started((server) => `${server}; true`);
+  const { agent, port } = await startAgentWithCommand((server) => `${server}; true`);
   agent.child.kill("SIGKILL");
   await waitUntil("nothing listens", async () => !(await isListening(port)));
 });
 
 test("when the command exits, the agent terminates its leftover processes and exits with the same code [full]", async () => {
-  const { agent, port } = await started((server) => `${server} 3000; exit 7`);
+  const { agent, port } = await startAgentWithCommand((server) => `${server} 3000; exit 7`);
   expect(await agent.exited).toBe(7);
   expect(await isListening(port)).toBe(false);
 });
@@ -138,7 +140,7 @@ test.skipIf(!hasPython).each(["text", "json", "ecs"])(
 test.runIf(hasTool("ps"))(
   "the process list can be read from ps, for systems without /proc [full]",
   () => {
-    const own = listedProcesses().find(({ pid }) => pid === process.pid);
+    const own = listProcessesWithPs().find(({ pid }) => pid === process.pid);
     expect(own).toMatchObject({ parent: process.ppid, isMarked: false });
   },
 );

@@ -1,22 +1,31 @@
 import { describe, expect, test } from "vitest";
 import {
-  deliveries,
-  diedOf,
+  exitCodeOfSignal,
   hasPython,
-  table,
-  underLoad,
+  receivedSignals,
+  signalCases,
+  startAgentUnderLoad,
 } from "../../support/programs/signalled-agent.ts";
 
 describe.skipIf(!hasPython)("an agent that runs a program", () => {
-  const PASSED = table([["SIGUSR1"], ["SIGUSR2"], ["SIGALRM"], ["SIGHUP", "--forward-sighup"]]);
-  const NOT_DEADLY = table([["SIGWINCH"], ["SIGTTIN"], ["SIGTSTP"]]).filter(
+  const PASSED = signalCases([
+    ["SIGUSR1"],
+    ["SIGUSR2"],
+    ["SIGALRM"],
+    ["SIGHUP", "--forward-sighup"],
+  ]);
+  const NOT_DEADLY = signalCases([["SIGWINCH"], ["SIGTTIN"], ["SIGTSTP"]]).filter(
     ({ reaction }) => reaction === "handles",
   );
 
   test.each([...PASSED, ...NOT_DEADLY])(
     "$signal is forwarded without a drain to a program that $reaction it",
     async ({ signal, flags, reaction }) => {
-      const { agent, states, answer } = await underLoad(flags, [signal, reaction, "false"]);
+      const { agent, states, answer } = await startAgentUnderLoad(flags, [
+        signal,
+        reaction,
+        "false",
+      ]);
       agent.child.kill(signal);
       if (reaction === "handles") await agent.line(/^got /m);
       if (reaction !== "dies") {
@@ -24,17 +33,17 @@ describe.skipIf(!hasPython)("an agent that runs a program", () => {
         agent.child.kill("SIGVTALRM");
       }
       expect(await answer()).toBe(200);
-      expect(await agent.exited).toBe(reaction === "dies" ? diedOf(signal) : 9);
-      expect(deliveries(agent)).toEqual(reaction === "handles" ? [`got ${signal}`] : []);
+      expect(await agent.exited).toBe(reaction === "dies" ? exitCodeOfSignal(signal) : 9);
+      expect(receivedSignals(agent)).toEqual(reaction === "handles" ? [`got ${signal}`] : []);
       expect(agent.stderr).not.toMatch(/Debugger|drained/);
     },
   );
 
   test("by default, SIGHUP only reloads the agent", async () => {
-    const { agent, answer } = await underLoad([], ["SIGHUP", "dies", "false"]);
+    const { agent, answer } = await startAgentUnderLoad([], ["SIGHUP", "dies", "false"]);
     agent.child.kill("SIGHUP");
     await agent.line(/SIGHUP: reloaded/);
     await answer();
-    expect(await agent.end("SIGTERM")).toBe(diedOf("SIGTERM"));
+    expect(await agent.end("SIGTERM")).toBe(exitCodeOfSignal("SIGTERM"));
   });
 });

@@ -5,33 +5,37 @@ import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
-  deliveries,
-  diedOf,
+  exitCodeOfSignal,
   hasPython,
   PORTS,
-  table,
-  underLoad,
+  receivedSignals,
+  signalCases,
+  startAgentUnderLoad,
 } from "../../support/programs/signalled-agent.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 
 describe.skipIf(!hasPython)("an agent that runs a program", () => {
   test.each(
-    table([["SIGTERM"], ["SIGINT"], ["SIGQUIT"], ["SIGUSR1", "--stop-signals", "SIGUSR1"]]),
+    signalCases([["SIGTERM"], ["SIGINT"], ["SIGQUIT"], ["SIGUSR1", "--stop-signals", "SIGUSR1"]]),
   )(
     "$signal triggers a drain, and is then forwarded to a program that $reaction it",
     async ({ signal, flags, reaction }) => {
       const timeout = reaction === "ignores" ? ["--stop-timeout", "200ms"] : [];
-      const { agent, states, answer } = await underLoad(
+      const { agent, states, answer } = await startAgentUnderLoad(
         [...flags, ...timeout],
         [signal, reaction, "true"],
       );
       agent.child.kill(signal);
       await waitUntil(async () => expect(await states()).toEqual(["draining"]));
-      expect(deliveries(agent)).toEqual([]);
+      expect(receivedSignals(agent)).toEqual([]);
       expect(await answer()).toBe(200);
-      const exitCode = { handles: 3, ignores: diedOf("SIGKILL"), dies: diedOf(signal) }[reaction];
+      const exitCode = {
+        handles: 3,
+        ignores: exitCodeOfSignal("SIGKILL"),
+        dies: exitCodeOfSignal(signal),
+      }[reaction];
       expect(await agent.exited).toBe(exitCode);
-      expect(deliveries(agent)).toEqual(reaction === "handles" ? [`got ${signal}`] : []);
+      expect(receivedSignals(agent)).toEqual(reaction === "handles" ? [`got ${signal}`] : []);
       expect(agent.stderr.includes(`200ms of ${signal}, so it is killed`)).toBe(
         reaction === "ignores",
       );
@@ -82,7 +86,7 @@ test.each([
     env,
   });
   await agent.line(/^up$/m);
-  expect(await agent.end("SIGINT")).toBe(diedOf("SIGINT"));
+  expect(await agent.end("SIGINT")).toBe(exitCodeOfSignal("SIGINT"));
   expect(agent.stderr).not.toContain("killed");
 });
 

@@ -36,7 +36,10 @@ for line in iter(sys.stdin.readline, ""):
     elif line == "quit\\n": sys.exit(5)
     else: say("heard " + line.strip())`;
 
-async function typed(flags: readonly string[], steps: readonly (readonly [string, string])[]) {
+async function runInTerminal(
+  flags: readonly string[],
+  steps: readonly (readonly [string, string])[],
+) {
   const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
   const plane = ["--control-plane", `127.0.0.1:${await freePort()}`];
   const weir = [process.execPath, MAIN, "agent", ...ports, ...plane, ...flags];
@@ -57,7 +60,7 @@ test.skipIf(!canRun)(
   "a service run by an agent reads terminal input, and receives resizes, Ctrl-Z and Ctrl-C",
   async () => {
     const joins = ["--service", "orders", "--port", `${await freePort()}`];
-    const said = await typed(joins, [
+    const said = await runInTerminal(joins, [
       ...ORDINARY,
       ["heard two", "\x03"],
       ["interrupted", "quit\n"],
@@ -71,7 +74,7 @@ test.skipIf(!canRun).each([false, true])(
   "a program that shares the terminal can open /dev/tty and survives Ctrl-C; registered as a service: %s",
   async (isService) => {
     const joins = ["--service", "orders", "--port", `${await freePort()}`, "--share-terminal"];
-    const said = await typed(
+    const said = await runInTerminal(
       [...(isService ? joins : []), "--stop-timeout", "100ms"],
       [
         ...ORDINARY,

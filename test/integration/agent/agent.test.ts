@@ -21,7 +21,7 @@ beforeEach(() => {
 });
 
 /** Stops `running` when the test finishes, unless the test has already stopped it. */
-function stopping<T extends { stop(): Promise<void> }>(running: T): T {
+function stopAfterTest<T extends { stop(): Promise<void> }>(running: T): T {
   let stopped: Promise<void> | undefined;
   const stop = () => {
     stopped ??= running.stop();
@@ -33,13 +33,13 @@ function stopping<T extends { stop(): Promise<void> }>(running: T): T {
 
 async function aServer(more: { listen?: string; stateDir?: string; settleAfter?: string } = {}) {
   const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s", ...more };
-  return stopping(await runServer(serverConfigFrom({ flags, env: {} }).settings, "test"));
+  return stopAfterTest(await runServer(serverConfigFrom({ flags, env: {} }).settings, "test"));
 }
 
 async function anAgent(controlPlane: string, fileText = "", stateDir = scratchFolder()) {
   const flags = { controlPlane, listen: "127.0.0.1:0", admin: "127.0.0.1:0", stateDir };
   const config = agentConfigFrom({ flags, env: {}, fileText, filePath: "agent.yaml" });
-  const agent = stopping(await runAgent(config, "test"));
+  const agent = stopAfterTest(await runAgent(config, "test"));
   return { ...agent, admin: portOf(agent.adminAddress), proxy: portOf(agent.listenAddress) };
 }
 

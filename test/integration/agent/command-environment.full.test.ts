@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
@@ -32,7 +32,7 @@ for (const { client, isThere, program } of CLIENTS) {
       const { address } = await aControlPlaneServer();
       const inside = await aServer((request, answer) => answer.end(`${request.headers.host};`));
       const outside = await aServer((request, answer) => answer.end(`outside ${request.url};`));
-      await registered(address, "one", inside.port);
+      await registerEndpoint(address, "one", inside.port);
       const ports = [
         "--listen",
         "127.0.0.1:0",

@@ -13,11 +13,11 @@ import {
 } from "../../support/proxy/proxy.ts";
 import { clientOf } from "../../support/proxy/relayed-grpc.ts";
 import { connectThrough } from "../../support/proxy/tunnel.ts";
-import { tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
 import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
 /** A protocol's client and the service that it calls. Every service responds with "alive". */
-interface Way {
+interface ProtocolCase {
   readonly name: string;
   readonly protocol: Protocol;
   serve(): Promise<number>;
@@ -33,7 +33,7 @@ async function serveHttp1(): Promise<number> {
 
 const serveTcp = async () => (await tcpService((socket) => socket.end("alive"))).port;
 
-const WAYS: readonly Way[] = [
+const PROTOCOL_CASES: readonly ProtocolCase[] = [
   {
     name: "HTTP/1.1",
     protocol: "http1",
@@ -65,7 +65,7 @@ const WAYS: readonly Way[] = [
     serve: serveTcp,
     client: async (proxy) => async () => {
       const { socket } = await connectThrough(proxy.port, "orders.weir:80");
-      return textOf(socket, "alive");
+      return readUntilText(socket, "alive");
     },
   },
   {
@@ -76,7 +76,7 @@ const WAYS: readonly Way[] = [
       const listener = await openListener(proxy);
       return async () => {
         const socket = listener.open();
-        const text = textOf(socket, "alive");
+        const text = readUntilText(socket, "alive");
         await once(socket, "connect");
         return text;
       };
@@ -84,7 +84,7 @@ const WAYS: readonly Way[] = [
   },
 ];
 
-test.each(WAYS)(
+test.each(PROTOCOL_CASES)(
   "$name: if three of four endpoints are dead, each dead endpoint is tried at most once",
   async ({ protocol, serve, client }) => {
     const alive = await serve();

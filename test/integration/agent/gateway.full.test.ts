@@ -11,10 +11,10 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aJoinedMesh, clientSocket, closed, idOf } from "../../support/mesh/joined-mesh.ts";
-import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { aJoinedMesh, clientSocket, idOf, waitForClose } from "../../support/mesh/joined-mesh.ts";
+import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
-import { type Asked, ask, echo } from "../../support/proxy/http-client.ts";
+import { ask, echo, type TestRequestOptions } from "../../support/proxy/http-client.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 
@@ -61,7 +61,7 @@ async function aGateway(more: object = {}) {
   return {
     ...{ plane, identity, ca, certificates, http, https, secure },
     admin: gateway.adminAddress,
-    plain: (asked: Asked) =>
+    plain: (asked: TestRequestOptions) =>
       ask({ port: http }, { ...asked, headers: { host: HOST, ...asked.headers } }),
     async http2(path: string, headers = {}) {
       const session = connectHttp2(`https://${HOST}`, {
@@ -110,7 +110,7 @@ test("a gateway exposes only the rules of its Route, and its errors reveal no in
   tunnel.write("CONNECT orders.weir:80 HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
   expect(await text(tunnel)).toContain("HTTP/1.1 405");
   identity.change({ mode: "permissive" });
-  await registered(plane.address, "secret", await freePort(), { service: "down" });
+  await registerEndpoint(plane.address, "secret", await freePort(), { service: "down" });
   await waitUntil(
     "the error",
     async () => (await plain({ path: "/down" })).body === "Error 502 (UF).\n",
@@ -153,7 +153,11 @@ test("a gateway disconnects slow and idle clients", async () => {
   slow.write("GET / HTTP/1.1\r\n");
   const idle = secure(HOST, ["h2"]).resume();
   idle.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-  const [answer] = await Promise.all([text(slow), closed(idle), closed(secure().resume())]);
+  const [answer] = await Promise.all([
+    text(slow),
+    waitForClose(idle),
+    waitForClose(secure().resume()),
+  ]);
   expect(answer).toContain("408");
 });
 

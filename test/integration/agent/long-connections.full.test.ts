@@ -7,7 +7,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import type { Protocol } from "../../../src/core/model/instance.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { aControlPlane, anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+  TestAgent,
+} from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
@@ -110,11 +114,12 @@ test("an eviction closes WebSockets and streams in the agent and the library, bu
 
 test("an agent that missed an eviction learns of it from its next snapshot", async () => {
   const plane = aControlPlane(new FakeClock());
-  for (const id of ["a", "b"]) plane.replica.register(anInput({ id, registrationId: id as never }));
+  for (const id of ["a", "b"])
+    plane.replica.register(aRegisterInput({ id, registrationId: id as never }));
   await plane.replica.evict({
     service: "default/orders",
     instanceId: "a",
     registrationId: "a",
   } as never);
-  expect(new TestAgent(plane, "late").watch().told.join()).toMatch(/^snapshot.* -a:evicted/);
+  expect(new TestAgent(plane, "late").watch().updateLines.join()).toMatch(/^snapshot.* -a:evicted/);
 });

@@ -11,13 +11,14 @@ import { AS_TCP, aJoinedMesh, clientSocket } from "../../support/mesh/joined-mes
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
-import { allOf, echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
 
 const ca = await testAuthority();
 const [web, orders] = [await ca.identity("web"), await ca.identity("orders")];
 
 const greeter = async (text: string) => (await tcpService((socket) => socket.end(text))).port;
-const heard = (port: number) => allOf(connect(port, "127.0.0.1")).then(String, ({ code }) => code);
+const responseOrErrorCodeFrom = (port: number) =>
+  readUntilEnd(connect(port, "127.0.0.1")).then(String, ({ code }) => code);
 const settings = (more: object) => JSON.stringify({ timeouts: { connect: "20s" }, ...more });
 const page = async ({ adminAddress }: { adminAddress: string }, path: string) =>
   (await fetch(`http://${adminAddress}${path}`)).text();
@@ -46,7 +47,10 @@ test("an upstream selects a service port by number or name, even behind an inbou
   await caller.sees();
   for (const { name, port } of [api, admin])
     expect((await caller.ask({ headers: { host: `orders:${port}` } })).body).toBe(name);
-  expect([await heard(data), await heard(closed)]).toEqual(["data", "ECONNREFUSED"]);
+  expect([await responseOrErrorCodeFrom(data), await responseOrErrorCodeFrom(closed)]).toEqual([
+    "data",
+    "ECONNREFUSED",
+  ]);
   expect((await ask({ port: wrong })).body).toContain('has no port "none", only: api, admin, data');
 });
 
@@ -62,13 +66,13 @@ test("an upstream pinned to one instance reaches only that instance, and refuses
   await (
     await mesh.agent(web, settings({ upstream: [`orders@o-${second}=127.0.0.1:${local}`] }))
   ).sees(2);
-  expect([await heard(local), await heard(local), await heard(local)]).toEqual([
-    "second",
-    "second",
-    "second",
-  ]);
+  expect([
+    await responseOrErrorCodeFrom(local),
+    await responseOrErrorCodeFrom(local),
+    await responseOrErrorCodeFrom(local),
+  ]).toEqual(["second", "second", "second"]);
   await standby.stop();
-  await waitUntil(async () => expect(await heard(local)).toBe("ECONNREFUSED"));
+  await waitUntil(async () => expect(await responseOrErrorCodeFrom(local)).toBe("ECONNREFUSED"));
 });
 
 test.runIf(IS_LINUX).each([
@@ -84,44 +88,47 @@ test.runIf(IS_LINUX).each([
     const [mesh, port] = [await aJoinedMesh(), await freePort()];
     const text = settings(declare(`127.0.0.1:${port}`));
     const caller = await mesh.agent(web, text);
-    await waitUntil(async () => expect(await heard(port)).toBe("ECONNREFUSED"));
+    await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("ECONNREFUSED"));
     expect(await page(caller, "/metrics")).toContain(
       'weir_agent_upstream_closed{service="default/orders"} 1',
     );
     await expect(mesh.agent(orders, text)).rejects.toThrow(`port ${port} is in use`);
     const database = await mesh.beside(orders, await greeter("hello"), AS_TCP);
-    await waitUntil(async () => expect(await heard(port)).toBe("hello"));
+    await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("hello"));
     await database.stop();
-    await waitUntil(async () => expect(await heard(port)).toBe("ECONNREFUSED"));
+    await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("ECONNREFUSED"));
   },
 );
 
 test("an agent is not ready while another program holds a port that it must reopen [full]", async () => {
   const [mesh, port] = [await aJoinedMesh(), await freePort()];
   const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
-  await waitUntil(async () => expect(await heard(port)).toBe("ECONNREFUSED"));
+  await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("ECONNREFUSED"));
   const stranger = createServer().listen(port, "127.0.0.1");
   onTestFinished(() => void stranger.close());
   await once(stranger, "listening");
   await mesh.beside(orders, await greeter("hello"), AS_TCP);
   await waitUntil(() => expect(caller.whyNotReady().join()).toContain(`port ${port} is in use`));
   stranger.close();
-  await waitUntil(async () => expect(await heard(port)).toBe("hello"));
+  await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("hello"));
   expect(caller.whyNotReady()).toEqual([]);
 });
 
 test.runIf(IS_LINUX).each([
   ["", "127.0.0.1", "loopback"],
   [", sourceAddress: 127.0.0.2", "127.0.0.2", "127.0.0.2"],
-])("with the extra settings %j, a database sees the source address %s", async (more, seen, label) => {
-  const [mesh, port] = [await aJoinedMesh(), await freePort()];
-  const database = await tcpService((socket) => socket.end(String(socket.remoteAddress)));
-  await mesh.beside(orders, database.port, AS_TCP + more);
-  const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}`] }));
-  await caller.sees();
-  expect(await heard(port)).toBe(seen);
-  expect(await page(caller, "/endpoints")).toMatch(new RegExp(`"weir-source": ?"${label}"`));
-});
+])(
+  "with the extra settings %j, a database sees the source address %s",
+  async (more, seen, label) => {
+    const [mesh, port] = [await aJoinedMesh(), await freePort()];
+    const database = await tcpService((socket) => socket.end(String(socket.remoteAddress)));
+    await mesh.beside(orders, database.port, AS_TCP + more);
+    const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}`] }));
+    await caller.sees();
+    expect(await responseOrErrorCodeFrom(port)).toBe(seen);
+    expect(await page(caller, "/endpoints")).toMatch(new RegExp(`"weir-source": ?"${label}"`));
+  },
+);
 
 test.each([
   ["sourceAddress: 127.0.0.2, inbound: none", "has no effect"],
@@ -161,7 +168,7 @@ test("concurrent transfers that end with a full TLS record arrive complete befor
   await caller.sees();
   const echoed = [1, 3, 512, 513].map(async (records) => {
     const sent = Buffer.alloc(records * 16_384, `a pattern of ${records} records.`);
-    return (await allOf(caller.connect().end(sent))).equals(sent);
+    return (await readUntilEnd(caller.connect().end(sent))).equals(sent);
   });
   expect(await Promise.all(echoed)).toEqual([true, true, true, true]);
 });
@@ -178,7 +185,7 @@ test("a failback keeps connections that are pinned to the standby, and counts no
     clientSocket(connect(any, "127.0.0.1")),
     clientSocket(connect(only, "127.0.0.1")),
   ];
-  const echoed = (socket: Socket) => socket.write("x") && textOf(socket, "x");
+  const echoed = (socket: Socket) => socket.write("x") && readUntilText(socket, "x");
   await Promise.all([moved, pinned].map(echoed));
   await mesh.beside(orders, primary.port, AS_TCP);
   await waitUntil(() => expect(moved.destroyed).toBe(true));
@@ -195,7 +202,7 @@ test("a TCP caller that the access rules deny counts as refused [full]", async (
   );
   await caller.sees();
   await mesh.apply("Access", { allow: [] });
-  await expect(allOf(caller.connect())).rejects.toThrow("ECONNRESET");
+  await expect(readUntilEnd(caller.connect())).rejects.toThrow("ECONNRESET");
   expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="refused".* 1$/m);
 });
 
@@ -210,7 +217,7 @@ test("a failback under mutual TLS waits for the primary's application, and needs
   await caller.sees(2);
   const client = clientSocket(connect(local, "127.0.0.1"));
   client.write("1");
-  await textOf(client, "1");
+  await readUntilText(client, "1");
   const sinceMs = performance.now();
   await waitUntil("the first probe has passed", () => performance.now() - sinceMs > 1_500);
   expect(client.destroyed).toBe(false);
@@ -223,7 +230,10 @@ test("a failback under mutual TLS waits for the primary's application, and needs
 test.runIf(IS_LINUX)("the port of a closed upstream stays bound [full]", async () => {
   const [mesh, port] = [await aJoinedMesh(), await freePort()];
   await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
-  await waitUntil("the port is closed", async () => (await heard(port)) === "ECONNREFUSED");
+  await waitUntil(
+    "the port is closed",
+    async () => (await responseOrErrorCodeFrom(port)) === "ECONNREFUSED",
+  );
   // Bind with Perl: Node always sets SO_REUSEADDR, whereas the kernel's automatic port selection does not.
   const script = `use Socket; socket(S, PF_INET, SOCK_STREAM, 0); print bind(S, sockaddr_in(${port}, INADDR_LOOPBACK)) ? "free" : "bound"`;
   expect((await promisify(execFile)("perl", ["-e", script])).stdout).toBe("bound");

@@ -4,16 +4,16 @@ import { get, Agent as HttpAgent } from "node:http";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { ownHosts } from "../../../src/apps/agent/upstreams/io/hosts-file.ts";
+import { createPrivateHostsFile } from "../../../src/apps/agent/upstreams/io/hosts-file.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
-import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
-import { allOf, tcpService } from "../../support/tcp/tcp-service.ts";
+import { readUntilEnd, tcpService } from "../../support/tcp/tcp-service.ts";
 
-const tried = ownHosts(new Map([["127.200.0.1", ["weir-test"]]]));
+const tried = createPrivateHostsFile(new Map([["127.200.0.1", ["weir-test"]]]));
 const hasOwnHosts = typeof tried === "object";
 if (hasOwnHosts) tried.remove();
 
@@ -22,14 +22,16 @@ async function meshWithOrders(): Promise<string> {
   const { address } = await aControlPlaneServer();
   for (const id of ["one", "two"]) {
     const { port } = await aServer((_, response) => response.end(id));
-    await registered(address, id, port, { defaults: { protocol: "http1", policy: "round_robin" } });
+    await registerEndpoint(address, id, port, {
+      defaults: { protocol: "http1", policy: "round_robin" },
+    });
   }
   return address;
 }
 
 async function greeter(controlPlane: string): Promise<void> {
   const { port } = await tcpService((socket) => socket.end("hello"));
-  await registered(controlPlane, "db-1", port, { service: "db", protocol: "tcp" });
+  await registerEndpoint(controlPlane, "db-1", port, { service: "db", protocol: "tcp" });
 }
 
 function ask(host: string, port: number, agent?: HttpAgent, headers = {}): Promise<string> {
@@ -76,10 +78,10 @@ test("a client that waits for a server greeting receives it, even if the service
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   await anAgent(address, `upstream: [db=127.0.0.1:${port}]`);
-  const early = allOf(connect(port, "127.0.0.1"));
+  const early = readUntilEnd(connect(port, "127.0.0.1"));
   await greeter(address);
   expect(String(await early)).toBe("hello");
-  expect(String(await allOf(connect(port, "127.0.0.1")))).toBe("hello");
+  expect(String(await readUntilEnd(connect(port, "127.0.0.1")))).toBe("hello");
 });
 
 test("a client that waits for a greeting is refused while its service has no instance [full]", async () => {
@@ -92,16 +94,19 @@ test("a client that waits for a greeting is refused while its service has no ins
 test.each([
   "upstream: [orders=127.0.0.1:PORT]",
   "tcp: [{ listen: 127.0.0.1:PORT, service: orders }]",
-])("an instance registered at the agent's own port causes no request loop: %s [full]", async (settings) => {
-  const { address } = await aControlPlaneServer();
-  const port = await freePort();
-  await registered(address, "wrong", port);
-  const { listenAddress } = await anAgent(address, settings.replace("PORT", `${port}`));
-  const answer = await ask("127.0.0.1", Number(listenAddress.split(":")[1]), undefined, {
-    host: "orders.weir",
-  });
-  expect(answer).toMatch(/^502 .*is a port of this agent itself/);
-});
+])(
+  "an instance registered at the agent's own port causes no request loop: %s [full]",
+  async (settings) => {
+    const { address } = await aControlPlaneServer();
+    const port = await freePort();
+    await registerEndpoint(address, "wrong", port);
+    const { listenAddress } = await anAgent(address, settings.replace("PORT", `${port}`));
+    const answer = await ask("127.0.0.1", Number(listenAddress.split(":")[1]), undefined, {
+      host: "orders.weir",
+    });
+    expect(answer).toMatch(/^502 .*is a port of this agent itself/);
+  },
+);
 
 test.runIf(IS_LINUX)(
   "an agent without a command writes a hosts file, and two agents have different addresses [full]",
@@ -256,18 +261,21 @@ test.skipIf(!hasNftables)(
   },
 );
 
-test.skipIf(!hasNftables)("each agent has its own nftables table, and an agent reports a leftover table [full]", () => {
-  const weir = `${process.execPath} ${MAIN}`;
-  const script = `ip link set lo up
+test.skipIf(!hasNftables)(
+  "each agent has its own nftables table, and an agent reports a leftover table [full]",
+  () => {
+    const weir = `${process.execPath} ${MAIN}`;
+    const script = `ip link set lo up
     ${weir} server --settle-after 0s >/dev/null 2>&1 &
     ${weir} capture --upstream a:80; ${weir} capture --upstream b:80; nft list tables | wc -l
     ${weir} capture --id web --upstream a:8080
     ${weir} agent --id web --upstream a:8080 -- true 2>&1
     kill $!; wait`;
-  const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
-  const { stdout } = spawnSync("unshare", ["-rn", "sh", "-c", script], options);
-  expect(stdout).toMatch(/^2$.*a firewall rule blocks.*nft delete table inet weir_/ms);
-});
+    const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
+    const { stdout } = spawnSync("unshare", ["-rn", "sh", "-c", script], options);
+    expect(stdout).toMatch(/^2$.*a firewall rule blocks.*nft delete table inet weir_/ms);
+  },
+);
 
 test("outside Linux, the agent suggests a local port for an upstream that has no listener [full]", async () => {
   const port = await freePort();

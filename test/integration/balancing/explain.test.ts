@@ -7,7 +7,7 @@ import type { ServiceExplanation } from "../../../src/ports/service-explanation.
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
-import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import { writeTokens } from "../../support/security/secure-server.ts";
@@ -24,7 +24,7 @@ beforeEach(async () => {
 async function anInstance(id: string, service = "orders"): Promise<void> {
   const { server, port } = await aServer((_request, response) => response.end(id));
   reportLoad(server);
-  await registered(controlPlane.address, id, port, { service });
+  await registerEndpoint(controlPlane.address, id, port, { service });
 }
 
 async function ask(agent: RunningAgent, headers: Record<string, string> = {}): Promise<string> {
@@ -38,7 +38,7 @@ async function weir(args: readonly string[], env: Record<string, string> = {}) {
   return { exit: await running.exited, out: running.stdout, said: running.stderr };
 }
 
-async function explained(...args: readonly string[]): Promise<ServiceExplanation> {
+async function explainAsJson(...args: readonly string[]): Promise<ServiceExplanation> {
   const { exit, out, said } = await weir(["explain", "orders", "-o", "json", ...args]);
   expect(exit, said).toBe(0);
   return JSON.parse(out);
@@ -46,11 +46,11 @@ async function explained(...args: readonly string[]): Promise<ServiceExplanation
 
 test("weir explain shows live statistics from an agent, and a new agent's choices from a control plane", async () => {
   await anInstance("good");
-  await registered(controlPlane.address, "dead", await freePort());
+  await registerEndpoint(controlPlane.address, "dead", await freePort());
   const agent = await anAgent(controlPlane.address, "subscribe: [orders]");
   for (let i = 0; i < 20; i++) expect(await ask(agent)).toBe("good");
 
-  const live = await explained("--agent", agent.adminAddress);
+  const live = await explainAsJson("--agent", agent.adminAddress);
   expect(live).toMatchObject({ service: "default/orders", policy: "adaptive" });
   expect(live.list).toMatchObject({ source: "replica", problem: "" });
   expect(live.endpoints).toMatchObject([
@@ -69,7 +69,7 @@ test("weir explain shows live statistics from an agent, and a new agent's choice
     },
   ]);
 
-  const planned = await explained();
+  const planned = await explainAsJson();
   const chances = planned.endpoints.map(({ id, measured, probability }) => {
     expect(measured).toBeNull();
     return [id, probability.toFixed(1)];
@@ -91,7 +91,12 @@ test("weir explain --client shows the endpoint that requests with that key reach
   const agent = await anAgent(controlPlane.address, settings);
   for (const user of ["ann", "bob", "eve"]) {
     const answered = await ask(agent, { "x-user": user });
-    const { endpoints, hashOn } = await explained("--agent", agent.adminAddress, "--client", user);
+    const { endpoints, hashOn } = await explainAsJson(
+      "--agent",
+      agent.adminAddress,
+      "--client",
+      user,
+    );
     expect(hashOn).toBe("header:x-user");
     const picked = endpoints.filter(({ probability }) => probability === 1);
     expect(picked.map(({ id }) => id)).toEqual([answered]);
@@ -105,7 +110,7 @@ test("weir explain shows that an endpoint without the configured port is picked,
     "services: [{ name: orders, port: web }]\nsubscribe: [orders]\n",
   );
   expect(await ask(agent)).toContain('has no port "web"');
-  const { endpoints } = await explained("--agent", agent.adminAddress);
+  const { endpoints } = await explainAsJson("--agent", agent.adminAddress);
   expect(endpoints).toMatchObject([{ probability: 1, reason: { by: "port" } }]);
 });
 
@@ -117,7 +122,7 @@ test("without a control plane, weir explain shows the age of the agent's saved e
   await first.stop();
   await controlPlane.stop();
   const second = await anAgent(controlPlane.address, "subscribe: [orders]", { stateDir });
-  const { list } = await explained("--agent", second.adminAddress);
+  const { list } = await explainAsJson("--agent", second.adminAddress);
   expect(list.source).toBe("disk");
   expect(list.problem).toContain("control plane");
   expect(list.ageMs).toBeGreaterThan(0);

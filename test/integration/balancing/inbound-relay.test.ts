@@ -13,7 +13,7 @@ import {
   startProxy,
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
-import { always, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
+import { alwaysRespondWith, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
 /**
@@ -32,7 +32,7 @@ test("interim responses, chunks and trailers arrive as they were sent", async ()
   const answer =
     "HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n\r\nHTTP/1.1 200 Fine\r\nA: b\r\nTransfer-Encoding: chunked\r\n\r\n" +
     "3\r\nabc\r\n0\r\nsum: 1\r\n\r\n";
-  const { port } = await rawEndpoint(always(answer));
+  const { port } = await rawEndpoint(alwaysRespondWith(answer));
   const proxy = await proxyTo([await inboundTo(port)]);
   const got = await sendRaw(
     proxy.port,

@@ -9,7 +9,7 @@ import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
-import { type Asked, ask } from "../../support/proxy/http-client.ts";
+import { ask, type TestRequestOptions } from "../../support/proxy/http-client.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
@@ -38,7 +38,7 @@ async function anAgent(controlPlane: string, instances: readonly string[] = []) 
   const admin = { port: portOf(agent.adminAddress) };
   return {
     stop: () => agent.stop(),
-    ask: (asked: Asked = {}) => ask(proxy, asked),
+    ask: (asked: TestRequestOptions = {}) => ask(proxy, asked),
     /** Waits for `count` instances, and returns their ports by instance id. */
     async ports(count: number): Promise<Record<string, number>> {
       let ports: [string, number][] = [];
@@ -59,15 +59,21 @@ async function anAgent(controlPlane: string, instances: readonly string[] = []) 
 }
 
 /** Starts a program without mesh support, and returns the settings entry that puts it behind an inbound port. */
-async function behind(id: string, listener: RequestListener, more = "probe: { none: true }") {
+async function aProgramBehindInboundPort(
+  id: string,
+  listener: RequestListener,
+  more = "probe: { none: true }",
+) {
   const { server, port } = await aServer(listener);
   return { server, port, entry: `id: ${id}, port: ${port}, inbound: "127.0.0.1:0", ${more}` };
 }
 
-test.skipIf(!hasPython)("the agent reports load on behalf of an unmodified Python program", async () => {
-  const { address } = await aControlPlaneServer();
-  const port = await freePort();
-  const program = `
+test.skipIf(!hasPython)(
+  "the agent reports load on behalf of an unmodified Python program",
+  async () => {
+    const { address } = await aControlPlaneServer();
+    const port = await freePort();
+    const program = `
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
@@ -78,23 +84,24 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 ThreadingHTTPServer(("127.0.0.1", ${port}), Handler).serve_forever()`;
-  new RunningProcess("python3", ["-c", program], { cwd: scratchFolder() });
-  const probe = "probe: { http: /, interval: 50ms }";
-  const agent = await anAgent(address, [
-    `id: o-1, port: ${port}, inbound: "127.0.0.1:0", ${probe}`,
-  ]);
-  const { "o-1": registered } = await agent.ports(1);
-  expect(registered).not.toBe(port);
-  const through = await agent.ask();
-  expect([through.status, through.headers[REPORT]]).toEqual([200, undefined]);
-  expect(through.body).toContain("x-forwarded-for");
-  expect(through.body).not.toContain(OPTIONS);
-  const direct = await ask({ port: registered ?? 0 }, { headers: { [OPTIONS]: "TEXT" } });
-  expect(direct.headers[REPORT]).toMatch(
-    /^TEXT application_utilization:[\d.]+,rps_fractional:[\d.]+,eps:0,named_metrics\.in_flight:0/,
-  );
-  expect(direct.body).not.toContain(OPTIONS);
-});
+    new RunningProcess("python3", ["-c", program], { cwd: scratchFolder() });
+    const probe = "probe: { http: /, interval: 50ms }";
+    const agent = await anAgent(address, [
+      `id: o-1, port: ${port}, inbound: "127.0.0.1:0", ${probe}`,
+    ]);
+    const { "o-1": registered } = await agent.ports(1);
+    expect(registered).not.toBe(port);
+    const through = await agent.ask();
+    expect([through.status, through.headers[REPORT]]).toEqual([200, undefined]);
+    expect(through.body).toContain("x-forwarded-for");
+    expect(through.body).not.toContain(OPTIONS);
+    const direct = await ask({ port: registered ?? 0 }, { headers: { [OPTIONS]: "TEXT" } });
+    expect(direct.headers[REPORT]).toMatch(
+      /^TEXT application_utilization:[\d.]+,rps_fractional:[\d.]+,eps:0,named_metrics\.in_flight:0/,
+    );
+    expect(direct.body).not.toContain(OPTIONS);
+  },
+);
 
 test("requests avoid the program that other clients keep busy", async () => {
   const { address } = await aControlPlaneServer();
@@ -102,7 +109,7 @@ test("requests avoid the program that other clients keep busy", async () => {
   const counts: Record<string, number> = { "o-1": 0, "o-2": 0, "o-3": 0 };
   const programs = await Promise.all(
     Object.keys(counts).map((id) =>
-      behind(id, ({ url }, response) => {
+      aProgramBehindInboundPort(id, ({ url }, response) => {
         if (url === "/wait") waiting.push(() => response.end());
         else {
           counts[id] = (counts[id] ?? 0) + 1;
@@ -127,8 +134,8 @@ test("requests avoid the program that other clients keep busy", async () => {
 test("when a program is down, every request goes to another instance", async () => {
   const { address } = await aControlPlaneServer();
   const [down, up] = await Promise.all([
-    behind("o-1", (_, response) => response.end("one")),
-    behind("o-2", (_, response) => response.end("two")),
+    aProgramBehindInboundPort("o-1", (_, response) => response.end("one")),
+    aProgramBehindInboundPort("o-2", (_, response) => response.end("two")),
   ]);
   await anAgent(address, [down.entry, up.entry]);
   const consumer = await anAgent(address);
@@ -152,7 +159,7 @@ test("when a program is down, every request goes to another instance", async () 
 
 test("a service's only instance receives requests again as soon as its program recovers", async () => {
   const { address } = await aControlPlaneServer();
-  const program = await behind("o-1", (_, response) => response.end("one"));
+  const program = await aProgramBehindInboundPort("o-1", (_, response) => response.end("one"));
   const agent = await anAgent(address, [program.entry]);
   await agent.ports(1);
   expect((await agent.ask()).body).toBe("one");
@@ -168,7 +175,9 @@ test("a service's only instance receives requests again as soon as its program r
 test("a stopping agent completes its inbound requests in flight", async () => {
   const { address } = await aControlPlaneServer();
   const { promise: asked, resolve: ask } = Promise.withResolvers<() => void>();
-  const program = await behind("o-1", (_, response) => ask(() => response.end("done")));
+  const program = await aProgramBehindInboundPort("o-1", (_, response) =>
+    ask(() => response.end("done")),
+  );
   const provider = await anAgent(address, [program.entry]);
   const consumer = await anAgent(address);
   await consumer.ports(1);

@@ -28,24 +28,27 @@ async function anAgent(port: number, protocol: Protocol) {
 test.each([
   { what: "text", report: "TEXT cpu_utilization:0.5" },
   { what: "JSON", report: 'JSON {"cpu_utilization":0.5}' },
-])("an agent requests load reports from HTTP/2 instances, and parses the $what format", async ({ report }) => {
-  const seen: (string | string[] | undefined)[] = [];
-  const { port } = await startHttp2Server(({ headers }, response) => {
-    seen.push(headers[OPTIONS]);
-    response.setHeader(REPORT, report);
-    response.end();
-  });
-  const { proxy, reports } = await anAgent(port, "http2");
-  const client = new Http2Client(proxy);
-  const headersOf = async (headers: Record<string, string>): Promise<IncomingHttpHeaders> =>
-    (await client.ask({ headers })).headers;
-  expect((await headersOf({}))[REPORT]).toBeUndefined();
-  expect(reports()).toMatchObject([{ inFlight: 1 }]);
-  expect((await headersOf({ [OPTIONS]: "JSON" }))[REPORT]).toBe(report);
-  expect((await ask(proxy)).headers[REPORT]).toBeUndefined();
-  expect((await ask(proxy, { headers: { [OPTIONS]: "JSON" } })).headers[REPORT]).toBe(report);
-  expect(seen).toEqual(["TEXT", "JSON", "TEXT", "JSON"]);
-});
+])(
+  "an agent requests load reports from HTTP/2 instances, and parses the $what format",
+  async ({ report }) => {
+    const seen: (string | string[] | undefined)[] = [];
+    const { port } = await startHttp2Server(({ headers }, response) => {
+      seen.push(headers[OPTIONS]);
+      response.setHeader(REPORT, report);
+      response.end();
+    });
+    const { proxy, reports } = await anAgent(port, "http2");
+    const client = new Http2Client(proxy);
+    const headersOf = async (headers: Record<string, string>): Promise<IncomingHttpHeaders> =>
+      (await client.ask({ headers })).headers;
+    expect((await headersOf({}))[REPORT]).toBeUndefined();
+    expect(reports()).toMatchObject([{ inFlight: 1 }]);
+    expect((await headersOf({ [OPTIONS]: "JSON" }))[REPORT]).toBe(report);
+    expect((await ask(proxy)).headers[REPORT]).toBeUndefined();
+    expect((await ask(proxy, { headers: { [OPTIONS]: "JSON" } })).headers[REPORT]).toBe(report);
+    expect(seen).toEqual(["TEXT", "JSON", "TEXT", "JSON"]);
+  },
+);
 
 test("an agent reports load for the HTTP/2 program behind it", async () => {
   const { port } = await startHttp2Server(({ headers }, response) => {
@@ -97,7 +100,7 @@ test("the library's gRPC channels read load reports", async () => {
   const port = await aGrpcServer("a", 0, { interceptors: [reportLoadInterceptor()] });
   const mesh = new ChannelMesh("adaptive");
   mesh.open();
-  mesh.has([endpointOf({ name: "a", port })]);
+  mesh.setEndpoints([endpointOf({ name: "a", port })]);
   expect(await new EchoClient("weir:orders").say()).toBe("a");
   expect([...mesh.upstream().loads][0]?.report).toMatchObject({ errorRate: 0 });
 });

@@ -4,14 +4,14 @@ import { expect, onTestFinished, test } from "vitest";
 import { reportLoad } from "../../../src/apps/library/main.ts";
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 const REPORT = "endpoint-load-metrics";
 const OPTIONS = "endpoint-load-metrics-format";
 
 /** Starts a server that reports its load. @returns its port */
-async function reporting(listener: RequestListener): Promise<number> {
+async function aLoadReportingServer(listener: RequestListener): Promise<number> {
   const { server, port, stop } = await startServer(listener);
   reportLoad(server);
   onTestFinished(stop);
@@ -39,7 +39,9 @@ async function anAgent(
 }
 
 test("an agent requests and uses load reports, and strips them from responses", async () => {
-  const port = await reporting((incoming, response) => response.end(incoming.headers[OPTIONS]));
+  const port = await aLoadReportingServer((incoming, response) =>
+    response.end(incoming.headers[OPTIONS]),
+  );
   const { proxy, ask } = await anAgent([port, port]);
   const { headers, text } = await ask();
   expect(text).toBe("TEXT");
@@ -50,13 +52,15 @@ test("an agent requests and uses load reports, and strips them from responses", 
 });
 
 test("a client that requests a load report receives it through the agent", async () => {
-  const port = await reporting((_incoming, response) => response.writeHead(200, { a: "b" }).end());
+  const port = await aLoadReportingServer((_incoming, response) =>
+    response.writeHead(200, { a: "b" }).end(),
+  );
   const { headers } = await (await anAgent([port])).ask({ [OPTIONS]: "TEXT" });
   expect(headers[REPORT]).toMatch(/^TEXT .*named_metrics\.in_flight:0[.,]/);
 });
 
 test("an agent requests no load reports for a policy that does not use them", async () => {
-  const port = await reporting((incoming, response) =>
+  const port = await aLoadReportingServer((incoming, response) =>
     response.end(incoming.headers[OPTIONS] ?? "no"),
   );
   expect((await (await anAgent([port], "random")).ask()).text).toBe("no");
@@ -70,7 +74,7 @@ test.each([
   const counts = [0, 0, 0];
   const ports = await Promise.all(
     counts.map((_, i) =>
-      reporting((incoming, response) => {
+      aLoadReportingServer((incoming, response) => {
         if (incoming.url === "/wait") waiting.push(() => response.end());
         else {
           counts[i] = (counts[i] ?? 0) + 1;
@@ -94,8 +98,10 @@ test.each([
 
 test("the library requests load reports, and hides them unless the application asks for them", async () => {
   const { address } = await aControlPlaneServer();
-  const port = await reporting((incoming, response) => response.end(incoming.headers[OPTIONS]));
-  await registered(address, "a", port);
+  const port = await aLoadReportingServer((incoming, response) =>
+    response.end(incoming.headers[OPTIONS]),
+  );
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address);
   const fetched = await mesh.fetch("http://orders.weir/");
   expect(await fetched.text()).toBe("TEXT");

@@ -5,7 +5,7 @@ import { runAgent } from "../../../src/apps/agent/main.ts";
 import { sessionSigner } from "../../../src/io/tls/session-signer.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 const POLICY = "round_robin?session=cookie:home";
 
@@ -55,7 +55,7 @@ describe.each(Object.entries(WAYS))("session cookies through %s", (_way, open) =
       const { port } = await aServer((_, response) =>
         response.setHeader("set-cookie", "own=1").end(id),
       );
-      await registered(address, id, port, { service: id.slice(0, 4) });
+      await registerEndpoint(address, id, port, { service: id.slice(0, 4) });
     }
     const send = await open(address);
     const known = new Set<string>();

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 async function weir(server: string, line: string) {
@@ -86,7 +86,7 @@ test("a policy's slow start reaches clients as weights, and weights: auto report
     spec: { weights: "auto", slowStart: "30m" },
   });
   expect(await weir(address, `apply -f ${file}`)).toMatchObject({ exit: 0 });
-  await registered(address, "a", 1);
+  await registerEndpoint(address, "a", 1);
   const { stdout, stderr } = await weir(address, "explain orders");
   expect(stdout).toContain("100 registered, no recent load figures, x 0.1 in slow start");
   expect(stderr).toContain("the static weights hold");
@@ -97,7 +97,7 @@ test("a policy's slow start reaches clients as weights, and weights: auto report
 
 test("invalid weight commands and policies are rejected with the reason [full]", async () => {
   const { address } = await aControlPlaneServer();
-  await registered(address, "a", 1);
+  await registerEndpoint(address, "a", 1);
   const apply = (kind: string, spec: object) => `apply -f ${aFile({ kind, name: "orders", spec })}`;
   const cases = [
     ["weight orders b 5", "default/orders has no instance b"],

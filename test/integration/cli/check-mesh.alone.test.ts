@@ -10,7 +10,7 @@ import type { InstanceId, RegistrationId } from "../../../src/core/model/names.t
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import type { WatchStream } from "../../../src/ports/watch-source.ts";
-import { at } from "../../support/client/fake-streams.ts";
+import { destinationAt } from "../../support/client/fake-streams.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -69,7 +69,7 @@ function aWatcher(
   softwareVersion = VERSION,
 ): WatchStream {
   const hello = { agentId, isDataPlane: true, locality: NO_LOCALITY, softwareVersion };
-  const stream: WatchStream = grpcWatchSource().open(at(address), hello, {
+  const stream: WatchStream = grpcWatchSource().open(destinationAt(address), hello, {
     welcome: () =>
       stream.subscribe(false, [{ namespace: "default", service: "orders", resume: undefined }]),
     update: (update) => {

@@ -11,7 +11,7 @@ import { type CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** The findings that may appear for a single, newly started server when NATS is healthy. */
-const LONE = [
+const SINGLE_SERVER_FINDINGS = [
   ...["cluster-alone", "advertise-missing", "nothing-registered", "no-agents"],
   "server-unsettled",
 ];
@@ -97,7 +97,9 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     expect(run.of("jetstream-off")).toMatch(/jetstream \{ store_dir/);
     // A replica counts as isolated until its next membership check.
     const found = async () =>
-      (await weirCheck("--server", server.grpcAddress)).ids.filter((id) => !LONE.includes(id));
+      (await weirCheck("--server", server.grpcAddress)).ids.filter(
+        (id) => !SINGLE_SERVER_FINDINGS.includes(id),
+      );
     await waitUntil(async () => expect(await found()).toEqual(["jetstream-off"]));
   });
 

@@ -42,7 +42,7 @@ async function aServer(more: Record<string, string | boolean> = {}, version = VE
 }
 
 /** Starts a TCP server that is not Weir. @returns its address. */
-async function aStranger(answer: (socket: Socket) => void): Promise<string> {
+async function aForeignTcpServer(answer: (socket: Socket) => void): Promise<string> {
   const sockets = new Set<Socket>();
   const server: Server = createServer((socket) => {
     sockets.add(socket);
@@ -92,12 +92,12 @@ test("weir check detects an admin port given in place of the gRPC port [full]", 
 });
 
 test("weir check reports a server that never responds as hanging [full]", async () => {
-  const address = await aStranger(() => undefined);
+  const address = await aForeignTcpServer(() => undefined);
   expect((await weirCheck("--server", address)).of("control-plane-hangs")).toContain("timed out");
 });
 
 test("weir check reports a server that speaks neither HTTP nor gRPC", async () => {
-  const address = await aStranger((socket) => socket.write("220 mail.example ESMTP\r\n"));
+  const address = await aForeignTcpServer((socket) => socket.write("220 mail.example ESMTP\r\n"));
   const run = await weirCheck("--server", address);
   expect(run.of("control-plane-not-grpc")).toContain("other than HTTP");
 });

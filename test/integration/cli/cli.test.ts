@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Tests the command line with real processes against a real control plane. */
@@ -121,7 +121,7 @@ test("weir watch --all reconnects after the control plane restarts [full]", asyn
 test("weir services shows the protocols of instance ports, even without service defaults [full]", async () => {
   const api = connectApi(address ?? "");
   for (const [i, protocol] of (["tcp", "grpc", "grpc"] as const).entries()) {
-    const { instance } = anInput({
+    const { instance } = aRegisterInput({
       service: "mixed",
       id: `m-${i}`,
       ports: [{ name: "main", port: 80, protocol }],

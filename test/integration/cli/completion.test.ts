@@ -58,7 +58,7 @@ async function registerAll(): Promise<void> {
 }
 
 /** Returns the completions that bash offers when the user presses Tab after `line`. */
-async function offered(line: string, controlPlane = server): Promise<string[]> {
+async function bashCompletionsOf(line: string, controlPlane = server): Promise<string[]> {
   const script = `
     source <(weir completion bash)
     COMP_LINE=$1 COMP_POINT=\${#1}
@@ -75,7 +75,7 @@ async function offered(line: string, controlPlane = server): Promise<string[]> {
 
 async function expectOffers({ line, offers }: { line: string; offers: string[] }): Promise<void> {
   // Completion omits names if the lookup takes over a second, so retry on a busy machine.
-  const sorted = async () => (await offered(line)).sort();
+  const sorted = async () => (await bashCompletionsOf(line)).sort();
   await waitUntil(async () => expect(await sorted()).toEqual([...offers].sort()), {
     timeoutMs: 150_000,
   });
@@ -104,15 +104,18 @@ test.each([
 ])("bash completes `$line` to $offers [full]", expectOffers);
 
 test("without a control plane, bash completion offers no names and prints no error [full]", async () => {
-  expect(await offered("weir drain ", "127.0.0.1:1")).toEqual([]);
+  expect(await bashCompletionsOf("weir drain ", "127.0.0.1:1")).toEqual([]);
 });
 
-test.each(["bash", "zsh", "fish"])("the completion script passes the syntax check of %s [full]", async (shell) => {
-  skipWithout(shell);
-  const weir = new WeirProcess(["completion", shell]);
-  expect(await weir.exited).toBe(0);
-  const file = join(folder, `weir.${shell}`);
-  writeFileSync(file, weir.stdout);
-  expect(weir.stdout).toContain("weir __complete -- ");
-  await run(shell, ["-n", file]);
-});
+test.each(["bash", "zsh", "fish"])(
+  "the completion script passes the syntax check of %s [full]",
+  async (shell) => {
+    skipWithout(shell);
+    const weir = new WeirProcess(["completion", shell]);
+    expect(await weir.exited).toBe(0);
+    const file = join(folder, `weir.${shell}`);
+    writeFileSync(file, weir.stdout);
+    expect(weir.stdout).toContain("weir __complete -- ");
+    await run(shell, ["-n", file]);
+  },
+);

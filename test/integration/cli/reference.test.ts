@@ -6,7 +6,7 @@ import { groupSettings, INTERNAL } from "../../../src/apps/cli/help/setting-grou
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
 import { VERB_GROUPS } from "../../../src/apps/cli/verbs.ts";
 import { type DeclaredSetting, settingsOf } from "../../../src/config/setting.ts";
-import { recorded } from "../../compat/snapshot.ts";
+import { readSnapshotLines } from "../../compat/snapshot.ts";
 import { commandTree, wholeProgram } from "../../support/cli/command-tree.ts";
 import { declaredMetrics } from "../../support/telemetry/declared-metrics.ts";
 
@@ -168,7 +168,9 @@ test("docs/reference/metrics.md lists every metric", async () => {
       ...labels.map((label) => `${program} | ${name}{${label}}`),
     ]),
   );
-  const seen = recorded("metrics").filter((line) => !/_(bucket|sum|count)\{|_route$/.test(line));
+  const seen = readSnapshotLines("metrics").filter(
+    (line) => !/_(bucket|sum|count)\{|_route$/.test(line),
+  );
   // The recording also contains the prefixes that programs pass to `connectionMetrics`.
   const known = [...read, "source | weir_agent", "source | weir_service"];
   expect(seen.filter((line) => !known.includes(line))).toEqual([]);

@@ -32,11 +32,11 @@ function write(path: string, text: string): void {
 
 function build(): void {
   write(BUILT, 'console.log("built");');
-  changed(BUILT, 60);
+  setModifiedTime(BUILT, 60);
 }
 
 /** Sets the file's modification time to `inSeconds` from now. */
-function changed(path: string, inSeconds: number): void {
+function setModifiedTime(path: string, inSeconds: number): void {
   const at = Date.now() / 1_000 + inSeconds;
   utimesSync(join(checkout, path), at, at);
 }
@@ -60,13 +60,13 @@ test.each([
   { change: "packages changed since", path: "package-lock.json" },
 ])("npx weir runs the sources instead of the build if $change", async ({ path }) => {
   build();
-  changed(path, 120);
+  setModifiedTime(path, 120);
   expect(await run()).toBe("sources");
 });
 
 test("npx weir runs an outdated build if the packages that the sources need are not installed", async () => {
   build();
-  changed(SOURCE, 120);
+  setModifiedTime(SOURCE, 120);
   rmSync(join(checkout, "node_modules/rolldown"), { recursive: true });
   expect(await run()).toBe("built");
 });

@@ -15,12 +15,12 @@ import { openListenerSecurity } from "../../../src/io/listener-security.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { InstanceListing } from "../../../src/ports/control-plane-api.ts";
 import type { ReplicaAddress } from "../../../src/ports/destination.ts";
-import { WATCHES_NOTHING } from "../../support/client/watches-nothing.ts";
+import { EMPTY_ENDPOINT_CACHE } from "../../support/client/watches-nothing.ts";
 import { aControlPlane, quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** A control plane process that can be killed and restarted at the same address. */
@@ -109,7 +109,7 @@ test("an agent connects to the next replica after 5 s if the first replica is fr
     source: grpcWatchSource(),
     replicas: new ReplicaList([frozen.address, live.address], random),
     hello: { agentId: "a", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" },
-    services: WATCHES_NOTHING,
+    services: EMPTY_ENDPOINT_CACHE,
     clock,
     random,
     log: quietLog,
@@ -131,19 +131,19 @@ test("the library fails over to a second control plane without losing a request 
     await aControlPlaneServer({ replicaId: "r1" }),
     await aControlPlaneServer({ replicaId: "r2" }),
   ];
-  for (const { address } of servers) await registered(address, "orders-1", port);
+  for (const { address } of servers) await registerEndpoint(address, "orders-1", port);
   const addresses = servers.map(({ address }) => address);
   const mesh = await aMesh("", { controlPlane: addresses, subscribe: ["orders"] });
   expect(await (await mesh.fetch("http://orders.weir/")).text()).toBe("served");
   const moved = once(mesh, "connected");
   const answers: Promise<number>[] = [];
-  const stopped = serverOf(servers, await watcherOf(addresses)).stop();
+  const stopped = serverOf(servers, await serversWithAgents(addresses)).stop();
   for (let i = 0; i < 50; i++) {
     answers.push(mesh.fetch("http://orders.weir/").then(({ status }) => status));
   }
   await stopped;
   await moved;
-  expect(await watcherOf(addresses)).toHaveLength(1);
+  expect(await serversWithAgents(addresses)).toHaveLength(1);
   expect(new Set(await Promise.all(answers))).toEqual(new Set([200]));
 });
 
@@ -190,7 +190,7 @@ test("a rebalance moves streams to a new replica that is not in the client's con
 });
 
 /** Returns the addresses of the servers that have a connected agent. */
-async function watcherOf(addresses: readonly string[]): Promise<string[]> {
+async function serversWithAgents(addresses: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (const address of addresses) {
     const api = connectApi(address);

@@ -32,7 +32,7 @@ beforeEach(() => {
 });
 
 /** Starts NATS with restricted permissions. @returns a URL that includes the user's credentials */
-async function strictNats(): Promise<string> {
+async function restrictedNatsUrl(): Promise<string> {
   const { port } = await natsServer({ hasJetStream: true, config: PERMISSIONS });
   return `nats://weir:secret@127.0.0.1:${port}`;
 }
@@ -77,7 +77,7 @@ function cellOf(nats: string): LeaseCell {
 
 describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () => {
   test("replicas agree on a leader, and a stopping leader releases the lease", async () => {
-    const nats = await strictNats();
+    const nats = await restrictedNatsUrl();
     const one = await aReplica("one", nats);
     const two = await aReplica("two", nats);
     const first = await waitUntil("both name one leader", async () => {

@@ -19,7 +19,7 @@ function numbersAt(bus: Bus, subject: string): number[] {
 }
 
 /** Makes a round trip, after which the server has processed the connection's earlier subscriptions. */
-async function settled(bus: Bus): Promise<void> {
+async function flushSubscriptions(bus: Bus): Promise<void> {
   await bus.request("weir.test.nobody", bytes(""), LIMIT_MS).catch(() => undefined);
 }
 
@@ -34,7 +34,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     const b = natsBus({ servers: [server.url], name: "b" });
     await Promise.all([a.connected(), b.connected()]);
     const got = numbersAt(b.bus, "weir.test.numbers");
-    await settled(b.bus);
+    await flushSubscriptions(b.bus);
     let next = 0;
     const refused = new Set<number>();
     const timer = setInterval(() => {
@@ -71,7 +71,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     other.bus.publish("weir.test.numbers", bytes("1"));
     await waitUntil("the early subscription hears", () => got.length === 1);
     // The failure is logged once, regardless of the number of retries.
-    expect(log.saying("nothing listens")).toHaveLength(1);
+    expect(log.linesWith("nothing listens")).toHaveLength(1);
   });
 
   test("the bus detects a frozen server under load, with bounded memory and no leaked sockets", async () => {
@@ -123,7 +123,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     expect(bus.state.maxPayloadBytes).toBe(65_536);
     expect(bus.publish("weir.test.bulk", new Uint8Array(65_536))).toBe(true);
     expect(bus.publish("weir.test.bulk", new Uint8Array(65_537))).toBe(false);
-    await settled(bus);
+    await flushSubscriptions(bus);
     expect(bus.state).toMatchObject({ isConnected: true, reconnectCount: 0 });
     await server.stop();
     await natsServer({ port: server.port, config: "max_payload: 8KB" });
@@ -146,7 +146,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     const witness = natsBus({ servers: [staying.url], name: "witness" });
     await witness.connected();
     const got = numbersAt(mover.bus, "weir.test.numbers");
-    await settled(mover.bus);
+    await flushSubscriptions(mover.bus);
     const socketsBefore = openSockets();
     leaving.signal("SIGUSR2");
     await mover.problem(/is shutting down: moving to another one/);
@@ -169,7 +169,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     const b = natsBus({ servers: [server.url] });
     await Promise.all([a.connected(), b.connected()]);
     b.bus.subscribe("weir.test.pull", (message) => message.reply(bytes("here")));
-    await settled(b.bus);
+    await flushSubscriptions(b.bus);
     const answer = await a.bus.request("weir.test.pull", bytes(""), LIMIT_MS);
     expect(Buffer.from(answer).toString()).toBe("here");
     await b.bus.close();
@@ -191,13 +191,13 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     us.bus.subscribe("weir.test.pull", (message) => replies.push(message.reply(bytes("ours"))));
     const heard: string[] = [];
     witness.bus.subscribe("weir.test.v1.>", ({ subject }) => heard.push(subject));
-    await Promise.all([settled(us.bus), settled(witness.bus)]);
+    await Promise.all([flushSubscriptions(us.bus), flushSubscriptions(witness.bus)]);
     const asked = foreign.bus.request("weir.test.pull", bytes(""), 50);
     await expect(asked).rejects.toMatchObject({ reason: "timeout" });
     await waitUntil(() => expect(replies).toEqual([false]));
     // Whatever was sent has reached the witness after these round trips.
-    await settled(us.bus);
-    await settled(witness.bus);
+    await flushSubscriptions(us.bus);
+    await flushSubscriptions(witness.bus);
     expect(heard).toEqual([]);
   });
 
@@ -218,13 +218,13 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
       got.push(Buffer.from(payload).toString("hex"));
       throw new Error("planted");
     });
-    await settled(us.bus);
+    await flushSubscriptions(us.bus);
     const garbage = ["", "00", "0d0a", "ff".repeat(5_000), "4d5347207820310d0a"];
     for (const hex of garbage) foreign.bus.publish("weir.test.x.y", Buffer.from(hex, "hex"));
     await waitUntil("all arrived", () => got.length === garbage.length);
     expect(got).toEqual(garbage);
     expect(us.bus.state).toMatchObject({ isConnected: true, listenerErrorCount: 5 });
-    expect(us.log.saying("error: a bus listener threw an error")).toHaveLength(3);
+    expect(us.log.linesWith("error: a bus listener threw an error")).toHaveLength(3);
   });
 });
 
@@ -263,7 +263,7 @@ describe("a server that is not NATS", () => {
     const servers = [await answering("HTTP/1.1"), await answering("HTTP/1.1")];
     const { changes, log } = natsBus({ servers });
     await waitUntil("each was tried twice", () => changes.length >= 4);
-    expect(log.saying("does not speak NATS")).toHaveLength(2);
+    expect(log.linesWith("does not speak NATS")).toHaveLength(2);
   });
 
   test("the bus reports a host name that does not resolve", async () => {

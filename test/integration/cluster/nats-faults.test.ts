@@ -8,10 +8,10 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsBus, natsServer } from "../../support/nats/nats-bus.ts";
 import {
-  agreed,
   type NatsReplica,
   natsReplica,
   SUBJECTS,
+  waitForAgreement,
 } from "../../support/nats/nats-replicas.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
@@ -25,7 +25,7 @@ const A_MINUTE_MS = 60_000 / FAST;
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Starts two replicas with one instance each, and waits until they agree. */
-async function two(
+async function twoAgreeingReplicas(
   server: NatsServerProcess,
   more: Partial<Parameters<typeof natsReplica>[1]> = {},
 ): Promise<[NatsReplica, NatsReplica]> {
@@ -36,12 +36,12 @@ async function two(
   ];
   pair[0].register("a");
   pair[1].register("b");
-  await agreed(pair, ["a=r-a.1 healthy", "b=r-b.1 healthy"]);
+  await waitForAgreement(pair, ["a=r-a.1 healthy", "b=r-b.1 healthy"]);
   return pair;
 }
 
 /** Connects an unrelated NATS client that records the replicas' messages. */
-async function stranger(server: NatsServerProcess) {
+async function anUnrelatedNatsClient(server: NatsServerProcess) {
   const { bus, connected } = natsBus({ servers: [server.url], name: "stranger" });
   const heard: { subject: string; payload: Uint8Array }[] = [];
   bus.subscribe("weir.test.v1.>", ({ subject, payload }) => {
@@ -52,93 +52,100 @@ async function stranger(server: NatsServerProcess) {
   return { bus, heard };
 }
 
-describe.skipIf(findNatsServer() === undefined)("foreign messages on the replication subjects", () => {
-  test("replicas classify and ignore garbage, messages of other clusters and messages of newer versions", async () => {
-    const server = await natsServer();
-    const replicas = await two(server);
-    const { bus, heard } = await stranger(server);
-    await waitUntil("heartbeats are heard", () => heard.length > 2);
-    const good = heard.at(-1)?.payload ?? new Uint8Array();
-    const random = seededRandom(7);
-    const subjects = (["delta", "hb", "ctl", "pull"] as const).map((kind) =>
-      SUBJECTS.of(kind, "one"),
-    );
-    const origin = { replicaId: "x", epoch: 1 };
-    const foreign = new ReplicationWire("prod").encode({ type: "control", origin, kind: "leave" });
-    for (let i = 0; i < 500; i++) {
-      const noise = Uint8Array.from({ length: 1 + (i % 300) }, () => random() * 256);
-      const damaged = [
-        noise,
-        flipped(good, random),
-        good.subarray(0, Math.floor(random() * good.length)),
-      ];
-      // Skip mutations that still decode: they are forged messages, not garbage.
-      const unreadable = damaged.filter((bytes) => !decodeReplication("test", bytes).isGood);
-      for (const bytes of [...unreadable, foreign]) {
-        bus.publish(subjects[i % subjects.length] ?? "", bytes);
-      }
-    }
-    bus.publish(SUBJECTS.of("delta", "one"), new Uint8Array(900_000).fill(0x0a));
-    for (const { refused } of replicas) {
-      const isDone = () => refused.length > 700 && new Set(refused).size >= 4;
-      await waitUntil("it was refused", isDone);
-      expect(new Set(refused)).toEqual(
-        new Set(["garbage", "other-cluster", "other-version", "unknown-kind"]),
+describe.skipIf(findNatsServer() === undefined)(
+  "foreign messages on the replication subjects",
+  () => {
+    test("replicas classify and ignore garbage, messages of other clusters and messages of newer versions", async () => {
+      const server = await natsServer();
+      const replicas = await twoAgreeingReplicas(server);
+      const { bus, heard } = await anUnrelatedNatsClient(server);
+      await waitUntil("heartbeats are heard", () => heard.length > 2);
+      const good = heard.at(-1)?.payload ?? new Uint8Array();
+      const random = seededRandom(7);
+      const subjects = (["delta", "hb", "ctl", "pull"] as const).map((kind) =>
+        SUBJECTS.of(kind, "one"),
       );
-    }
-    replicas[0].register("c");
-    await agreed(replicas, ["a=r-a.1 healthy", "b=r-b.1 healthy", "c=r-c.1 healthy"]);
-    for (const { bus: own } of replicas) {
-      expect(own.state).toMatchObject({ isConnected: true, listenerErrorCount: 0 });
-    }
-  });
+      const origin = { replicaId: "x", epoch: 1 };
+      const foreign = new ReplicationWire("prod").encode({
+        type: "control",
+        origin,
+        kind: "leave",
+      });
+      for (let i = 0; i < 500; i++) {
+        const noise = Uint8Array.from({ length: 1 + (i % 300) }, () => random() * 256);
+        const damaged = [
+          noise,
+          flipped(good, random),
+          good.subarray(0, Math.floor(random() * good.length)),
+        ];
+        // Skip mutations that still decode: they are forged messages, not garbage.
+        const unreadable = damaged.filter((bytes) => !decodeReplication("test", bytes).isGood);
+        for (const bytes of [...unreadable, foreign]) {
+          bus.publish(subjects[i % subjects.length] ?? "", bytes);
+        }
+      }
+      bus.publish(SUBJECTS.of("delta", "one"), new Uint8Array(900_000).fill(0x0a));
+      for (const { refused } of replicas) {
+        const isDone = () => refused.length > 700 && new Set(refused).size >= 4;
+        await waitUntil("it was refused", isDone);
+        expect(new Set(refused)).toEqual(
+          new Set(["garbage", "other-cluster", "other-version", "unknown-kind"]),
+        );
+      }
+      replicas[0].register("c");
+      await waitForAgreement(replicas, ["a=r-a.1 healthy", "b=r-b.1 healthy", "c=r-c.1 healthy"]);
+      for (const { bus: own } of replicas) {
+        expect(own.state).toMatchObject({ isConnected: true, listenerErrorCount: 0 });
+      }
+    });
 
-  test("replaying all captured replication messages twice does not resurrect an instance [full]", async () => {
-    const server = await natsServer();
-    const replicas = await two(server);
-    const { bus, heard } = await stranger(server);
-    const [one, other] = replicas;
-    one.register("c");
-    other.register("d");
-    await agreed(replicas);
-    await one.deregister("c");
-    await other.deregister("d");
-    one.register("a", "next", 1);
-    const now = ["a=next.1 healthy", "b=r-b.1 healthy"];
-    await agreed(replicas, now);
-    const capture = [...heard];
-    expect(capture.length).toBeGreaterThan(4);
-    for (const { subject, payload } of [...capture, ...capture.toReversed()]) {
-      bus.publish(subject, payload);
-    }
-    other.register("e");
-    const after = [...now, "e=r-e.1 healthy"];
-    await agreed(replicas, after);
-    // After two heartbeats, any difference would have been repaired or become visible.
-    await pause(2_500);
-    expect(replicas.map((replica) => replica.view())).toEqual([after, after]);
-  });
+    test("replaying all captured replication messages twice does not resurrect an instance [full]", async () => {
+      const server = await natsServer();
+      const replicas = await twoAgreeingReplicas(server);
+      const { bus, heard } = await anUnrelatedNatsClient(server);
+      const [one, other] = replicas;
+      one.register("c");
+      other.register("d");
+      await waitForAgreement(replicas);
+      await one.deregister("c");
+      await other.deregister("d");
+      one.register("a", "next", 1);
+      const now = ["a=next.1 healthy", "b=r-b.1 healthy"];
+      await waitForAgreement(replicas, now);
+      const capture = [...heard];
+      expect(capture.length).toBeGreaterThan(4);
+      for (const { subject, payload } of [...capture, ...capture.toReversed()]) {
+        bus.publish(subject, payload);
+      }
+      other.register("e");
+      const after = [...now, "e=r-e.1 healthy"];
+      await waitForAgreement(replicas, after);
+      // After two heartbeats, any difference would have been repaired or become visible.
+      await pause(2_500);
+      expect(replicas.map((replica) => replica.view())).toEqual([after, after]);
+    });
 
-  test("replayed messages from a replica's previous run are ignored [full]", async () => {
-    const server = await natsServer();
-    const [one, other] = await two(server);
-    const { bus, heard } = await stranger(server);
-    one.register("c");
-    await agreed([one, other]);
-    const formerLife = [...heard];
-    await one.crash();
-    const again = natsReplica("one", { servers: [server.url] });
-    again.register("a", "r-a", 2);
-    again.register("c", "r-c", 2);
-    const now = ["a=r-a.2 healthy", "b=r-b.1 healthy", "c=r-c.2 healthy"];
-    await agreed([again, other], now);
-    await again.deregister("c");
-    await agreed([again, other], now.slice(0, 2));
-    for (const { subject, payload } of formerLife) bus.publish(subject, payload);
-    await pause(2_500);
-    expect([again.view(), other.view()]).toEqual([now.slice(0, 2), now.slice(0, 2)]);
-  });
-});
+    test("replayed messages from a replica's previous run are ignored [full]", async () => {
+      const server = await natsServer();
+      const [one, other] = await twoAgreeingReplicas(server);
+      const { bus, heard } = await anUnrelatedNatsClient(server);
+      one.register("c");
+      await waitForAgreement([one, other]);
+      const formerLife = [...heard];
+      await one.crash();
+      const again = natsReplica("one", { servers: [server.url] });
+      again.register("a", "r-a", 2);
+      again.register("c", "r-c", 2);
+      const now = ["a=r-a.2 healthy", "b=r-b.1 healthy", "c=r-c.2 healthy"];
+      await waitForAgreement([again, other], now);
+      await again.deregister("c");
+      await waitForAgreement([again, other], now.slice(0, 2));
+      for (const { subject, payload } of formerLife) bus.publish(subject, payload);
+      await pause(2_500);
+      expect([again.view(), other.view()]).toEqual([now.slice(0, 2), now.slice(0, 2)]);
+    });
+  },
+);
 
 describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
   test("a replica that starts without NATS serves alone, removes no endpoints, and settles after it meets its peer [full]", async () => {
@@ -157,7 +164,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(one.plane.discovery.isSettled).toBe(false);
     expect(one.view()).toEqual(["a=r-a.1 healthy"]);
     await natsServer({ port });
-    await agreed([one, other], ["a=r-a.1 healthy", "b=r-b.1 healthy"]);
+    await waitForAgreement([one, other], ["a=r-a.1 healthy", "b=r-b.1 healthy"]);
     await waitUntil("it has settled", () => one.plane.discovery.isSettled);
     expect(removalsIn(agent)).toBe(0);
   });
@@ -165,7 +172,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
   test("during a one-minute NATS outage, both replicas keep their instances and accept new ones, then converge [full]", async () => {
     const server = await natsServer();
     const clock = fastClock(FAST);
-    const replicas = await two(server, { clock });
+    const replicas = await twoAgreeingReplicas(server, { clock });
     const [one, other] = replicas;
     const agent = new TestAgent(other.plane, "agent-1").watch();
     await server.kill();
@@ -182,14 +189,14 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(other.view()).toEqual([...both, "d=r-d.1 healthy", "e=right.1 healthy"]);
     await server.start();
     const all = ["c=r-c.1 healthy", "d=r-d.1 healthy", "e=right.1 healthy"];
-    await agreed(replicas, [...both, ...all]);
+    await waitForAgreement(replicas, [...both, ...all]);
     expect(removalsIn(agent)).toBe(0);
   });
 
   test("no instance is lost while NATS is frozen for a minute, and changes made meanwhile arrive afterwards [full]", async () => {
     const server = await natsServer();
     const more = { clock: fastClock(FAST), pingIntervalMs: 150, dialTimeoutMs: 2_000 };
-    const replicas = await two(server, more);
+    const replicas = await twoAgreeingReplicas(server, more);
     const [one, other] = replicas;
     const agent = new TestAgent(other.plane, "agent-1").watch();
     server.signal("SIGSTOP");
@@ -203,7 +210,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(other.view()).toEqual(both);
     expect(one.view()).toEqual([...both, "c=r-c.1 healthy"]);
     server.signal("SIGCONT");
-    await agreed(replicas, [...both, "c=r-c.1 healthy"]);
+    await waitForAgreement(replicas, [...both, "c=r-c.1 healthy"]);
     expect(removalsIn(agent)).toBe(0);
   });
 });
@@ -221,7 +228,7 @@ describe.skipIf(findNatsServer() === undefined)("a skewed wall clock", () => {
     );
     right[0]?.register("b");
     right[1]?.register("c");
-    await agreed([off, ...right], ["b=r-b.1 healthy", "c=r-c.1 healthy"]);
+    await waitForAgreement([off, ...right], ["b=r-b.1 healthy", "c=r-c.1 healthy"]);
     // With only two clocks the later clock wins, so wait until the replica has compared all three.
     await waitUntil("the first one hears both others", () => {
       const members = off.plane.admin.cluster()?.members ?? [];
@@ -243,12 +250,12 @@ describe.skipIf(findNatsServer() === undefined)("a skewed wall clock", () => {
       // A new process registers an id that another replica owns. It must count as the newer process.
       off.register("b", "next", 1);
       const all = ["a=r-a.1 healthy", "b=next.1 healthy", "c=r-c.1 healthy"];
-      await agreed([off, ...right], all);
+      await waitForAgreement([off, ...right], all);
       await pause(A_MINUTE_MS / 2);
-      await agreed([off, ...right], all);
+      await waitForAgreement([off, ...right], all);
       right[0]?.register("a", "r-a", 2);
       right[1]?.register("b", "after-next", 1);
-      await agreed(
+      await waitForAgreement(
         [off, ...right],
         ["a=r-a.2 healthy", "b=after-next.1 healthy", "c=r-c.1 healthy"],
       );

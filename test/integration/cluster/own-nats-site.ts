@@ -10,7 +10,7 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 export const LIMIT_MS = 90_000;
 
 /** Returns helpers that start replicas on loopback, each in its own state directory, and run operator commands. */
-export async function aSite() {
+export async function anOwnNatsClusterHarness() {
   const cwd = scratchFolder();
   const env = { PATH: dirname(await installProgram(NATS_SERVER)) };
   const ports = {

@@ -15,7 +15,7 @@ import { findProgram, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.t
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { aSite, LIMIT_MS } from "./own-nats-site.ts";
+import { anOwnNatsClusterHarness, LIMIT_MS } from "./own-nats-site.ts";
 
 const natsFlag = `--nats-program=${findNatsServer()}`;
 
@@ -52,7 +52,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   test.skipIf(!findProgram(OLD_NATS_SERVER))(
     "a new cluster rejects NATS 2.10, but an existing cluster runs on it and can upgrade its data",
     async () => {
-      const { cwd, weir, start, found, apply, resources } = await aSite();
+      const { cwd, weir, start, found, apply, resources } = await anOwnNatsClusterHarness();
       const oldNats = `--nats-program=${findProgram(OLD_NATS_SERVER)}`;
       await expect(found(oldNats)).rejects.toThrow("known defects");
       expect(existsSync(join(cwd, "a"))).toBe(false);
@@ -76,7 +76,8 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   test(
     "a cluster keeps a single server's revisions through a crash during migration, a damaged file, a new replica id, and the loss of all replicas but one",
     async () => {
-      const { cwd, at, weir, start, found, ask, apply, resources } = await aSite();
+      const { cwd, at, weir, start, found, ask, apply, resources } =
+        await anOwnNatsClusterHarness();
       await weir("init", "--state-dir=a");
       const single = start("a");
       await apply("a", "billing", "1s");
@@ -158,7 +159,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   test(
     "a cluster of five replicas keeps five copies, notifies a stopped replica of its revocation, and lets a replica move",
     async () => {
-      const { cwd, at, weir, start, found, ask, apply } = await aSite();
+      const { cwd, at, weir, start, found, ask, apply } = await anOwnNatsClusterHarness();
       await found();
       const a = start("a");
       const token = (await ask("a", "token", "create", "--role=replica", "--uses=4")).trim();
@@ -227,7 +228,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   test(
     "a cluster rejects a NATS server that presents a service's certificate, even with the right password",
     async () => {
-      const { cwd, at, weir, start, found, ask } = await aSite();
+      const { cwd, at, weir, start, found, ask } = await anOwnNatsClusterHarness();
       const token = await found();
       start("a");
       const second = start("b", "--join", token);

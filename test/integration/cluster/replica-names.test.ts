@@ -11,7 +11,7 @@ import { systemNameResolver } from "../../../src/io/host-lookup.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { NameResolver } from "../../../src/ports/name-resolver.ts";
 import { FakeLog } from "../../support/client/fake-streams.ts";
-import { WATCHES_NOTHING } from "../../support/client/watches-nothing.ts";
+import { EMPTY_ENDPOINT_CACHE } from "../../support/client/watches-nothing.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
@@ -30,14 +30,14 @@ beforeEach(() => {
 });
 
 /** Starts an EndpointWatch without subscriptions, which connects to the control plane at `name`. */
-function watching(name: string, resolver: NameResolver, access?: ChannelAccess): EndpointWatch {
+function startWatchAt(name: string, resolver: NameResolver, access?: ChannelAccess): EndpointWatch {
   const random = () => 0;
   const watch = new EndpointWatch({
     source: grpcWatchSource(access),
     replicas: new ReplicaList([name], random),
     resolver,
     hello: { agentId: "a", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" },
-    services: WATCHES_NOTHING,
+    services: EMPTY_ENDPOINT_CACHE,
     clock,
     random,
     log: new FakeLog(),
@@ -72,7 +72,7 @@ test.runIf(IS_LINUX)(
     const port = portOf(address);
     const sockets = await aFrozenServer("127.0.0.2", port);
     const resolver = { addresses: async () => ["127.0.0.2", "127.0.0.1"] };
-    const watch = watching(`weir.internal:${port}`, resolver);
+    const watch = startWatchAt(`weir.internal:${port}`, resolver);
     await waitUntil("the frozen connection", () => sockets.length === 1);
     clock.advance(CONNECT_WATCHDOG_MS);
     clock.advance(1);
@@ -87,7 +87,7 @@ test.runIf(IS_LINUX)(
     const { address } = await aControlPlaneServer();
     const port = portOf(address);
     const resolver = { addresses: async () => ["127.0.0.3", "127.0.0.1"] };
-    const watch = watching(`weir.internal:${port}`, resolver);
+    const watch = startWatchAt(`weir.internal:${port}`, resolver);
     await waitUntil("the failure", () => watch.state.problem.includes("ECONNREFUSED"));
     clock.advance(1);
     await waitUntil("the welcome", () => watch.state.isConnected);
@@ -103,7 +103,7 @@ test("a watch retries name resolution if the resolver is down at startup", async
       return ["127.0.0.1"];
     },
   };
-  const watch = watching(`weir.internal:${portOf(address)}`, resolver);
+  const watch = startWatchAt(`weir.internal:${portOf(address)}`, resolver);
   await waitUntil("the failure", () => watch.state.problem.includes("EAI_AGAIN"));
   isDown = false;
   clock.advance(1);
@@ -116,16 +116,16 @@ test("a replica's certificate is verified against the host name, not the resolve
   const port = portOf(address);
   const access = controlPlaneAccess({ ca: ca.path }, systemClock, quietLog);
   const resolver = { addresses: async () => ["127.0.0.1"] };
-  const right = watching(`weir.internal:${port}`, resolver, access);
+  const right = startWatchAt(`weir.internal:${port}`, resolver, access);
   await waitUntil("the welcome", () => right.state.isConnected);
-  const wrong = watching(`other.internal:${port}`, resolver, access);
+  const wrong = startWatchAt(`other.internal:${port}`, resolver, access);
   await waitUntil("the failure", () => wrong.state.problem !== "");
   expect(wrong.state.isConnected).toBe(false);
 });
 
 test("a watch reaches an IPv4-only server as localhost through the system resolver", async () => {
   const { address } = await aControlPlaneServer();
-  const watch = watching(`localhost:${portOf(address)}`, systemNameResolver);
+  const watch = startWatchAt(`localhost:${portOf(address)}`, systemNameResolver);
   await waitUntil("the welcome", () => {
     clock.advance(250);
     return watch.state.isConnected;
@@ -135,7 +135,7 @@ test("a watch reaches an IPv4-only server as localhost through the system resolv
 test("a watch connects when a name resolves only to an IPv6 address", async () => {
   const { address } = await aControlPlaneServer({ listen: "[::1]:0" });
   const resolver = { addresses: async () => ["::1"] };
-  const watch = watching(`weir.internal:${portOf(address)}`, resolver);
+  const watch = startWatchAt(`weir.internal:${portOf(address)}`, resolver);
   await waitUntil("the welcome", () => watch.state.isConnected);
 });
 
@@ -149,8 +149,11 @@ test.each([
     isUsed: true,
   },
   { what: "with the operators' CA", settings: { token: TOKEN, ca: "own" }, isUsed: true },
-])("$what, a client uses replica addresses that it learns from servers: $isUsed", ({ settings, isUsed }) => {
-  const ca = settings.ca === "own" ? new TestCa(scratchFolder()).path : settings.ca;
-  const access = controlPlaneAccess({ ...settings, ca }, systemClock, quietLog);
-  expect(access.usesListedReplicas).toBe(isUsed);
-});
+])(
+  "$what, a client uses replica addresses that it learns from servers: $isUsed",
+  ({ settings, isUsed }) => {
+    const ca = settings.ca === "own" ? new TestCa(scratchFolder()).path : settings.ca;
+    const access = controlPlaneAccess({ ...settings, ca }, systemClock, quietLog);
+    expect(access.usesListedReplicas).toBe(isUsed);
+  },
+);

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -33,7 +33,11 @@ test.skipIf(findNatsServer() === undefined)(
       for (const { address } of replicas)
         await waitUntil(async () => expect(await page("/members")).toContain(address));
     const register = async (id: string, replica: { readonly address: string }) =>
-      registered(replica.address, id, (await aServer((_, response) => response.end(id))).port);
+      registerEndpoint(
+        replica.address,
+        id,
+        (await aServer((_, response) => response.end(id))).port,
+      );
     await register("a", two);
     await register("b", three);
 

@@ -4,12 +4,12 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 
 /** Tests DNS with unmodified third-party clients. */
@@ -29,7 +29,7 @@ async function aMeshWith(ports: readonly number[]) {
     adminAddress,
     compatListeners: { dns: dnsAddress = "" },
   } = await aControlPlaneServer({ dns: "127.0.0.1:0" });
-  for (const port of ports) await registered(address, `o-${port}`, port);
+  for (const port of ports) await registerEndpoint(address, `o-${port}`, port);
   const resolver = new Resolver();
   resolver.setServers([dnsAddress]);
   return { address, adminAddress, dnsAddress, resolver };
@@ -57,17 +57,20 @@ test("an unsettled replica answers SERVFAIL instead of NXDOMAIN for an unknown n
   await expect(resolver.resolve4("orders.weir")).rejects.toMatchObject({ code: "ESERVFAIL" });
 });
 
-test.skipIf(!hasDig)("dig receives a response that is too large for UDP over TCP [full]", async () => {
-  const ports = Array.from({ length: 40 }, (_, i) => 9_000 + i);
-  const { dnsAddress } = await aMeshWith(ports);
-  const at = ["@127.0.0.1", "-p", dnsAddress.split(":").at(-1) ?? ""];
-  const { stdout } = await run("dig", [...at, "+short", "SRV", "_orders._tcp.service.consul"]);
-  const lines = stdout.split("\n").filter((line) => line.startsWith("0 25600 "));
-  expect(lines.map((line) => Number(line.split(" ")[2])).sort()).toEqual(ports);
-  const { stdout: whole } = await run("dig", [...at, "SOA", "weir"]);
-  expect(whole).toContain("status: NOERROR");
-  expect(whole).not.toContain("malformed");
-});
+test.skipIf(!hasDig)(
+  "dig receives a response that is too large for UDP over TCP [full]",
+  async () => {
+    const ports = Array.from({ length: 40 }, (_, i) => 9_000 + i);
+    const { dnsAddress } = await aMeshWith(ports);
+    const at = ["@127.0.0.1", "-p", dnsAddress.split(":").at(-1) ?? ""];
+    const { stdout } = await run("dig", [...at, "+short", "SRV", "_orders._tcp.service.consul"]);
+    const lines = stdout.split("\n").filter((line) => line.startsWith("0 25600 "));
+    expect(lines.map((line) => Number(line.split(" ")[2])).sort()).toEqual(ports);
+    const { stdout: whole } = await run("dig", [...at, "SOA", "weir"]);
+    expect(whole).toContain("status: NOERROR");
+    expect(whole).not.toContain("malformed");
+  },
+);
 
 test.skipIf(HAPROXY === undefined)(
   "HAProxy, configured as documented, follows added and removed instances through DNS [full]",
@@ -76,7 +79,7 @@ test.skipIf(HAPROXY === undefined)(
     const [{ port: a }, { port: b }] = [await named("a"), await named("b")];
     const { address, dnsAddress } = await aMeshWith([a]);
     const port = await freePort();
-    const documented = fencesIn("docs/tasks/dns.md", "dns").get("haproxy") ?? "";
+    const documented = markedCodeBlocksIn("docs/tasks/dns.md", "dns").get("haproxy") ?? "";
     const file = join(scratchFolder(), "haproxy.cfg");
     writeFileSync(
       file,
@@ -98,7 +101,7 @@ ${documented.replace("127.0.0.1:8600", dnsAddress)}`,
     };
     const becomes = (what: string) => waitUntil(what, async () => (await answering()) === what);
     await becomes("200 a");
-    const api = await registered(address, "o-b", b);
+    const api = await registerEndpoint(address, "o-b", b);
     await becomes("200 a,200 b");
     const registrationId = `o-${a}-process`;
     const lease = { namespace: "default", service: "orders", instanceId: `o-${a}`, registrationId };

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 /** Builds a registration body as Eureka clients send it. `npm run test:clients` tests the real clients. */
 
@@ -21,7 +21,7 @@ test("Eureka clients and Weir clients discover each other's instances", async ()
   const mesh = await aMesh(server.address);
   expect(await (await mesh.fetch("http://greeter.weir/")).text()).toBe("hello");
 
-  await registered(server.address, "o-1", 5001);
+  await registerEndpoint(server.address, "o-1", 5001);
   const list = await fetch(url);
   expect(list.headers.get("content-encoding")).toBe("gzip");
   expect(await list.text()).toContain("<instanceId>o-1</instanceId><app>ORDERS</app>");

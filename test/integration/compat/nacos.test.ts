@@ -8,7 +8,7 @@ import {
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 /** Builds a message as Nacos clients send it. `npm run test:clients` tests the real clients. */
 
@@ -59,7 +59,7 @@ test("Nacos clients and Weir clients discover each other, and a Nacos client's i
   expect(await (await mesh.fetch("http://greeter.weir/")).text()).toBe("hello");
 
   await client.ask("SubscribeServiceRequest", { serviceName: "orders", subscribe: true });
-  await registered(server.address, "o-1", 5001);
+  await registerEndpoint(server.address, "o-1", 5001);
   await waitUntil("a push names the new instance", async () => client.hosts[0] === 5001);
 
   client.close();

@@ -52,7 +52,7 @@ function get(path: string, lines = ""): string {
 }
 
 /** Waits until the server closes the connection. Keeps writing, because a client only notices the close on a write. */
-async function cutOff(socket: Socket): Promise<void> {
+async function waitUntilServerCloses(socket: Socket): Promise<void> {
   const writer = setInterval(() => socket.write("\r\n"), 20);
   await new Promise((resolve) => socket.once("close", resolve));
   clearInterval(writer);
@@ -112,9 +112,12 @@ test.each([
   ["Connection: close", get("/a", "Connection: close\r\n") + get("/b"), /close\r\n\r\n<a >$/],
   ["HEAD", "HEAD /a HTTP/1.0\r\n\r\n", /content-length: 4\r\n.*\r\n\r\n$/s],
   ["an offer of HTTP/2", get("/a", "Connection: upgrade, close\r\nUpgrade: h2c\r\n"), /<a >$/],
-])("a request with %s receives a response, and then the connection is closed", async (_, request, answer) => {
-  expect(await text((await aPort()).send(request))).toMatch(answer);
-});
+])(
+  "a request with %s receives a response, and then the connection is closed",
+  async (_, request, answer) => {
+    expect(await text((await aPort()).send(request))).toMatch(answer);
+  },
+);
 
 test.each([
   ["no request line", "hello\r\n\r\n", 400],
@@ -124,13 +127,16 @@ test.each([
   ["a web page's name", "GET / HTTP/1.1\r\nHost: example.com\r\n\r\n", 403],
   ["a large body", get("/", "Content-Length: 1000000\r\n") + "x".repeat(1_000_000), 413],
   ["a large head", get("/", `Cookie: ${"x".repeat(40_000)}\r\n`), 431],
-])("a request with %s is rejected every time, and its connection is closed", async (_, bad, status) => {
-  const { send, seen } = await aPort();
-  for (const request of [bad, bad + get("/after")]) {
-    expect((await text(send(request))).match(/^HTTP\/1.1 \d+/gm)).toEqual([`HTTP/1.1 ${status}`]);
-  }
-  expect(seen).toEqual([]);
-});
+])(
+  "a request with %s is rejected every time, and its connection is closed",
+  async (_, bad, status) => {
+    const { send, seen } = await aPort();
+    for (const request of [bad, bad + get("/after")]) {
+      expect((await text(send(request))).match(/^HTTP\/1.1 \d+/gm)).toEqual([`HTTP/1.1 ${status}`]);
+    }
+    expect(seen).toEqual([]);
+  },
+);
 
 test("a token is checked before the body arrives, and removing the token aborts its blocking requests", async () => {
   const names = new Map([["secret", "shop"]]);
@@ -148,14 +154,17 @@ test("a token is checked before the body arrives, and removing the token aborts 
   expect(seen.map(({ signal }) => signal.aborted)).toEqual([true, false]);
 });
 
-test.each(["destroy", "resetAndDestroy", "stop"] as const)("a blocking request is aborted on %s", async (how) => {
-  const { send, first, stop } = await aPort();
-  const socket = send(get("/wait"));
-  const { signal } = await first();
-  expect(signal.aborted).toBe(false);
-  await (how === "stop" ? stop() : socket[how]());
-  await waitUntil("the end of the wait", () => signal.aborted);
-});
+test.each(["destroy", "resetAndDestroy", "stop"] as const)(
+  "a blocking request is aborted on %s",
+  async (how) => {
+    const { send, first, stop } = await aPort();
+    const socket = send(get("/wait"));
+    const { signal } = await first();
+    expect(signal.aborted).toBe(false);
+    await (how === "stop" ? stop() : socket[how]());
+    await waitUntil("the end of the wait", () => signal.aborted);
+  },
+);
 
 test("a blocking request ends when more requests are pipelined behind it than the server buffers", async () => {
   const socket = (await aPort()).send(get("/wait") + get("/a").repeat(2_000));
@@ -169,13 +178,13 @@ test("slow and idle clients are disconnected, but a client that awaits a respons
   expect(await text(send("GET / HT"))).toMatch(/^HTTP\/1.1 408/);
   expect(await text(send(get("/", "Content-Length: 5\r\n")))).toMatch(/^HTTP\/1.1 408/);
   expect(await text(send(`${get("/a")}\r`))).toMatch(/<a >$/);
-  await cutOff(send(get("/a")).resume());
+  await waitUntilServerCloses(send(get("/a")).resume());
   expect(await text(waiting.end())).toMatch(/<wait >$/);
 });
 
 test("a client that does not read receives no further responses, and is disconnected", async () => {
   const { send, seen } = await aPort({ timeouts: { unreadMs: 300 } });
-  await cutOff(send(get("/large").repeat(5)));
+  await waitUntilServerCloses(send(get("/large").repeat(5)));
   expect(seen).toHaveLength(1);
 });
 

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
-import { registered } from "../../support/mesh/mesh.ts";
+import { registerEndpoint } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 
 /** A client script that prints the hex-encoded response of a gRPC health check. */
@@ -23,7 +23,7 @@ test("gRPC's own xDS client reaches a registered service with the generated boot
   await terminal.server();
   // The control plane is also the service, because it answers gRPC health checks.
   const port = Number(terminal.address.split(":").at(-1));
-  await registered(terminal.address, "orders-1", port, { protocol: "grpc" });
+  await registerEndpoint(terminal.address, "orders-1", port, { protocol: "grpc" });
   terminal.write("bootstrap.json", (await terminal.run("xds bootstrap --id client")).out);
   const client = new RunningProcess(process.execPath, ["--input-type=module", "-e", CLIENT], {
     cwd: repositoryFile("."),

@@ -2,15 +2,15 @@ import { Resolver } from "node:dns/promises";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { haproxyAt } from "../../../src/apps/haproxy/io/runtime-api.ts";
-import { askHaproxy } from "../../../src/apps/haproxy/io/stats-socket.ts";
+import { createHaproxyClient } from "../../../src/apps/haproxy/io/runtime-api.ts";
+import { sendHaproxyCommands } from "../../../src/apps/haproxy/io/stats-socket.ts";
 import { type HaproxySettings, runHaproxy } from "../../../src/apps/haproxy/main.ts";
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { findHaproxy, haproxyConfig } from "../../support/third-party/haproxy.ts";
 
 const isMissing = findHaproxy() === undefined;
@@ -21,10 +21,10 @@ async function aHaproxy(edit: (config: string) => string = (config) => config) {
   const socket = join(folder, "admin.sock");
   const config = join(folder, "haproxy.cfg");
   await writeFile(config, edit(haproxyConfig({ port: await freePort(), socket, backend: "shop" })));
-  const api = haproxyAt(socket, "");
+  const api = createHaproxyClient(socket, "");
   const start = async () => {
     const process = new RunningProcess(findHaproxy() ?? "", ["-db", "-f", config], {});
-    await waitUntil("HAProxy answers", async () => askHaproxy(socket, "show version"));
+    await waitUntil("HAProxy answers", async () => sendHaproxyCommands(socket, "show version"));
     return process;
   };
   const has = (...names: string[]) =>
@@ -54,8 +54,8 @@ test.skipIf(isMissing)(
     const former = await aControlPlaneServer();
     const haproxy = await aHaproxy((config) => `${config}  server own 127.0.0.1:1\n`);
     const stop = await runHaproxy(settingsOf(former.address, haproxy.socket), "test");
-    await registered(former.address, "a", 8081);
-    await registered(former.address, "b", 8082);
+    await registerEndpoint(former.address, "a", 8081);
+    await registerEndpoint(former.address, "b", 8082);
     await haproxy.has("own", "weir:a", "weir:b");
 
     await former.stop();
@@ -66,7 +66,7 @@ test.skipIf(isMissing)(
     stop();
     const next = await aControlPlaneServer({ settleAfter: "10m" });
     onTestFinished(await runHaproxy(settingsOf(next.address, haproxy.socket), "test"));
-    await registered(next.address, "c", 8083);
+    await registerEndpoint(next.address, "c", 8083);
     await haproxy.has("own", "weir:a", "weir:b", "weir:c");
   },
 );
@@ -82,8 +82,8 @@ test.skipIf(isMissing)("HAProxy and DNS leave out the version that a rollout ret
   resolver.setServers([compatListeners.dns ?? ""]);
   const ports = async () =>
     (await resolver.resolveSrv("orders.weir")).map(({ port }) => port).sort();
-  await registered(address, "a", 8081, { version: "v1" });
-  const { rollouts } = await registered(address, "b", 8082, { version: "v2" });
+  await registerEndpoint(address, "a", 8081, { version: "v1" });
+  const { rollouts } = await registerEndpoint(address, "b", 8082, { version: "v2" });
   const name = { namespace: "default", service: "orders", requestId: "" };
   const plan = { steps: [], sticky: "", stepTime: undefined, stepTimeout: undefined };
   await rollouts.startRollout({ ...name, ...plan, to: new Map([["version", "v2"]]) });
@@ -98,10 +98,13 @@ test.skipIf(isMissing).each([
   ["level admin", "level operator", "write `stats socket"],
   ["balance roundrobin", "balance source", "hash-type consistent"],
   ["backend shop", "backend other", "SERVICE=BACKEND"],
-])("with %j changed to %j, weir haproxy fails and says how to fix haproxy.cfg", async (line, wrong, help) => {
-  const { socket } = await aHaproxy((config) => config.replaceAll(line, wrong));
-  await expect(runHaproxy(settingsOf("127.0.0.1:1", socket), "test")).rejects.toThrow(help);
-});
+])(
+  "with %j changed to %j, weir haproxy fails and says how to fix haproxy.cfg",
+  async (line, wrong, help) => {
+    const { socket } = await aHaproxy((config) => config.replaceAll(line, wrong));
+    await expect(runHaproxy(settingsOf("127.0.0.1:1", socket), "test")).rejects.toThrow(help);
+  },
+);
 
 /** Completes the documented configurations that show only a backend. */
 const FRONTEND = `
@@ -114,7 +117,7 @@ frontend test
   bind 127.0.0.1:1
 `;
 
-test.skipIf(isMissing).each([...fencesIn("docs/tasks/haproxy.md", "haproxy")])(
+test.skipIf(isMissing).each([...markedCodeBlocksIn("docs/tasks/haproxy.md", "haproxy")])(
   "HAProxy accepts the configuration %j of docs/tasks/haproxy.md",
   async (_, config) => {
     const folder = scratchFolder();

@@ -6,7 +6,7 @@ import { backupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
-import { apiAt, replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
+import { apiAt, secureCluster, startReplicaIn } from "../../support/security/secure-cluster.ts";
 
 const test = anyTest.skipIf(!findNatsServer());
 
@@ -34,7 +34,7 @@ async function guardedMesh(flags: Record<string, unknown> = {}) {
   await waitUntil("the CA has counted both", () => /count\\":2/.test(authority()));
   const another = async (replicaId: string) => {
     const flags = { nats: nats.url, replicaId, join: await cluster.token("replica", []) };
-    const replica = await replicaIn(join(cluster.folder, replicaId), flags);
+    const replica = await startReplicaIn(join(cluster.folder, replicaId), flags);
     return { ...replica, api: () => apiAt(replica.address, { member: cluster.operator }) };
   };
   const streams = (await client.jetstreamManager()).streams;

@@ -8,7 +8,7 @@ import { MeshError } from "../../../src/core/model/mesh-error.ts";
 import { callWith, GRPC_TRANSPORT } from "../../../src/io/grpc/client/identity-client.ts";
 import { newKey, publicKeyOf, signText } from "../../../src/io/identity/keys.ts";
 import { identityIn } from "../../../src/io/identity/peer-identity.ts";
-import { redeem } from "../../../src/io/member/enrol.ts";
+import { redeemJoinCredential } from "../../../src/io/member/enrol.ts";
 import { tokenCredential } from "../../../src/io/member/join-credential.ts";
 import { loadIdentity, openIdentity } from "../../../src/io/member/open-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -49,8 +49,8 @@ test("a join whose response was lost can be retried, and a restart needs no new 
   const cluster = await secureCluster();
   const token = tokenCredential(readJoinToken(await cluster.token("service", ORDERS)));
   const same = { key: newKey(), replicaId: "" };
-  await redeem(token, same, cluster.deps);
-  expect((await redeem(token, same, cluster.deps)).certificates).toHaveLength(1);
+  await redeemJoinCredential(token, same, cluster.deps);
+  expect((await redeemJoinCredential(token, same, cluster.deps)).certificates).toHaveLength(1);
 
   const text = await cluster.token("service", ORDERS);
   const folder = join(cluster.folder, "agent");

@@ -5,12 +5,16 @@ import { expect, test } from "vitest";
 import { joinedServers } from "../../../src/apps/cli/identity/io/joined-servers.ts";
 import { withTokenAddresses } from "../../../src/config/identity-fields.ts";
 import { readJoinToken } from "../../../src/core/identity/token-text.ts";
-import { lastKnownGoodIn } from "../../../src/io/file/last-known-good.ts";
-import { joinedIdentity } from "../../../src/io/joined-identity.ts";
-import { namesOf, readIdentity } from "../../../src/io/member/identity-folder.ts";
-import { joinInto, loadIdentity } from "../../../src/io/member/open-identity.ts";
+import { openLastKnownGood } from "../../../src/io/file/last-known-good.ts";
+import { openJoinedIdentity } from "../../../src/io/joined-identity.ts";
+import { idAndHolderOf, readIdentity } from "../../../src/io/member/identity-folder.ts";
+import { joinReplacingIdentity, loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { QUIET, replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
+import {
+  SILENT_LOG,
+  secureCluster,
+  startReplicaIn,
+} from "../../support/security/secure-cluster.ts";
 
 const WEB = ["default/web"];
 
@@ -33,18 +37,18 @@ test("a saved identity is not replaced by a token for another identity, or by a 
   await expect(unsure.renew()).rejects.toThrow("for another identity");
   expect(unsure.whyUnusable()).toContain("for another identity");
 
-  await joinInto({ ...cluster.deps, folder, join: billing });
+  await joinReplacingIdentity({ ...cluster.deps, folder, join: billing });
   await web.renew();
   expect(web.problem).toContain("would replace");
   const saved = readIdentity(folder);
-  expect(saved && namesOf(saved).id).toContain("billing");
+  expect(saved && idAndHolderOf(saved).id).toContain("billing");
 });
 
 test("renewal preserves the identity files' owner and mode, and the saved join address", async () => {
   const cluster = await secureCluster();
   const folder = join(cluster.folder, "laptop");
   const token = await cluster.token("reader", ["ann"]);
-  const member = await joinInto({ ...cluster.deps, folder, join: token });
+  const member = await joinReplacingIdentity({ ...cluster.deps, folder, join: token });
   const paths = readdirSync(folder).map((name) => join(folder, name));
   const uid = process.getuid?.() || 65_534;
   for (const path of paths) {
@@ -64,14 +68,14 @@ test("a member uses both its saved and its token's addresses, keeps old saved ru
   const member = await cluster.joinWith(token, join(stateDir, "identity"));
   const stale = token.replace(cluster.address, "127.0.0.1:1");
   const settings = withTokenAddresses({ join: stale, controlPlane: [], stateDir }, true);
-  const joined = await joinedIdentity(settings, QUIET, 0);
+  const joined = await openJoinedIdentity(settings, SILENT_LOG, 0);
   await joined?.stop();
   expect(joined?.controlPlane).toEqual([cluster.address, "127.0.0.1:1"]);
 
   const lastWeek = { ...systemClock, wallMs: () => Date.now() - 7 * 86_400_000 };
-  await lastKnownGoodIn(stateDir, "", lastWeek, QUIET).save({ services: [], positions: [] });
-  expect(lastKnownGoodIn(stateDir, "", systemClock, QUIET, member).load()).toBeDefined();
-  expect(lastKnownGoodIn(stateDir, "", systemClock, QUIET).load()).toBeUndefined();
+  await openLastKnownGood(stateDir, "", lastWeek, SILENT_LOG).save({ services: [], positions: [] });
+  expect(openLastKnownGood(stateDir, "", systemClock, SILENT_LOG, member).load()).toBeDefined();
+  expect(openLastKnownGood(stateDir, "", systemClock, SILENT_LOG).load()).toBeUndefined();
 
   expect(member.whyUnusable()).toBeUndefined();
   await cluster
@@ -108,6 +112,6 @@ test("a member renews immediately when its clock is set back, and a root is back
 
 test("with --require-ca, a server without a CA does not start", async () => {
   const cluster = await secureCluster({}, { requireCa: true });
-  const emptied = replicaIn(join(cluster.folder, "empty"), { requireCa: true });
+  const emptied = startReplicaIn(join(cluster.folder, "empty"), { requireCa: true });
   await expect(emptied).rejects.toThrow("--state-dir holds no CA");
 });

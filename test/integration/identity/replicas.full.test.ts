@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { connect } from "nats";
 import { test as anyTest, expect, onTestFinished } from "vitest";
 import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/state/local-authority.ts";
-import { catchUp } from "../../../src/io/member/catch-up.ts";
+import { refreshIdentityOnce } from "../../../src/io/member/catch-up.ts";
 import { loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
-import { apiAt, replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
+import { apiAt, secureCluster, startReplicaIn } from "../../support/security/secure-cluster.ts";
 
 const test = anyTest.skipIf(!findNatsServer());
 
@@ -23,7 +23,7 @@ async function twoReplicas(mode: "strict" | "permissive", isJoined = true) {
   const cluster = await secureCluster({ mode }, { nats: nats.url, replicaId: "one" });
   const token = await waitUntil("a token is made", () => cluster.token("replica", []));
   const flags = { nats: nats.url, replicaId: "two", ...(isJoined && { join: token }) };
-  const second = await replicaIn(join(cluster.folder, "two"), flags);
+  const second = await startReplicaIn(join(cluster.folder, "two"), flags);
   const sees = async () => (await cluster.api().admin.listMembers({})).members.length === 2;
   await waitUntil("the replicas see each other", sees);
   const bucket = await client.jetstream().views.kv("weir-weir-policies", { bindOnly: true });
@@ -55,7 +55,7 @@ test("any replica issues certificates, a token's uses are counted cluster-wide, 
   await cluster.stop();
   const member = await cluster.identityIn(cluster.operatorFolder, [second.address]);
   await waitUntil("the other one issues under the new root", async () => {
-    await catchUp(member);
+    await refreshIdentityOnce(member);
     return member.trust().generation === 2 && !member.isDue;
   });
   const key = new LocalAuthority(second.stateDir).read()?.secrets.rootKey.split("\n")[1] ?? "";
@@ -113,7 +113,7 @@ test("strict mode requires all replicas to have joined, and keeps resources that
   await expect(turnStrict()).rejects.toThrow("would cut off the replicas two");
   await second.stop();
   await turnStrict();
-  const third = await replicaIn(join(cluster.folder, "three"), {
+  const third = await startReplicaIn(join(cluster.folder, "three"), {
     ...flags,
     replicaId: "three",
     join: token,
@@ -156,7 +156,7 @@ test("a revoked replica cannot decrypt the next root, and a second weir init is 
 
 test("a replica without the CA serves no caller, and a cloned replica is reported and changes nothing", async () => {
   const { nats, cluster, second, bucket } = await twoReplicas("strict");
-  const emptied = await replicaIn(join(cluster.folder, "empty"), {
+  const emptied = await startReplicaIn(join(cluster.folder, "empty"), {
     nats: nats.url,
     replicaId: "empty",
   });
@@ -177,7 +177,7 @@ test("a replica without the CA serves no caller, and a cloned replica is reporte
   for (const name of ["authority", "replica-key.pem"])
     cpSync(join(cluster.stateDir, name), join(copy, name));
   const { revision } = (await bucket.get("default.mesh.Authority")) ?? {};
-  await replicaIn(copy, { nats: nats.url, replicaId: "copy" });
+  await startReplicaIn(copy, { nats: nats.url, replicaId: "copy" });
   const clones = async () => (await cluster.api().identity.getAuthority({})).clonedReplicaIds;
   await waitUntil("the copy is named", async () => (await clones()).join() === "copy");
   expect((await bucket.get("default.mesh.Authority"))?.revision).toBe(revision);

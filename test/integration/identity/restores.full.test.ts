@@ -8,11 +8,16 @@ import {
   readReplicaFiles,
 } from "../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { readJoinToken } from "../../../src/core/identity/token-text.ts";
-import { catchUp } from "../../../src/io/member/catch-up.ts";
+import { refreshIdentityOnce } from "../../../src/io/member/catch-up.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { apiAt, QUIET, replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
+import {
+  apiAt,
+  SILENT_LOG,
+  secureCluster,
+  startReplicaIn,
+} from "../../support/security/secure-cluster.ts";
 
 const ONLY = { all: false, validateOnly: false };
 
@@ -26,7 +31,7 @@ test("after a restore, a member's receipt reinstates lost revocations, and the m
   await cluster.api().identity.revoke({ name: "operator/departed", ...ONLY });
   await cluster.api().identity.deleteToken({ id: readJoinToken(token).id });
   await cluster.api().identity.setMode({ mode: "strict" });
-  await catchUp(agent);
+  await refreshIdentityOnce(agent);
 
   await cluster.stop();
   rmSync(cluster.stateDir, { recursive: true });
@@ -37,13 +42,13 @@ test("after a restore, a member's receipt reinstates lost revocations, and the m
   const { trust } = await api.identity.getTrust({ knownVersion: 0n, problem: "", receipt });
   expect(trust).toMatchObject({ mode: "permissive", generation: 1 });
 
-  await catchUp(agent);
+  await refreshIdentityOnce(agent);
   await expect(
     apiAt(cluster.address, { member: departed }).registry.listServices({ namespace: "" }),
   ).rejects.toThrow("was revoked");
   await expect(cluster.joinWith(token)).rejects.toThrow("not known");
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
-  await catchUp(agent);
+  await refreshIdentityOnce(agent);
   expect(agent.trust()).toMatchObject({
     mode: "strict",
     revoked: [expect.any(String), "0123456789"],
@@ -56,7 +61,7 @@ test("a member that renews at a restored replica keeps its revocations, even if 
   const backup = join(cluster.folder, "backup");
   cpSync(cluster.stateDir, backup, { recursive: true, filter: (path) => !path.endsWith("lock") });
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
-  await catchUp(agent);
+  await refreshIdentityOnce(agent);
 
   await cluster.stop();
   rmSync(cluster.stateDir, { recursive: true });
@@ -74,8 +79,8 @@ test("a replica without JetStream keeps revocations learned from a member across
   cpSync(cluster.stateDir, copy, { recursive: true, filter: (path) => !path.endsWith("lock") });
   rmSync(join(copy, "policies"), { force: true });
   await cluster.api().identity.revoke({ name: "operator/departed", ...ONLY });
-  await catchUp(cluster.operator);
-  const cutOff = await replicaIn(copy, { nats: `nats://127.0.0.1:${await freePort()}` });
+  await refreshIdentityOnce(cluster.operator);
+  const cutOff = await startReplicaIn(copy, { nats: `nats://127.0.0.1:${await freePort()}` });
   const { receipt = "" } = cluster.operator.trust();
   const { identity } = apiAt(cutOff.address, { member: cluster.operator });
   await identity.getTrust({ knownVersion: 0n, problem: "", receipt });
@@ -110,7 +115,7 @@ test("a rotation after a compromise gives the only replica a new key, even if it
 test("all holders are listed, including those from weir init, and an operator cannot revoke its own name", async () => {
   const cluster = await secureCluster();
   await cluster.member("reader", "ann");
-  await catchUp(cluster.operator);
+  await refreshIdentityOnce(cluster.operator);
   const { identity } = cluster.api();
   const names = async () => (await identity.listHolders({})).holders.map(({ ids }) => ids).join();
   await waitUntil("init's operator is listed", async () => /admin.*ann/.test(await names()));
@@ -126,7 +131,7 @@ test("a replica whose clock is months ahead shares a state that still has all to
   await cluster.token("reader", ["prometheus"], { bearer: true });
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
   const ca = new ClusterCa({
-    ...{ files: readReplicaFiles(cluster.stateDir) as ReplicaFiles, log: QUIET },
+    ...{ files: readReplicaFiles(cluster.stateDir) as ReplicaFiles, log: SILENT_LOG },
     ...{ replicaId: "ahead", hosts: [], allowsStrangers: false, signer: new ThreadSigner() },
     clock: { ...systemClock, wallMs: () => Date.now() + 60 * 86_400_000 },
     save: async () => undefined,

@@ -7,7 +7,7 @@ import { connect, createServer, type TLSSocket } from "node:tls";
 import { expect, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
-import { catchUp } from "../../../src/io/member/catch-up.ts";
+import { refreshIdentityOnce } from "../../../src/io/member/catch-up.ts";
 import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -22,13 +22,13 @@ type Cluster = Awaited<ReturnType<typeof secureCluster>>;
 async function rotate(cluster: Cluster, step: string, own = { cert: "", key: "" }) {
   const request = { step, caCert: own.cert, caKey: own.key, certificateTtlSeconds: 0 };
   await cluster.api().identity.rotate(request);
-  if (step !== "compromised") await isBack(cluster, cluster.operator);
+  if (step !== "compromised") await waitUntilMemberServed(cluster, cluster.operator);
 }
 
 /** Waits until the replica serves `member`. The replica replaces its own certificate shortly after the CA changes. */
-function isBack(cluster: Cluster, member: Cluster["operator"]) {
+function waitUntilMemberServed(cluster: Cluster, member: Cluster["operator"]) {
   return waitUntil("the member is served", async () => {
-    await catchUp(member);
+    await refreshIdentityOnce(member);
     return apiAt(cluster.address, { member }).registry.listServices({ namespace: "default" });
   });
 }
@@ -110,7 +110,7 @@ test("a member and a token that missed two rotations can still renew and join [f
   for (const step of ["root", "finish", "root", "finish"]) await rotate(cluster, step);
   await cluster.stop();
   await cluster.start();
-  await isBack(cluster, sleeper);
+  await waitUntilMemberServed(cluster, sleeper);
   expect(await trustEachOther(sleeper, await cluster.joinWith(token))).toBe(true);
 });
 
@@ -124,7 +124,7 @@ test("after a compromise, certificates of the old root cannot renew, and the sta
   await waitUntil("the renewal is refused", refusal);
   await expect(cluster.joinWith(token)).rejects.toThrow("not known");
   await cluster.local.certifyOperator("again", join(cluster.folder, "again"));
-  await isBack(cluster, await cluster.identityIn(join(cluster.folder, "again")));
+  await waitUntilMemberServed(cluster, await cluster.identityIn(join(cluster.folder, "again")));
 });
 
 test("a user-supplied CA becomes the root, and can be rotated to another user-supplied CA [full]", async () => {
@@ -137,9 +137,9 @@ test("a user-supplied CA becomes the root, and can be rotated to another user-su
   await rotate(cluster, "root", ownCa());
   const joined = await waitUntil("one joins", () => cluster.member("service", ORDERS));
   expect(await trustEachOther(member, joined)).toBe(true);
-  await isBack(cluster, member);
+  await waitUntilMemberServed(cluster, member);
   for (const _ of ["moves the members", "ends the former root"]) await rotate(cluster, "finish");
-  await isBack(cluster, member);
+  await waitUntilMemberServed(cluster, member);
   expect(member.trust().roots).not.toContain(first.cert.slice(first.alone.length));
   expect(await trustEachOther(member, cluster.operator)).toBe(true);
 }, 120_000);
@@ -148,7 +148,7 @@ test("a CA with name constraints and a long chain works with the names that it p
   const permitted = "nameConstraints=critical,permitted;DNS:weir,permitted;URI:weir";
   const own = ownCa(undefined, `${permitted}\nnsComment=${"x".repeat(4_000)}`);
   const cluster = await secureCluster({ own });
-  await isBack(cluster, await cluster.member("service", ORDERS));
+  await waitUntilMemberServed(cluster, await cluster.member("service", ORDERS));
 }, 120_000);
 
 test("an unusable CA is rejected with the reason [full]", async () => {
@@ -181,7 +181,7 @@ test("an expired root can be replaced on the replica's machine, and members reco
   await expect(cluster.start()).rejects.toThrow("weir ca rotate --state-dir");
   await cluster.local.rotate({ step: "root", own: ownCa(), leafLifeMs: undefined });
   await cluster.start();
-  await isBack(cluster, cluster.operator);
+  await waitUntilMemberServed(cluster, cluster.operator);
 }, 120_000);
 
 test("a cluster with its own TLS certificates accepts both their clients and mesh members [full]", async () => {

@@ -3,17 +3,17 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-const RUNBOOKS = fencesIn("docs/tasks/security.md", "runbook");
+const RUNBOOKS = markedCodeBlocksIn("docs/tasks/security.md", "runbook");
 
 /** Runs the commands of docs/tasks/security.md in one folder, with paths and addresses replaced by local ones. */
-class Site {
+class RunbookRunner {
   readonly cwd = scratchFolder();
   readonly #nats: string;
   readonly #address: string;
@@ -88,7 +88,7 @@ async function writeCa(folder: string): Promise<void> {
 test("the commands of every security runbook work as documented", async () => {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   onTestFinished(() => nats.stop());
-  const site = new Site(nats.url, `127.0.0.1:${await freePort()}`);
+  const site = new RunbookRunner(nats.url, `127.0.0.1:${await freePort()}`);
   const server = "weir server --state-dir /var/lib/weir --nats nats://10.0.0.1:4222 --replica-id";
   await site.run("weir init --state-dir /var/lib/weir");
   await site.run(`${server} cp-1`);

@@ -2,7 +2,7 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { trustFromWire } from "../../../src/io/grpc/client/identity-client.ts";
-import { replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
+import { secureCluster, startReplicaIn } from "../../support/security/secure-cluster.ts";
 
 /** Creates a member that knows of a rotation, and whose first address is a stale replica that does not. */
 async function afterRotation() {
@@ -10,7 +10,7 @@ async function afterRotation() {
   const [copy, folder] = [join(cluster.folder, "copy"), join(cluster.folder, "member")];
   await cluster.joinWith(await cluster.token("service", ["default/web"]), folder);
   cpSync(cluster.stateDir, copy, { recursive: true, filter: (path) => !path.endsWith("lock") });
-  const stale = await replicaIn(copy);
+  const stale = await startReplicaIn(copy);
   const request = { step: "issuers", caCert: "", caKey: "", certificateTtlSeconds: 0 };
   await cluster.api().identity.rotate(request);
   const member = await cluster.identityIn(folder, [stale.address, cluster.address]);
@@ -31,7 +31,7 @@ test("a member accepts a certificate from a stale replica only after its own cer
   await cluster.stop();
   await expect(member.renew()).rejects.toThrow("has heard of the last rotation");
   expect(member.svids()[0]).toBe(former);
-  member.refused();
+  member.markRefusedByReplica();
   await member.renew();
   expect(member.svids()[0].cert).not.toBe(former.cert);
 });

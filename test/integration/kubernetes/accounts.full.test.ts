@@ -1,14 +1,14 @@
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { followPod } from "../../../src/apps/agent/sidecar/io/follow-pod.ts";
+import { watchPodReadiness } from "../../../src/apps/agent/sidecar/io/follow-pod.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { identityIn } from "../../../src/io/identity/peer-identity.ts";
-import type { KeptIdentity } from "../../../src/io/member/kept-identity.ts";
+import type { ManagedIdentity } from "../../../src/io/member/kept-identity.ts";
 import { loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { failure } from "../../support/kubernetes/fake-api-server.ts";
+import { statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -28,7 +28,7 @@ async function aMesh(flags: Record<string, unknown> = {}) {
   return { ...kubernetes, cluster, joinAs };
 }
 
-function holderOf(identity: KeptIdentity): string {
+function holderOf(identity: ManagedIdentity): string {
   return identityIn(new X509Certificate(identity.svids()[0].cert))?.holder ?? "";
 }
 
@@ -54,7 +54,7 @@ describe("a pod", () => {
     expect(identity.svids().map(({ id }) => id.split("/").at(-1))).toEqual(["default", "stock"]);
     let heard = "";
     onTestFinished(
-      followPod(identity, [cluster.address], systemClock, ({ state, current }) => {
+      watchPodReadiness(identity, [cluster.address], systemClock, ({ state, current }) => {
         heard = `${state} ${current}`;
       }),
     );
@@ -64,7 +64,7 @@ describe("a pod", () => {
     await until("ready true");
     server.stop();
     await until("ready false");
-    server.intercept = () => failure(403, "forbidden");
+    server.intercept = () => statusFailure(403, "forbidden");
     await server.start();
     await until("unavailable false");
   });

@@ -15,7 +15,7 @@ import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
+import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
 const PODS = { apiVersion: "v1", kind: "Pod", plural: "pods" };
@@ -23,7 +23,7 @@ const pod = (name: string, app = "a") => ({
   metadata: { namespace: "shop", name, labels: { app } },
 });
 
-async function following(
+async function startFollowingPods(
   names: readonly string[],
   before = (_: Awaited<ReturnType<typeof aFakeApiServer>>) => {},
 ) {
@@ -46,7 +46,7 @@ async function following(
 
 describe("following a Kubernetes resource kind", () => {
   test("follow lists a resource kind in pages, and then watches it", async () => {
-    const { server, followed, changes, until } = await following(
+    const { server, followed, changes, until } = await startFollowingPods(
       Array.from({ length: 250 }, (_, i) => `p${i}`),
     );
     await until(() => server.watchCount === 1, 0);
@@ -68,7 +68,7 @@ describe("following a Kubernetes resource kind", () => {
   });
 
   test("follow keeps all objects while the API server is down, and reports only the differences after a 410", async () => {
-    const { server, followed, changes, until } = await following(["a", "b", "c"]);
+    const { server, followed, changes, until } = await startFollowingPods(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
     await until(() => followed.problem?.includes("ECONNREFUSED") === true);
@@ -82,12 +82,12 @@ describe("following a Kubernetes resource kind", () => {
   });
 
   test.each([
-    ["a list that breaks off", failure(410, "expired")],
-    ["a lost right", failure(403, "forbidden")],
-    ["a removed kind", failure(404, "not found")],
+    ["a list that breaks off", statusFailure(410, "expired")],
+    ["a lost right", statusFailure(403, "forbidden")],
+    ["a removed kind", statusFailure(404, "not found")],
     ["another server's 200", [200, {}] as const],
   ])("follow loses no objects after %s", async (_, reply) => {
-    const { server, followed, until } = await following(
+    const { server, followed, until } = await startFollowingPods(
       Array.from({ length: 101 }, (_, i) => `p${i}`),
     );
     await until(() => server.watchCount === 1, 0);
@@ -103,7 +103,7 @@ describe("following a Kubernetes resource kind", () => {
   });
 
   test("follow replaces a silent watch", async () => {
-    const { server, followed, until } = await following(["a"]);
+    const { server, followed, until } = await startFollowingPods(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.silenceWatches();
     server.put(PODS, pod("b"));
@@ -112,7 +112,7 @@ describe("following a Kubernetes resource kind", () => {
   });
 
   test("follow does not relist after an idle watch, unless the server's resource versions went backwards", async () => {
-    const { server, followed, until } = await following(["a", "b", "c"]);
+    const { server, followed, until } = await startFollowingPods(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.endWatches();
     await until(() => server.watchCount === 1);
@@ -124,7 +124,7 @@ describe("following a Kubernetes resource kind", () => {
   });
 
   test("follow detects a restored API server whose resource versions have overtaken the client's", async () => {
-    const { server, followed, until } = await following(["a"]);
+    const { server, followed, until } = await startFollowingPods(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
     await until(() => followed.problem !== undefined, 0);
@@ -136,8 +136,8 @@ describe("following a Kubernetes resource kind", () => {
   });
 
   test("follow finds a resource kind that is installed later", async () => {
-    const { server, followed, until } = await following(["a"], (fake) => {
-      fake.intercept = () => failure(404, "not found");
+    const { server, followed, until } = await startFollowingPods(["a"], (fake) => {
+      fake.intercept = () => statusFailure(404, "not found");
     });
     await until(() => followed.isUnknownKind);
     expect(followed.isListed).toBe(false);
@@ -151,7 +151,8 @@ describe("a Kubernetes API request", () => {
   test("an API request waits as long as a 429 specifies, and times out if the server hangs", async () => {
     const [server, clock] = [await aFakeApiServer(), new FakeClock()];
     const times: number[] = [];
-    server.intercept = () => (times.push(clock.nowMs()) < 3 ? failure(429, "slow down") : "hang");
+    server.intercept = () =>
+      times.push(clock.nowMs()) < 3 ? statusFailure(429, "slow down") : "hang";
     let code: string | undefined;
     void server
       .client(clock)
@@ -222,7 +223,8 @@ describe("a kubeconfig", () => {
     };
     const api = opened(folder, { server: server.url }, { exec });
     await Promise.all([api.list(PODS), api.list(PODS)]);
-    server.intercept = ({ token }) => (token === "t1" ? failure(401, "Unauthorized") : undefined);
+    server.intercept = ({ token }) =>
+      token === "t1" ? statusFailure(401, "Unauthorized") : undefined;
     await api.list(PODS);
     expect(server.requests.map(({ token }) => token)).toEqual(["t1", "t1", "t1", "t2"]);
   });
@@ -299,7 +301,10 @@ describe("a kubeconfig", () => {
     [{ server: "a" }, {}, "x", "the cluster c cannot be used: server"],
     [{ server: "https://a", "proxy-url": "ftp://b" }, {}, "x", "http, https or socks5"],
     [{ server: "https://a" }, { tokenFile: "none" }, "x", "cannot read"],
-  ])("an invalid kubeconfig is rejected with the reason: %j %j %s", (cluster, user, context, message) => {
-    expect(() => opened(scratchFolder(), cluster, user, context)).toThrow(message);
-  });
+  ])(
+    "an invalid kubeconfig is rejected with the reason: %j %j %s",
+    (cluster, user, context, message) => {
+      expect(() => opened(scratchFolder(), cluster, user, context)).toThrow(message);
+    },
+  );
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { POD } from "../../../src/core/kubernetes/pod-readiness.ts";
 import { FakeCli } from "../../support/cli/fake-cli.ts";
-import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
+import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod } from "../../support/kubernetes/service-objects.ts";
 
 async function aCluster() {
@@ -42,6 +42,7 @@ test("weir check --kubernetes reports missing permissions, and pods that request
 
 test("weir check --kubernetes reports that the user may not review permissions, and still checks pods", async () => {
   const { server, findings } = await aCluster();
-  server.intercept = ({ method }) => (method === "POST" ? failure(403, "forbidden") : undefined);
+  server.intercept = ({ method }) =>
+    method === "POST" ? statusFailure(403, "forbidden") : undefined;
   expect((await findings("--kubernetes")).join()).toMatch(/403: forbidden.*missed/);
 });

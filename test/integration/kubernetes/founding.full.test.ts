@@ -5,7 +5,7 @@ import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/stat
 import { freePort } from "../../support/harness/free-port.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
 import { NatsServerProcess } from "../../support/nats/nats-server.ts";
-import { replicaIn } from "../../support/security/secure-cluster.ts";
+import { startReplicaIn } from "../../support/security/secure-cluster.ts";
 
 const MAPS = { plural: "configmaps" };
 
@@ -17,7 +17,7 @@ test("replicas that start together create one CA, which the founder recovers aft
   const peers = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
   const start = (n: number) => {
     const { folder, tokenFile } = pod("weir/server", `server-${n}`);
-    return replicaIn(join(folder, "state"), {
+    return startReplicaIn(join(folder, "state"), {
       ...{ ...flags, nats: nats.url, replicaId: `server-${n}`, joinTokenFile: tokenFile },
       ...{ listen: peers[n], advertise: peers[n], kubernetesPeers: peers.join(",") },
       kubernetesRoles: "weir/server=replica",

@@ -12,7 +12,7 @@ import type { Clock } from "../../../src/ports/clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
+import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import {
   aGateway,
   aRoute,
@@ -20,8 +20,8 @@ import {
   aService,
   CLASS,
   HTTP,
-  https,
-  to,
+  httpsListener,
+  ruleToServices,
 } from "../../support/kubernetes/gateway-api.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { TestCa } from "../../support/security/certificates.ts";
@@ -29,7 +29,7 @@ import { TestCa } from "../../support/security/certificates.ts";
 const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
 
 /** A clock that runs 100 times faster, to shorten the controller's delays. */
-const hurried: Clock = {
+const acceleratedClock: Clock = {
   nowMs: () => systemClock.nowMs() * 100,
   wallMs: () => systemClock.wallMs(),
   after: (delayMs, task) => systemClock.after(delayMs / 100, task),
@@ -70,7 +70,7 @@ async function aCluster() {
       const fixture = {
         ...clientDependencies({ program: "agent" }, "test", quietLog),
         ...{
-          clock: hurried,
+          clock: acceleratedClock,
           kubernetes: server.client(),
           checkCertificate: certificateCheck(systemClock),
         },
@@ -92,9 +92,9 @@ async function aCluster() {
 
 test("CRDs that are installed later are served, and two controllers stop writing once the state has converged", async () => {
   const { server, routes, controller, writes } = await aCluster();
-  server.put(KINDS.HTTPRoute, aRoute("web", [to("a")]));
+  server.put(KINDS.HTTPRoute, aRoute("web", [ruleToServices("a")]));
   server.intercept = ({ plural }) =>
-    /^gateway|routes$/.test(plural) ? failure(404, "no") : undefined;
+    /^gateway|routes$/.test(plural) ? statusFailure(404, "no") : undefined;
   const first = controller();
   await waitUntil(() => expect(first.required).toEqual([[]]));
   expect(first.part.whyNotReady()).toEqual([]);
@@ -136,7 +136,7 @@ test("the controller does not overwrite user-created Routes and Services, and re
   await applyRoute("a", { sticky: "ip" });
   await applyRoute("elsewhere", { managedBy: "weir.mesh/gateway in another-cluster" });
   const own = server.put(KINDS.Service, aService("edge-weir"));
-  server.put(KINDS.HTTPRoute, aRoute("web", [to("b")], OF_A));
+  server.put(KINDS.HTTPRoute, aRoute("web", [ruleToServices("b")], OF_A));
   await controller().turns();
   expect(await routes()).toMatchObject({ a: '{"sticky":"ip"}', elsewhere: expect.anything() });
   expect(server.all(KINDS.Service)).toContainEqual(own);
@@ -151,7 +151,8 @@ test("the controller does not overwrite user-created Routes and Services, and re
 test("a controller that cannot list a resource kind removes nothing, and reports that kind", async () => {
   const { server, routes, controller, applyRoute } = await aCluster();
   await applyRoute("a", { managedBy: "weir.mesh/gateway in kubernetes" });
-  server.intercept = ({ plural }) => (plural === "grpcroutes" ? failure(503, "away") : undefined);
+  server.intercept = ({ plural }) =>
+    plural === "grpcroutes" ? statusFailure(503, "away") : undefined;
   const { part, required } = controller();
   const asked = () => server.requests.filter(({ plural }) => plural === "grpcroutes").length;
   await waitUntil(() =>
@@ -177,7 +178,7 @@ test("the controller copies a TLS Secret only while its certificate is valid", a
   const copy = () =>
     server.all<Secret>(KINDS.Secret).find(({ metadata }) => metadata.name === "edge-weir");
   const { data } = put(30);
-  server.put(KINDS.Gateway, aGateway([HTTP, https("tls")]));
+  server.put(KINDS.Gateway, aGateway([HTTP, httpsListener("tls")]));
   controller();
   await waitUntil(() => expect(copy()?.data?.["shop_tls.key"]).toBe(data?.["tls.key"]));
   put(-1);

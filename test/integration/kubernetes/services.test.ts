@@ -14,10 +14,14 @@ import { clientDependencies } from "../../../src/io/client-dependencies.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
-import { aControlPlane, anInput, quietLog } from "../../support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+  quietLog,
+} from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
+import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod, aService, aSlice } from "../../support/kubernetes/service-objects.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -31,7 +35,7 @@ import { aCaller } from "../../support/security/rights.ts";
 const EXPORTED = { "weir.mesh/export": "true" };
 
 /** A clock that makes delays of up to 2 s twenty times shorter, and can jump forward. */
-class HastyClock implements Clock {
+class AcceleratedClock implements Clock {
   #skippedMs = 0;
   #tickCount = 0;
   readonly nowMs = () => systemClock.nowMs() + this.#skippedMs;
@@ -45,7 +49,7 @@ class HastyClock implements Clock {
   }
 
   /** Lets controllers reconcile, skips past their grace period, and lets them reconcile again. */
-  async outlastPatience(): Promise<void> {
+  async skipGracePeriod(): Promise<void> {
     for (const ms of [0, 31_000]) {
       this.#skippedMs += ms;
       const enough = this.#tickCount + 3;
@@ -58,7 +62,7 @@ async function aFixture() {
   const [kubernetes, plane] = await Promise.all([aFakeApiServer(), aControlPlaneServer()]);
   const api = connectApi(plane.address);
   onTestFinished(() => api.close());
-  const clock = new HastyClock();
+  const clock = new AcceleratedClock();
   const warnings: string[] = [];
   const log = { ...quietLog, warn: (fields: object) => void warnings.push(JSON.stringify(fields)) };
   const hosts = new Map<string, string[]>();
@@ -142,7 +146,7 @@ test("two controllers sync a service's pods and machines in both directions, wit
   kubernetes.put(SLICE, aSlice("shop-a", "p1 p3"));
   await api.registry.deregister({ lease: lease("vm") });
   await inWeir("p1:healthy p3:draining");
-  await clock.outlastPatience();
+  await clock.skipGracePeriod();
   await inWeir("p1:healthy p3:draining");
   await inKubernetes("");
   kubernetes.delete(SERVICE, "default/shop");
@@ -179,8 +183,8 @@ test("a controller removes instances that ended while no controller ran, and kee
   });
   aController();
   await inWeir("p1:healthy p2:healthy p3:healthy w1:healthy");
-  await clock.outlastPatience();
-  await clock.outlastPatience();
+  await clock.skipGracePeriod();
+  await clock.skipGracePeriod();
   await inWeir("p2:healthy p3:healthy w1:healthy");
   await inWeir("", "cart");
   await inKubernetes("");
@@ -194,7 +198,7 @@ test("nothing is removed while the API server is down, and pods are registered a
   await inWeir("p1:healthy p2:healthy");
   kubernetes.stop();
   const late = aController();
-  await clock.outlastPatience();
+  await clock.skipGracePeriod();
   await inWeir("p1:healthy p2:healthy");
   expect(late.whyNotReady().join()).toContain("services: cannot use the Kubernetes API");
 
@@ -219,12 +223,12 @@ test("EndpointSlices are kept while the control plane is down or unsettled, and 
   hosts.clear();
   aController();
   await waitUntil(() => expect(warnings.join()).toContain("cannot resolve vm.test"));
-  await clock.outlastPatience();
+  await clock.skipGracePeriod();
   await plane.stop();
   await aControlPlaneServer({ listen: plane.address, settleAfter: "5m" });
   const late = aController();
   await waitUntil(() => expect(late.whyNotReady()).toEqual([]));
-  await clock.outlastPatience();
+  await clock.skipGracePeriod();
   await inKubernetes("192.0.2.50");
 });
 
@@ -244,7 +248,7 @@ test("exportServices creates Services and later deletes them, but never modifies
 
   const next = aController();
   await waitUntil(() => expect(next.whyNotReady()).toEqual([]));
-  await clock.outlastPatience();
+  await clock.skipGracePeriod();
   await waitUntil(() => expect(kubernetes.all(SERVICE)).toEqual([theirs]));
   await inKubernetes("");
 });
@@ -256,12 +260,12 @@ test("an EndpointSlice is kept until its replacement has been written [full]", a
   aController();
   await inKubernetes("192.0.2.50");
   kubernetes.intercept = ({ method }) =>
-    method === "PATCH" ? failure(403, "no quota") : undefined;
+    method === "PATCH" ? statusFailure(403, "no quota") : undefined;
   await register("vm", "2001:db8::50", { registrationId: "next" as Instance["registrationId"] });
   await waitUntil(() => expect(warnings.join()).toMatch(/no quota.*it stays/));
   await inKubernetes("192.0.2.50");
   kubernetes.intercept = () => undefined;
-  await clock.outlastPatience();
+  await clock.skipGracePeriod();
   await inKubernetes("2001:db8::50");
 });
 
@@ -276,7 +280,7 @@ test("a required Service stays imported until a restarted controller knows which
   const next = aController({}, true);
   kubernetes.put(SLICE, aSlice("shop-a", "p1 p2"));
   await inWeir("p1:healthy p2:healthy");
-  await clock.outlastPatience();
+  await clock.skipGracePeriod();
   await inWeir("p1:healthy p2:healthy");
   next.require(new Set());
   await inWeir("");
@@ -289,7 +293,7 @@ test("without a controller, the leases of a service's pods expire, but its endpo
   const records = Array.from({ length: 6 }, (_, i) => {
     clock.advance(10_000);
     const address = { kind: "ip", value: `192.0.2.${i + 1}` } as const;
-    const pod = anInput({ id: `p${i}`, address, leaseMs: 300_000 });
+    const pod = aRegisterInput({ id: `p${i}`, address, leaseMs: 300_000 });
     return registry.register(aCaller("operator/controller"), () => pod);
   });
   const countAfter = (minutes: number): number => {

@@ -1,6 +1,6 @@
 import { Agent, request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
-import { whyUnusable } from "../../../src/apps/cli/inject/agent-settings.ts";
+import { agentSettingsProblem } from "../../../src/apps/cli/inject/agent-settings.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
 import { openWebhook } from "../../../src/apps/kubernetes/injection/main.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
@@ -23,7 +23,12 @@ test("the webhook patches a pod that is created before its Service, and rejects 
   };
   const ofPods = () => ({ controlPlane: ["cp:7400"], pin: "PIN" });
   const server = await aFakeApiServer();
-  const fixture = { ofPods, whyUnusable, kubernetes: server.client(), log: quietLog };
+  const fixture = {
+    ofPods,
+    whyUnusable: agentSettingsProblem,
+    kubernetes: server.client(),
+    log: quietLog,
+  };
   onTestFinished(await openWebhook(controllerConfigFrom({ flags, env: {} }), fixture));
   const dispatcher = new Agent({ connect: { ca: ca.pem } });
   onTestFinished(() => dispatcher.destroy());

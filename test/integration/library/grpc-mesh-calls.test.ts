@@ -9,7 +9,7 @@ async function oneServer(): Promise<{ a: EchoServer; mesh: ChannelMesh; client: 
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh("peak_ewma");
   mesh.open();
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   const client = new EchoClient("weir:orders");
   await client.say();
   return { a, mesh, client };
@@ -92,7 +92,7 @@ test("an endpoint that drains while credentials are fetched is not called", asyn
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
   const client = new EchoClient("weir:orders");
   await waitUntil("both answer", async () => {
     return Object.keys(await client.tally(2)).length === 2;
@@ -104,7 +104,7 @@ test("an endpoint that drains while credentials are fetched is not called", asyn
   const answers = [client.say("hello", { slow }), client.say("hello", { slow })];
   await waitUntil("both wait for credentials", () => fetches.length === 2);
   await waitUntil("neither counts", () => mesh.upstream().stats.inFlight === 0);
-  mesh.has([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
   const before = b.callCount;
   for (const fetched of fetches.splice(0)) fetched();
   // The call that was assigned to b is picked again, and fetches its credentials again.

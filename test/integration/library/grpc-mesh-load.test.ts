@@ -38,19 +38,22 @@ test("no call fails under load while instances are drained, killed and restarted
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh("least_request");
   mesh.open();
-  mesh.has([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
   const load = new Load(new EchoClient("weir:orders"));
   await load.until("a", 50);
   await load.until("b", 50);
-  mesh.has([endpointOf(a, { state: "draining", revision: 1 }), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a, { state: "draining", revision: 1 }), endpointOf(b)]);
   await waitUntil("a is idle", () => mesh.idle.includes("a"));
   a.kill();
   await load.until("b", 50);
-  mesh.has([endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(b)]);
   const [a2] = await echoServers("a");
-  mesh.has([endpointOf(a2, { process: "a-2" }), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a2, { process: "a-2" }), endpointOf(b)]);
   await load.until("a", 50);
-  mesh.has([endpointOf(a2, { process: "a-2" }), endpointOf(b, { state: "draining", revision: 1 })]);
+  mesh.setEndpoints([
+    endpointOf(a2, { process: "a-2" }),
+    endpointOf(b, { state: "draining", revision: 1 }),
+  ]);
   await waitUntil("b is idle", () => mesh.idle.includes("b"));
   b.kill();
   await load.until("a", 50);
@@ -62,12 +65,12 @@ test("retryable calls do not fail under load when an instance is killed without 
   const [a, b, c] = await echoServers("a", "b", "c");
   const mesh = new ChannelMesh("peak_ewma");
   mesh.open("default", { retryUnavailable: true });
-  mesh.has([endpointOf(a), endpointOf(b), endpointOf(c)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b), endpointOf(c)]);
   const load = new Load(new EchoClient("weir:orders"));
   await load.until("a", 50);
   b.kill();
   await load.until("a", 50);
-  mesh.has([endpointOf(a), endpointOf(c)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(c)]);
   await load.until("a", 50);
   expect(Object.keys(await load.end()).sort()).toEqual(["a", "b", "c"]);
   expect(mesh.upstream().stats.inFlight).toBe(0);

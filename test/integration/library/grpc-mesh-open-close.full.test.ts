@@ -17,7 +17,7 @@ test("a gRPC client created before the mesh fails with a clear error, and works 
   const patient = client.say("hello", { waitForReady: true });
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   expect(await patient).toBe("a");
   await ready;
   expect(await client.say()).toBe("a");
@@ -27,7 +27,7 @@ test("after the mesh closes, calls fail immediately, even with waitForReady, unt
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   const close = mesh.open();
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   const client = new EchoClient("weir:orders");
   const slow = client.say("hold");
   await waitUntil("it arrived", () => a.heldCount === 1);
@@ -48,11 +48,11 @@ test("a gRPC target can name one of several meshes, and otherwise uses the defau
   const [a, b] = await echoServers("a", "b");
   const [one, two] = [new ChannelMesh(), new ChannelMesh()];
   const closeOne = one.open("one");
-  one.has([endpointOf(a)]);
+  one.setEndpoints([endpointOf(a)]);
   const early = new EchoClient("weir:orders");
   expect(await early.say()).toBe("a");
   two.open("two");
-  two.has([endpointOf(b)]);
+  two.setEndpoints([endpointOf(b)]);
   expect(await new EchoClient("weir://one/orders").say()).toBe("a");
   expect(await new EchoClient("weir://two/default/orders").say()).toBe("b");
   expect(await early.say()).toBe("a");
@@ -64,7 +64,7 @@ test("a gRPC target can name one of several meshes, and otherwise uses the defau
   );
   const chosen = new ChannelMesh();
   const closeChosen = chosen.open();
-  chosen.has([endpointOf(b)]);
+  chosen.setEndpoints([endpointOf(b)]);
   expect(await new EchoClient("weir:orders").say()).toBe("b");
   closeChosen();
   closeOne();
@@ -75,7 +75,7 @@ test("the same service name in another namespace resolves to a different service
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   expect(await new EchoClient("weir:orders").say()).toBe("a");
   const answer = new EchoClient("weir:shop/orders").say("hello", { deadlineMs: 2_000 });
   await waitUntil("both are asked for", () => mesh.asked.length === 2);
@@ -87,12 +87,12 @@ test("a call to an unregistered service fails with the service's name, and works
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([], "payments");
+  mesh.setEndpoints([], "payments");
   const client = new EchoClient("weir:payments");
   expect(await client.say()).toBe(
     "14: default/payments has no endpoints: no instance is registered; start one, or check the name",
   );
-  mesh.has([endpointOf(a)], "payments");
+  mesh.setEndpoints([endpointOf(a)], "payments");
   expect(await client.say()).toBe("a");
 });
 
@@ -100,13 +100,13 @@ test("a call to a service whose endpoints are all unhealthy fails with that reas
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a, { state: "unhealthy" }), endpointOf(b, { state: "unhealthy" })]);
+  mesh.setEndpoints([endpointOf(a, { state: "unhealthy" }), endpointOf(b, { state: "unhealthy" })]);
   const client = new EchoClient("weir:orders");
   expect(await client.say()).toMatch(
     /^14: no endpoint of default\/orders can take requests \(2 unh/,
   );
   expect(a.connectionCount).toBe(0);
-  mesh.has([endpointOf(a), endpointOf(b, { state: "unhealthy" })]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "unhealthy" })]);
   expect(await client.tally(4)).toEqual({ a: 4 });
   expect(b.connectionCount).toBe(0);
 });
@@ -122,7 +122,7 @@ test("calls fail after 5 s without a response from the control plane, and work o
   clock.advance(5_000);
   expect(await early).toMatch(/^14: no control plane has said yet which endpoints default\/orders/);
   expect(await client.say()).toMatch(/^14: no control plane has said yet/);
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   expect(await client.say()).toBe("a");
 });
 
@@ -130,7 +130,7 @@ test("draining endpoints receive calls if no other endpoints remain", async () =
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a, { state: "draining", revision: 1 })]);
+  mesh.setEndpoints([endpointOf(a, { state: "draining", revision: 1 })]);
   expect(await new EchoClient("weir:orders").tally(3)).toEqual({ a: 3 });
 });
 
@@ -138,11 +138,11 @@ test("an endpoint that restarts at the same address starts with no calls in flig
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   const client = new EchoClient("weir:orders");
   const slow = client.say("hold");
   await waitUntil("it arrived", () => a.heldCount === 1);
-  mesh.has([endpointOf(a, { process: "a-2" })]);
+  mesh.setEndpoints([endpointOf(a, { process: "a-2" })]);
   expect(await client.say()).toBe("a");
   expect([...mesh.upstream().loads].map(({ inFlight }) => inFlight)).toEqual([0]);
   expect([...mesh.upstream().retired].map(({ inFlight }) => inFlight)).toEqual([1]);
@@ -162,7 +162,7 @@ test("the user's methodConfig applies, including its timeouts", async () => {
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   const methodConfig = [{ name: [{ service: "weir.test.Echo" }], timeout: "2s" }];
   const client = new EchoClient("weir:orders", {
     "grpc.service_config": JSON.stringify({ methodConfig }),
@@ -175,14 +175,14 @@ test("an idle channel uses the current endpoints when it wakes up", async () => 
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   const client = new EchoClient("weir:orders", { "grpc.client_idle_timeout_ms": 1_000 });
   expect(await client.say()).toBe("a");
   const channel = client.client.getChannel();
   await waitUntil("it is idle", () => {
     return channel.getConnectivityState(false) === connectivityState.IDLE;
   });
-  mesh.has([endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(b)]);
   expect(await client.say()).toBe("b");
 });
 

@@ -5,7 +5,10 @@ import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
 
 /** Waits until the client is connected to all servers. Before that, calls go only to the connected servers. */
-async function connected(client: EchoClient, servers: readonly { connectionCount: number }[]) {
+async function waitUntilConnectedToAll(
+  client: EchoClient,
+  servers: readonly { connectionCount: number }[],
+) {
   client.client.getChannel().getConnectivityState(true);
   await waitUntil("all are connected to", () => {
     return servers.every(({ connectionCount }) => connectionCount > 0);
@@ -18,9 +21,9 @@ test("gRPC channels balance per call, not per connection", async () => {
   const servers = await echoServers("a", "b", "c");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has(servers.map((server) => endpointOf(server)));
+  mesh.setEndpoints(servers.map((server) => endpointOf(server)));
   const client = new EchoClient("weir:orders");
-  await connected(client, servers);
+  await waitUntilConnectedToAll(client, servers);
   expect(await client.tally(30)).toEqual({ a: 10, b: 10, c: 10 });
   expect(servers.map(({ connectionCount }) => connectionCount)).toEqual([1, 1, 1]);
   expect(servers[0].authority).toBe("orders.weir");
@@ -31,14 +34,14 @@ test("gRPC channels respect weights, and a weight change opens no new connection
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh("weighted_round_robin");
   mesh.open();
-  mesh.has([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
   const client = new EchoClient("weir:orders");
-  await connected(client, [a, b]);
-  mesh.has([endpointOf(a, { weight: 300 }), endpointOf(b)]);
+  await waitUntilConnectedToAll(client, [a, b]);
+  mesh.setEndpoints([endpointOf(a, { weight: 300 }), endpointOf(b)]);
   expect(await client.tally(40)).toEqual({ a: 30, b: 10 });
-  mesh.has([endpointOf(a, { weight: 300 }), endpointOf(b, { state: "unhealthy" })]);
+  mesh.setEndpoints([endpointOf(a, { weight: 300 }), endpointOf(b, { state: "unhealthy" })]);
   expect(await client.tally(10)).toEqual({ a: 10 });
-  mesh.has([endpointOf(a, { weight: 100 }), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a, { weight: 100 }), endpointOf(b)]);
   expect(await client.tally(20)).toEqual({ a: 10, b: 10 });
   expect([a.connectionCount, b.connectionCount]).toEqual([1, 1]);
 });
@@ -47,9 +50,9 @@ test("least_request counts calls that start concurrently", async () => {
   const servers = await echoServers("a", "b", "c");
   const mesh = new ChannelMesh("least_request_full_scan");
   mesh.open();
-  mesh.has(servers.map((server) => endpointOf(server)));
+  mesh.setEndpoints(servers.map((server) => endpointOf(server)));
   const client = new EchoClient("weir:orders");
-  await connected(client, servers);
+  await waitUntilConnectedToAll(client, servers);
   const answers = Array.from({ length: 12 }, () => client.say("hold"));
   await waitUntil("all calls arrived", () => {
     return servers.reduce((sum, { heldCount }) => sum + heldCount, 0) === 12;
@@ -67,15 +70,15 @@ test("a removed endpoint completes its calls and streams, and no call fails", as
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
   const client = new EchoClient("weir:orders");
-  await connected(client, [a, b]);
+  await waitUntilConnectedToAll(client, [a, b]);
   const slow = [client.say("hold"), client.say("hold")];
   const streams = [client.serverStream("hold"), client.serverStream("hold")];
   const heard: string[] = [];
   for (const stream of streams) stream.on("data", (text: string) => heard.push(text));
   await waitUntil("both hold both", () => a.heldCount === 2 && b.heldCount === 2);
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   expect(await client.tally(10)).toEqual({ a: 10 });
   expect(mesh.inFlight()).toEqual({ a: 2, b: 2 });
   a.release();
@@ -91,12 +94,12 @@ test("a draining endpoint receives no new calls, completes its open calls, and c
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
   const client = new EchoClient("weir:orders");
-  await connected(client, [a, b]);
+  await waitUntilConnectedToAll(client, [a, b]);
   const slow = [client.say("hold"), client.say("hold")];
   await waitUntil("both hold one", () => a.heldCount === 1 && b.heldCount === 1);
-  mesh.has([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
   expect(await client.tally(10)).toEqual({ a: 10 });
   expect(mesh.idle).toEqual([]);
   b.release();
@@ -105,7 +108,7 @@ test("a draining endpoint receives no new calls, completes its open calls, and c
   await waitUntil("b is reported idle", () => mesh.idle.includes("b"));
   b.kill();
   expect(await client.tally(20)).toEqual({ a: 20 });
-  mesh.has([endpointOf(a)]);
+  mesh.setEndpoints([endpointOf(a)]);
   expect(await client.tally(20)).toEqual({ a: 20 });
 });
 
@@ -113,12 +116,12 @@ test("undoing a drain opens no new connection", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
   const client = new EchoClient("weir:orders");
-  await connected(client, [a, b]);
-  mesh.has([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
+  await waitUntilConnectedToAll(client, [a, b]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
   expect(await client.tally(4)).toEqual({ a: 4 });
-  mesh.has([endpointOf(a), endpointOf(b, { revision: 2 })]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b, { revision: 2 })]);
   expect(await client.tally(4)).toEqual({ a: 2, b: 2 });
   expect([a.connectionCount, b.connectionCount]).toEqual([1, 1]);
 });
@@ -127,9 +130,9 @@ test("killing an instance fails only the calls that were in flight there", async
   const [a, b, c] = await echoServers("a", "b", "c");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a), endpointOf(b), endpointOf(c)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b), endpointOf(c)]);
   const client = new EchoClient("weir:orders");
-  await connected(client, [a, b, c]);
+  await waitUntilConnectedToAll(client, [a, b, c]);
   const slow = [client.say("hold"), client.say("hold"), client.say("hold")];
   await waitUntil("each holds one", () => {
     return a.heldCount === 1 && b.heldCount === 1 && c.heldCount === 1;
@@ -151,9 +154,9 @@ test("with retryUnavailable, killing an instance fails no call", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open("default", { retryUnavailable: true });
-  mesh.has([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
   const client = new EchoClient("weir:orders");
-  await connected(client, [a, b]);
+  await waitUntilConnectedToAll(client, [a, b]);
   const slow = [client.say("hold"), client.say("hold")];
   await waitUntil("both hold one", () => a.heldCount === 1 && b.heldCount === 1);
   b.kill();
@@ -169,7 +172,7 @@ test.each([false, true])(
     const [a] = await echoServers("a");
     const mesh = new ChannelMesh();
     mesh.open("default", { retryUnavailable });
-    mesh.has([endpointOf(a)]);
+    mesh.setEndpoints([endpointOf(a)]);
     const client = new EchoClient("weir:orders");
     expect(await client.say()).toBe("a");
     expect(await client.clientStream(["x", "y"])).toBe("a got 2");
@@ -191,11 +194,11 @@ test("closing a client closes all its connections, even after endpoint changes",
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
-  mesh.has([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
   const client = new EchoClient("weir:orders");
-  await connected(client, [a, b]);
-  mesh.has([endpointOf(a, { weight: 7 }), endpointOf(b, { process: "b-2" })]);
-  mesh.has([endpointOf(a)]);
+  await waitUntilConnectedToAll(client, [a, b]);
+  mesh.setEndpoints([endpointOf(a, { weight: 7 }), endpointOf(b, { process: "b-2" })]);
+  mesh.setEndpoints([endpointOf(a)]);
   expect(await client.say()).toBe("a");
   client.client.close();
   await waitUntil("all are closed", () => a.openCount + b.openCount === 0);

@@ -7,9 +7,9 @@ const URL_OF_ECHO = "http://echo.weir/";
 const POST = { method: "POST" };
 
 /** A request body as the service received it. A body without a length was sent with chunked encoding. */
-type Arrived = readonly [type: string | undefined, length: string | undefined, text: string];
+type ReceivedBody = readonly [type: string | undefined, length: string | undefined, text: string];
 
-function arrived({ headers, body }: SeenRequest): Arrived {
+function receivedBodyOf({ headers, body }: SeenRequest): ReceivedBody {
   const { "content-type": type, "content-length": length } = headers;
   if (length !== undefined) expect(Number(length)).toBe(Buffer.byteLength(body));
   // Normalize the form: the boundary is random, and Node 22 omits the final line break.
@@ -55,7 +55,7 @@ function oldStream(): Stream {
 
 test("fetch sends each kind of body with its type and its length", async () => {
   const mesh = await aMeshOf({ echo });
-  const kinds: readonly [string, RequestInit, Arrived][] = [
+  const kinds: readonly [string, RequestInit, ReceivedBody][] = [
     ["text", { body: "zwölf" }, [TEXT, "known", "zwölf"]],
     ["no text", { body: "" }, [TEXT, "known", ""]],
     ["nothing", {}, [undefined, "known", ""]],
@@ -89,7 +89,7 @@ test("fetch sends each kind of body with its type and its length", async () => {
   ];
   for (const [kind, init, expected] of kinds) {
     const answer = await mesh.fetch(URL_OF_ECHO, { ...POST, ...init });
-    expect(arrived((await answer.json()) as SeenRequest), kind).toEqual(expected);
+    expect(receivedBodyOf((await answer.json()) as SeenRequest), kind).toEqual(expected);
   }
 });
 
@@ -98,7 +98,7 @@ test("mesh.fetch accepts a native or undici Request, as the input, as the option
   const init = { method: "PUT", headers: { "x-a": "1" }, body: "one item" };
   const made = () => new Request(`${URL_OF_ECHO}a?b`, init);
   const another = () => new UndiciRequest(`${URL_OF_ECHO}a?b`, init) as unknown as Request;
-  const answers: readonly [string, Response, Arrived][] = [
+  const answers: readonly [string, Response, ReceivedBody][] = [
     ["of the platform", await mesh.fetch(made()), [TEXT, "known", "one item"]],
     ["of undici", await mesh.fetch(another()), [TEXT, "known", "one item"]],
     // Like the native fetch, mesh.fetch reads the body as a stream when a Request is passed as options.
@@ -113,14 +113,14 @@ test("mesh.fetch accepts a native or undici Request, as the input, as the option
   for (const [kind, answer, expected] of answers) {
     const seen = (await answer.json()) as SeenRequest;
     expect(seen, kind).toMatchObject({ method: "PUT", url: "/a?b", headers: { "x-a": "1" } });
-    expect(arrived(seen), kind).toEqual(expected);
+    expect(receivedBodyOf(seen), kind).toEqual(expected);
   }
 });
 
 test("undici's request sends each kind of body with its type and its length", async () => {
   const mesh = await aMeshOf({ echo });
   type Options = NonNullable<Parameters<typeof request>[1]>;
-  const kinds: readonly [string, () => unknown, Arrived][] = [
+  const kinds: readonly [string, () => unknown, ReceivedBody][] = [
     ["text", () => "zwölf", [undefined, "known", "zwölf"]],
     ["parameters", () => new URLSearchParams({ a: "ä b" }), [PARAMETERS, "known", "a=%C3%A4+b"]],
     ["a form", () => filled(new FormData()), [FORM, "known", FORM_TEXT]],
@@ -137,7 +137,7 @@ test("undici's request sends each kind of body with its type and its length", as
     const { dispatcher } = mesh;
     const options = { dispatcher, method: "POST", body: body() } as Options;
     const answer = await request(URL_OF_ECHO, options);
-    expect(arrived((await answer.body.json()) as SeenRequest), kind).toEqual(expected);
+    expect(receivedBodyOf((await answer.body.json()) as SeenRequest), kind).toEqual(expected);
   }
 });
 
@@ -147,12 +147,20 @@ test("a stream body is sent with the caller's Content-Length", async () => {
   const { dispatcher } = mesh;
   const body = Readable.from([bytes]);
   const sent = await request(URL_OF_ECHO, { dispatcher, method: "POST", headers, body });
-  expect(arrived((await sent.body.json()) as SeenRequest)).toEqual([undefined, "known", "hello"]);
+  expect(receivedBodyOf((await sent.body.json()) as SeenRequest)).toEqual([
+    undefined,
+    "known",
+    "hello",
+  ]);
   const answer = await mesh.fetch(URL_OF_ECHO, {
     ...POST,
     headers,
     body: chunks(),
     duplex: "half",
   });
-  expect(arrived((await answer.json()) as SeenRequest)).toEqual([undefined, "known", "hello"]);
+  expect(receivedBodyOf((await answer.json()) as SeenRequest)).toEqual([
+    undefined,
+    "known",
+    "hello",
+  ]);
 });

@@ -13,7 +13,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
 import type { ConnectOptions } from "../../../src/apps/library/main.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 const { NGHTTP2_CANCEL, NGHTTP2_REFUSED_STREAM } = constants;
 const ORDERS = "http://orders.weir/";
@@ -40,7 +40,7 @@ async function meshOf(instances: readonly Serve[], options: ConnectOptions = {})
   const { address } = await aControlPlaneServer();
   const servers = await Promise.all(instances.map(anHttp2Server));
   for (const [index, { port }] of servers.entries())
-    await registered(address, `orders-${index}`, port, { protocol: "http2" });
+    await registerEndpoint(address, `orders-${index}`, port, { protocol: "http2" });
   const mesh = await aMesh(address, { policy: "round_robin", ...options });
   return { mesh, dispatcher: mesh.dispatcher, sockets: servers[0]?.sockets ?? [] };
 }
@@ -65,7 +65,7 @@ test.each(["http2", "grpc"] as const)(
   async (protocol) => {
     const { address } = await aControlPlaneServer();
     const { port, sockets } = await anHttp2Server(echo);
-    await registered(address, "orders-1", port, { protocol });
+    await registerEndpoint(address, "orders-1", port, { protocol });
     const mesh = await aMesh(address);
     const post = (body: string) => mesh.fetch(`${ORDERS}a?b=1`, { method: "POST", body });
     for (const [index, response] of (await Promise.all(["0", "1", "2"].map(post))).entries()) {
@@ -184,18 +184,21 @@ test.each<[string, (stream: ServerHttp2Stream, socket?: Socket) => unknown]>([
   ["NO_ERROR", (stream) => stream.destroy()],
   ["INTERNAL_ERROR", (stream) => stream.destroy(new Error("broken"))],
   ["a closed connection", (_, socket) => socket?.destroy()],
-])("a response that is truncated by %s fails, even without a Content-Length [full]", async (_, cut) => {
-  const arrived = Promise.withResolvers<ServerHttp2Stream>();
-  const { dispatcher, sockets } = await meshOf([
-    (stream) => {
-      stream.respond();
-      stream.write("a part", () => arrived.resolve(stream));
-    },
-  ]);
-  const { body } = await request(ORDERS, { dispatcher });
-  cut(await arrived.promise, sockets[0]);
-  await expect(body.text()).rejects.toMatchObject({ code: "ENDPOINT_FAILED" });
-});
+])(
+  "a response that is truncated by %s fails, even without a Content-Length [full]",
+  async (_, cut) => {
+    const arrived = Promise.withResolvers<ServerHttp2Stream>();
+    const { dispatcher, sockets } = await meshOf([
+      (stream) => {
+        stream.respond();
+        stream.write("a part", () => arrived.resolve(stream));
+      },
+    ]);
+    const { body } = await request(ORDERS, { dispatcher });
+    cut(await arrived.promise, sockets[0]);
+    await expect(body.text()).rejects.toMatchObject({ code: "ENDPOINT_FAILED" });
+  },
+);
 
 test.each(["aborted", "broken", "short"])(
   "an upload that is %s is cancelled instead of ended, and its connection stays open [full]",
@@ -293,7 +296,7 @@ test("an HTTP/1.1 server registered as http2 accepts WebSockets, but plain reque
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer((_, response) => response.end());
   new WebSocketServer({ server }).on("connection", (socket) => socket.close(1000, "hello"));
-  await registered(address, "orders-1", port, { protocol: "http2" });
+  await registerEndpoint(address, "orders-1", port, { protocol: "http2" });
   const mesh = await aMesh(address);
   const socket = new WebSocket("ws://orders.weir/", { dispatcher: mesh.dispatcher });
   expect((await once(socket, "close"))[0]).toMatchObject({ reason: "hello" });

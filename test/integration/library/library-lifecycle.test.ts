@@ -8,7 +8,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 const WITHIN_MS = 20_000;
 
@@ -28,7 +28,7 @@ async function states(address: string, service = "orders") {
 
 test("register holds a lease, reports the instance's health, and deregisters on close", async () => {
   const { address } = await aControlPlaneServer();
-  await registered(address, "other", 9_999);
+  await registerEndpoint(address, "other", 9_999);
   const mesh = await aMesh(address);
   const registration = await mesh.register({ service: "orders", id: "mine", port: 8_080 });
   expect(registration).toMatchObject({ id: "mine", status: "registered" });
@@ -46,7 +46,7 @@ test("close waits until another client's request to the instance has finished", 
   const { port } = await aServer((_, response) => {
     finish = () => response.end("done");
   });
-  await registered(address, "other", port, {
+  await registerEndpoint(address, "other", port, {
     defaults: { protocol: "http1", policy: "round_robin" },
   });
   const client = await aMesh(address);
@@ -155,7 +155,7 @@ test("without a control plane, connect times out and explains how to start one",
 test("a mesh starts without a control plane from the state that an earlier run saved [full]", async () => {
   const { address, stop } = await aControlPlaneServer();
   const { port } = await aServer((_, response) => response.end("served"));
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const stateDir = scratchFolder();
   const first = await aMesh(address, { stateDir, subscribe: ["orders"] });
   await first.close();
@@ -169,7 +169,7 @@ test("pick waits for an endpoint, counts the request until it ends, and avoids e
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   const waiting = mesh.pick("orders", { timeoutMs: WITHIN_MS });
-  await registered(address, "a", 8_080);
+  await registerEndpoint(address, "a", 8_080);
   const first = await waiting;
   expect(first).toMatchObject({
     id: "a",
@@ -178,7 +178,7 @@ test("pick waits for an endpoint, counts the request until it ends, and avoids e
     address: "127.0.0.1",
   });
   expect(first.load.inFlight).toBe(1);
-  await registered(address, "b", 8_081);
+  await registerEndpoint(address, "b", 8_081);
   await waitUntil("b is known", async () => {
     using pick = await mesh.pick("orders", { tried: [first] });
     return pick.id === "b";
@@ -190,7 +190,7 @@ test("pick waits for an endpoint, counts the request until it ends, and avoids e
 
 test("pick rejects for an unknown service, for a service without endpoints, and when aborted [full]", async () => {
   const { address } = await aControlPlaneServer();
-  await registered(address, "a", 8_080);
+  await registerEndpoint(address, "a", 8_080);
   const api = connectApi(address);
   onTestFinished(() => api.close());
   const mesh = await aMesh(address);
@@ -216,7 +216,7 @@ test("pick rejects for an unknown service, for a service without endpoints, and 
 test("a mesh that loses its control plane emits disconnected, and keeps routing requests [full]", async () => {
   const { address, stop } = await aControlPlaneServer();
   const { port } = await aServer((_, response) => response.end("served"));
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address, { subscribe: ["orders"] });
   const gone = once(mesh, "disconnected");
   await stop();
@@ -236,18 +236,18 @@ test("a closed mesh rejects every operation with a clear error, and close is ide
 });
 
 /** Sends a request to a server that withholds its response until `finish` is called. */
-async function holding() {
+async function aPendingRequest() {
   const { address } = await aControlPlaneServer();
   const arrived = Promise.withResolvers<() => void>();
   const { port } = await aServer((_, response) => arrived.resolve(() => response.end("done")));
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address);
   const answer = mesh.fetch("http://orders.weir/");
   return { mesh, answer, finish: await arrived.promise };
 }
 
 test("close lets a request in flight complete [full]", async () => {
-  const { mesh, answer, finish } = await holding();
+  const { mesh, answer, finish } = await aPendingRequest();
   const closed = mesh.close();
   finish();
   expect(await (await answer).text()).toBe("done");
@@ -255,7 +255,7 @@ test("close lets a request in flight complete [full]", async () => {
 });
 
 test("a request that outlasts the close timeout fails with a clear error, and is not retried [full]", async () => {
-  const { mesh, answer } = await holding();
+  const { mesh, answer } = await aPendingRequest();
   const failed = expect(answer).rejects.toMatchObject({
     code: "CLOSED",
     message: expect.stringContaining("orders.weir"),
@@ -279,7 +279,7 @@ test("after close nothing keeps the process alive [full]", async () => {
 
 test("closeOnSignal deregisters the instance before it closes the program's own server [full]", async () => {
   const { address } = await aControlPlaneServer();
-  await registered(address, "other", 9_999);
+  await registerEndpoint(address, "other", 9_999);
   const library = new URL("../../../src/apps/library/main.ts", import.meta.url).href;
   const script = `
     import { createServer } from "node:http";

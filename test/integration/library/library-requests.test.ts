@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 /** Starts two instances of `orders` that respond with their name, and record requests in `seen`. */
 async function twoServers(policy = "round_robin") {
@@ -24,7 +24,7 @@ async function twoServers(policy = "round_robin") {
       });
       incoming.on("error", () => response.destroy());
     });
-    await registered(address, name, port, { defaults });
+    await registerEndpoint(address, name, port, { defaults });
   }
   return { address, seen };
 }
@@ -100,10 +100,10 @@ test("requests of any method are retried when an endpoint refuses the connection
   });
   const dead = await aServer(() => undefined);
   dead.server.close();
-  await registered(address, "dead", dead.port, {
+  await registerEndpoint(address, "dead", dead.port, {
     defaults: { protocol: "http1", policy: "round_robin" },
   });
-  await registered(address, "alive", port);
+  await registerEndpoint(address, "alive", port);
   const mesh = await aMesh(address);
   const { dispatcher } = mesh;
   for (let i = 0; i < 6; i++) {
@@ -141,7 +141,7 @@ test("a connection reset fails a POST with a typed error and its cause, without 
     count++;
     incoming.socket.destroy();
   });
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address);
   await expect(
     mesh.fetch("http://orders.weir/", { method: "POST", body: "x" }),
@@ -159,7 +159,7 @@ test("after a connection reset, an idempotent request is retried with a short bo
     else response.end(body);
     isFirst = !isFirst;
   });
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address);
   const put = (body: string) => mesh.fetch("http://orders.weir/", { method: "PUT", body });
   expect(await (await put("item")).text()).toBe("item");
@@ -175,7 +175,7 @@ test("a truncated response fails its body, and leaves no request in flight [full
     response.write("half");
     setImmediate(() => incoming.socket.destroy());
   });
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address);
   const answer = await mesh.fetch("http://orders.weir/");
   await expect(answer.text()).rejects.toThrow();
@@ -218,7 +218,7 @@ test("a request's body stream is destroyed if no endpoint is available [full]", 
 test("a request can be aborted while it waits for a response, and while it waits for a service [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(() => undefined);
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address);
   for (const host of ["orders.weir", "later.weir"]) {
     const abort = new AbortController();
@@ -234,7 +234,7 @@ test("a request can be aborted while it waits for a response, and while it waits
 test("exceeding the service's configured timeout fails with a typed error [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(() => undefined);
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address, { services: [{ name: "orders", timeout: "1s" }] });
   await expect(mesh.fetch("http://orders.weir/")).rejects.toMatchObject({
     code: "TIMEOUT",
@@ -262,7 +262,7 @@ test.each([
     sockets.on("connection", (socket) => {
       socket.on("message", (text) => socket.send(`echo ${text}`));
     });
-    await registered(address, "a", port);
+    await registerEndpoint(address, "a", port);
     const mesh = await aMesh(address);
     const socket = new Socket("ws://orders.weir/", { dispatcher: mesh.dispatcher });
     await once(socket, "open");
@@ -284,7 +284,7 @@ test("after many concurrent requests succeed, fail or abort, none stays in fligh
     else if (kind === 2) response.write("half", () => incoming.socket.destroy());
     else response.end("fine");
   });
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address, { retries: { attempts: 0 } });
   const outcomes = await Promise.allSettled(
     Array.from({ length: 200 }, async (_, i) => {
@@ -307,7 +307,7 @@ test("open event streams do not exhaust the connection pool for other requests [
       ? response.writeHead(200, { "content-type": "text/event-stream" }).write("data: 1\n\n")
       : response.end("page"),
   );
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address, { pool: { maxConnectionsPerEndpoint: 2 } });
   const open = () => mesh.fetch("http://orders.weir/events");
   const streams = [await open(), ...(await Promise.all(Array.from({ length: 8 }, open)))];
@@ -317,7 +317,7 @@ test("open event streams do not exhaust the connection pool for other requests [
 
 test("requests that wait for a connection fail when connecting fails, and do not hang", async () => {
   const { address } = await aControlPlaneServer();
-  await registered(address, "a", await freePort());
+  await registerEndpoint(address, "a", await freePort());
   const mesh = await aMesh(address, { pool: { maxConnectionsPerEndpoint: 1 } });
   const failure = () =>
     mesh.fetch("http://orders.weir/").catch((error) => `${error} ${error.cause}`);
@@ -327,7 +327,7 @@ test("requests that wait for a connection fail when connecting fails, and do not
 
 test("a request that undici rejects does not block later ones", async () => {
   const { address } = await aControlPlaneServer();
-  await registered(address, "a", (await aServer((_, response) => response.end("page"))).port);
+  await registerEndpoint(address, "a", (await aServer((_, response) => response.end("page"))).port);
   const { dispatcher, fetch } = await aMesh(address);
   const options = { origin: "http://orders.weir", path: "/", method: "GET", dispatcher } as const;
   await dispatcher.request(options).catch(() => undefined);

@@ -10,7 +10,7 @@ import { TestCa } from "../../support/security/certificates.ts";
 const TOKEN = "a-token-of-a-test-that-is-long-enough";
 
 /** Starts a control plane that requires a client certificate and a token. @returns valid credentials for it */
-async function guarded({ days = 30, names = "IP:127.0.0.1" } = {}) {
+async function aSecuredControlPlane({ days = 30, names = "IP:127.0.0.1" } = {}) {
   const folder = scratchFolder();
   const ca = new TestCa(folder);
   const server = ca.issue({ days: 30, names });
@@ -27,7 +27,7 @@ async function guarded({ days = 30, names = "IP:127.0.0.1" } = {}) {
 }
 
 test("with a certificate and a token, a program can register, send requests and drain", async () => {
-  const { address, tls, token } = await guarded();
+  const { address, tls, token } = await aSecuredControlPlane();
   const { port } = await aServer((_, response) => response.end("served"));
   const mesh = await aMesh(address, { tls, token });
   const registration = await mesh.register({ service: "orders", port });
@@ -43,17 +43,20 @@ test.each([
     says: "token",
   },
   { what: "no token", change: {}, code: "UNAUTHENTICATED", says: "token" },
-])("with $what, connect is rejected immediately with an actionable message", async ({ change, code, says }) => {
-  const { address, tls } = await guarded();
-  const options: object = { controlPlane: [address], tls, log: quietLog, ...change };
-  await expect(Mesh.connect(options)).rejects.toMatchObject({
-    code,
-    message: expect.stringContaining(says),
-  });
-});
+])(
+  "with $what, connect is rejected immediately with an actionable message",
+  async ({ change, code, says }) => {
+    const { address, tls } = await aSecuredControlPlane();
+    const options: object = { controlPlane: [address], tls, log: quietLog, ...change };
+    await expect(Mesh.connect(options)).rejects.toMatchObject({
+      code,
+      message: expect.stringContaining(says),
+    });
+  },
+);
 
 test("connect explains its failure for a wrong CA, a wrong server name and plaintext [full]", async () => {
-  const { address, tls, token } = await guarded({ names: "DNS:elsewhere" });
+  const { address, tls, token } = await aSecuredControlPlane({ names: "DNS:elsewhere" });
   const stranger = new TestCa(scratchFolder(), "stranger");
   const cases = [
     { tls: { ...tls, ca: stranger.path }, says: /CA|signed|certificate/ },
@@ -80,7 +83,7 @@ test("connect explains its failure for a wrong CA, a wrong server name and plain
 });
 
 test("connect reports unusable TLS files before it tries to connect", async () => {
-  const { address, ca, tls, folder } = await guarded();
+  const { address, ca, tls, folder } = await aSecuredControlPlane();
   const other = ca.issue();
   const missing = join(folder, "missing.pem");
   const expired = ca.issue({ days: -1 });

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 /** Traces requests like OpenTelemetry's undici instrumentation, using the async context in which each is created. */
 function tracing(): AsyncLocalStorage<string> {
@@ -28,7 +28,7 @@ test("a retry of a program's request belongs to the same trace as its first atte
       if (i === 0 && counts[i] === 2) socket.destroy();
       else response.end("ok");
     });
-    await registered(address, `o-${i}`, port);
+    await registerEndpoint(address, `o-${i}`, port);
   }
   const mesh = await aMesh(address, { policy: "round_robin", subscribe: ["orders"] });
   const names = ["a", "b", "c", "d"];

@@ -16,7 +16,7 @@ const lowest = (range: string) => [...(range.match(/\d+/g) ?? []), 0, 0].slice(0
 const TESTS = ["test/integration/library", "src/apps/library", "src/io/proxy/endpoint"];
 
 /** Installs the given Node and undici versions into a temporary folder that later runs reuse. */
-async function installed(node: string, undici: string) {
+async function installRuntime(node: string, undici: string) {
   const folder = join(tmpdir(), `weir-node-${node}-undici-${undici}`);
   const name = `node-${process.platform === "darwin" ? "bin-darwin" : "linux"}-${process.arch}`;
   // npm writes the lock file last, so it marks a complete installation.
@@ -35,7 +35,7 @@ test.each([
 ])(
   "the library and the sockets work with the %s versions: Node %s, undici %s",
   async (_, ...of) => {
-    const { node, undici } = await installed(...of);
+    const { node, undici } = await installRuntime(...of);
     const { PATH, HOME, TMPDIR } = process.env;
     const env = {
       ...{ PATH: dirname(node) + delimiter + PATH, HOME, TMPDIR, WEIR_TEST_UNDICI: undici },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const SHOP = { Name: "Shop_Users", ID: "users-1", Address: "127.0.0.1", Port: 7001, Tags: ["v1"] };
@@ -53,7 +53,7 @@ test("services stay discoverable in both registries while an instance migrates f
       return (await there.find(service)) === wanted && (await here.find(service)) === wanted;
     });
   await there.register();
-  await registered(weir.address, "a", 8081);
+  await registerEndpoint(weir.address, "a", 8081);
   const flags = ["--from", `http://${old.compatListeners.consul}`, "--server", weir.address];
   const migration = aMigration(["consul", ...flags, "--run"]);
   await both("7001 v1");
@@ -88,7 +88,7 @@ test("during a migration, Eureka clients find the instances of both registries u
     return found.map(([, port, vip]) => `${vip} ${port}`).sort();
   };
   await registerWithEureka(there ?? "");
-  await registered(weir.address, "a", 8081);
+  await registerEndpoint(weir.address, "a", 8081);
   const command = ["eureka", "--from", there ?? "", "--server", weir.address];
   const migration = aMigration([...command, "--run"]);
   const all = ["order_service 7001", "orders 8081"];

@@ -102,12 +102,15 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       ["other white space at both ends", "\uFEFF \tsecret\u00A0\r\n"],
       ["several lines of Unicode", "pässwört\n密码🔑à"],
       ["the maximum length", "\u0001".repeat(4096)],
-    ])("the chart's NATS accepts a password with %s, and no other password", async (_, password) => {
-      const pod = new NatsPod(password);
-      await (await pod.start()).line(READY);
-      await pod.connect();
-      await expect(pod.connect("wrong")).rejects.toThrow(/Authorization/);
-    });
+    ])(
+      "the chart's NATS accepts a password with %s, and no other password",
+      async (_, password) => {
+        const pod = new NatsPod(password);
+        await (await pod.start()).line(READY);
+        await pod.connect();
+        await expect(pod.connect("wrong")).rejects.toThrow(/Authorization/);
+      },
+    );
 
     test.each([
       ["is empty", " \n"],

@@ -4,7 +4,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn, repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -62,7 +62,7 @@ const AGENT = { WEIR_LISTEN: "127.0.0.1:0", WEIR_ADMIN: "127.0.0.1:0" };
 
 /** Runs a shell snippet of docs/start/adding-a-service.md, with port 8080 replaced by `port`. */
 function startDocumented(name: string, port: number, below = ""): RunningProcess {
-  const lines = fencesIn("docs/start/adding-a-service.md", "run").get(name);
+  const lines = markedCodeBlocksIn("docs/start/adding-a-service.md", "run").get(name);
   if (lines === undefined)
     throw new Error(`docs/start/adding-a-service.md has no <!-- run: ${name} -->`);
   const state = { WEIR_STATE_DIR: join(folder, "state", name) };
@@ -74,14 +74,14 @@ async function endpointsOf(service: string): Promise<readonly { readonly state: 
   return JSON.parse(text).endpoints;
 }
 
-async function joined(service: string, count = 1): Promise<void> {
+async function waitUntilJoined(service: string, count = 1): Promise<void> {
   await waitUntil(`${count} healthy of ${service}`, async () => {
     const endpoints = await endpointsOf(service);
     return endpoints.filter(({ state }) => state === "healthy").length === count;
   });
 }
 
-async function left(service: string): Promise<void> {
+async function waitUntilLeft(service: string): Promise<void> {
   await waitUntil(`nothing left of ${service}`, async () => {
     return (await endpointsOf(service).catch(() => [])).length === 0;
   });
@@ -105,14 +105,17 @@ async function addressOf(agent: RunningProcess): Promise<string> {
   return address;
 }
 
-test.skipIf(!hasPython)("any program joins the mesh with the documented one-line command, and leaves when its agent stops", async () => {
-  const agent = startDocumented("any-program", await freePort(), "python");
-  const address = await addressOf(agent);
-  await joined("hello");
-  expect(await askThrough(address, "hello")).toMatch(/^200 [\s\S]*app\.py/);
-  await agent.end();
-  await left("hello");
-});
+test.skipIf(!hasPython)(
+  "any program joins the mesh with the documented one-line command, and leaves when its agent stops",
+  async () => {
+    const agent = startDocumented("any-program", await freePort(), "python");
+    const address = await addressOf(agent);
+    await waitUntilJoined("hello");
+    expect(await askThrough(address, "hello")).toMatch(/^200 [\s\S]*app\.py/);
+    await agent.end();
+    await waitUntilLeft("hello");
+  },
+);
 
 test.skipIf(!hasPython)(
   "a plain Python service joins the mesh through two lines of agent YAML",
@@ -123,10 +126,10 @@ test.skipIf(!hasPython)(
     writeFileSync(path, readFileSync(path, "utf8").replace("8080", String(port)));
     const agent = startDocumented("python", port, "python");
     const address = await addressOf(agent);
-    await joined("greetings");
+    await waitUntilJoined("greetings");
     expect(await askThrough(address, "greetings")).toBe("200 greetings from Python\n");
     await agent.end();
-    await left("greetings");
+    await waitUntilLeft("greetings");
   },
 );
 
@@ -141,28 +144,28 @@ test.skipIf(!hasPython)(
     });
     const address = await addressOf(agent);
     const registered = startDocumented("register", port);
-    await joined("greetings");
+    await waitUntilJoined("greetings");
     await waitUntil("the Python service listens", async () => {
       return (await askThrough(address, "greetings")) === "200 greetings from Python\n";
     });
     await registered.end();
-    await left("greetings");
+    await waitUntilLeft("greetings");
     await app.end();
   },
 );
 
 test("the Node example joins the mesh with three lines of code, and deregisters on SIGTERM", async () => {
   const [one] = [1, 2].map(() => start(["node", "service.mjs"], {}, "node"));
-  await joined("hello", 2);
+  await waitUntilJoined("hello", 2);
   const client = start(["node", "client.mjs"], {}, "node");
   expect([await client.exited, client.stdout]).toEqual([0, "hello from Node\n"]);
   expect(await one?.end()).toBe(0);
-  await joined("hello", 1);
+  await waitUntilJoined("hello", 1);
 });
 
 test("the gRPC example joins the mesh with three lines of code, and a client's calls are balanced", async () => {
   const servers = [1, 2].map(() => start(["node", "server.mjs"], {}, "grpc"));
-  await joined("orders", 2);
+  await waitUntilJoined("orders", 2);
   const client = start(["node", "client.mjs"], {}, "grpc");
   expect([await client.exited, client.stderr]).toEqual([0, ""]);
   const lines = client.stdout.trim().split("\n");
@@ -170,11 +173,11 @@ test("the gRPC example joins the mesh with three lines of code, and a client's c
   const pids = new Set(lines.map((line) => Number(line.split(" ").at(-1))));
   for (const pid of pids) expect(servers.map(({ child }) => child.pid)).toContain(pid);
   expect(await servers[0]?.end()).toBe(0);
-  await joined("orders", 1);
+  await waitUntilJoined("orders", 1);
 });
 
 test("the file excerpts in docs/start/adding-a-service.md match the files", () => {
-  const shown = fencesIn("docs/start/adding-a-service.md", "file");
+  const shown = markedCodeBlocksIn("docs/start/adding-a-service.md", "file");
   expect(shown.size).toBe(5);
   for (const [name, code] of shown) {
     const [path = ""] = name.split("#");

@@ -14,7 +14,7 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 const cruiser = join(root, "node_modules/dependency-cruiser/bin/dependency-cruiser.mjs");
 
 /** Files that the violating files import. They violate no rule themselves. */
-const INNOCENT: Record<string, string> = {
+const COMPLIANT_FILES: Record<string, string> = {
   "src/core/model/noun.ts": "export const noun = 1;\n",
   "src/core/replication/entry.ts": "export const entry = 1;\n",
   "src/core/balancing/pick.ts":
@@ -40,7 +40,7 @@ let directory: string;
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), "weir-rules-"));
   await cp(join(root, "tsconfig.json"), join(directory, "tsconfig.json"));
-  await plant(INNOCENT);
+  await plant(COMPLIANT_FILES);
 });
 
 afterEach(() => rm(directory, { recursive: true, force: true }));
@@ -60,7 +60,7 @@ async function brokenRules(): Promise<string[]> {
   const { summary } = JSON.parse(stdout) as {
     summary: { totalCruised: number; violations: { rule: { name: string } }[] };
   };
-  expect(summary.totalCruised).toBeGreaterThanOrEqual(Object.keys(INNOCENT).length);
+  expect(summary.totalCruised).toBeGreaterThanOrEqual(Object.keys(COMPLIANT_FILES).length);
   return [...new Set(summary.violations.map(({ rule }) => rule.name))];
 }
 

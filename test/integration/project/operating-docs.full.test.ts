@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -25,7 +25,7 @@ beforeEach(() => {
 });
 
 function documented(kind: string, name: string): string {
-  const text = fencesIn(DOC, kind).get(name);
+  const text = markedCodeBlocksIn(DOC, kind).get(name);
   if (text === undefined) throw new Error(`${DOC} has no <!-- ${kind}: ${name} -->`);
   return text;
 }

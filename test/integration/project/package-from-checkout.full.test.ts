@@ -1,13 +1,13 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { loadedFiles } from "../../support/control-plane/dashboard-files.ts";
+import { fetchDashboardFiles } from "../../support/control-plane/dashboard-files.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { freshClone } from "../../support/programs/fresh-clone.ts";
 import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import { ask } from "../../support/proxy/http-client.ts";
@@ -52,12 +52,12 @@ async function expectCommandWorks(weir: string): Promise<string> {
   const controlPlane = `127.0.0.1:${server}`;
   const ports = ["--listen", controlPlane, "--admin", `127.0.0.1:${admin}`];
   await start(weir, ["server", ...ports, "--settle-after", "0s"]).line(/dashboard/);
-  const files = await loadedFiles(`http://127.0.0.1:${admin}`);
+  const files = await fetchDashboardFiles(`http://127.0.0.1:${admin}`);
   expect(Object.keys(files)).toContain("/dashboard/packages/preact.js");
   expect(new Set(Object.values(files))).toEqual(new Set([200]));
 
   const { port } = await aServer((_, response) => response.end("served"));
-  await registered(controlPlane, "a", port);
+  await registerEndpoint(controlPlane, "a", port);
   const collector = await aCollector();
   start(weir, [
     ...["agent", "--control-plane", controlPlane, "--state-dir", scratchFolder()],

@@ -4,8 +4,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { loadedFiles } from "../../support/control-plane/dashboard-files.ts";
-import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { fetchDashboardFiles } from "../../support/control-plane/dashboard-files.ts";
+import { markedCodeBlocksIn, repositoryFile } from "../../support/docs/text-fences.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 
@@ -83,7 +83,7 @@ async function node(file: string): Promise<string> {
 }
 
 function example(name: string): string {
-  const code = fencesIn("docs/tasks/library.md", "example").get(name);
+  const code = markedCodeBlocksIn("docs/tasks/library.md", "example").get(name);
   if (code === undefined) throw new Error(`docs/tasks/library.md has no <!-- example: ${name} -->`);
   return code;
 }
@@ -126,7 +126,7 @@ test("the installed server lists registered instances, and supports gRPC reflect
 
 test("the installed server serves its dashboard, including the browser packages", async () => {
   const [, url = ""] = (await server?.line(/dashboard +(\S+)\//)) ?? [];
-  const files = await loadedFiles(url);
+  const files = await fetchDashboardFiles(url);
   expect(Object.keys(files)).toContain("/dashboard/packages/preact.js");
   expect(new Set(Object.values(files))).toEqual(new Set([200]));
 });

@@ -118,13 +118,16 @@ test("a call to a service without endpoints fails with UNAVAILABLE and the reaso
 test.each([
   { authority: "nobody.weir", says: "Service default/nobody is not known" },
   { authority: "127.0.0.1:80", says: 'No route for host "127.0.0.1:80"' },
-])("a call to the unroutable authority $authority fails with an explanation", async ({ authority, says }) => {
-  const [a] = await echoServers("a");
-  const client = clientOf(await proxyToGrpc([a]), { "grpc.default_authority": authority });
-  const answer = await client.say();
-  expect(answer).toMatch(/^14: /);
-  expect(answer).toContain(says);
-});
+])(
+  "a call to the unroutable authority $authority fails with an explanation",
+  async ({ authority, says }) => {
+    const [a] = await echoServers("a");
+    const client = clientOf(await proxyToGrpc([a]), { "grpc.default_authority": authority });
+    const answer = await client.say();
+    expect(answer).toMatch(/^14: /);
+    expect(answer).toContain(says);
+  },
+);
 
 test("concurrent calls on one connection are spread evenly across all endpoints", async () => {
   const servers = await echoServers("a", "b", "c", "d");

@@ -55,12 +55,15 @@ test.each([
     what: "a length and no body",
     answer: [headers({ ...OK, "content-length": "5" }, true)],
   },
-])("a malformed response ($what) yields 502 for HTTP/1.1 and HTTP/2 clients", async ({ answer }) => {
-  const { proxy } = await proxyTo(answer);
-  expect(await ask(proxy)).toMatchObject({ status: 502 });
-  expect(await new Http2Client(proxy).ask()).toMatchObject({ status: 502 });
-  expect(proxy.path.inFlight).toBe(0);
-});
+])(
+  "a malformed response ($what) yields 502 for HTTP/1.1 and HTTP/2 clients",
+  async ({ answer }) => {
+    const { proxy } = await proxyTo(answer);
+    expect(await ask(proxy)).toMatchObject({ status: 502 });
+    expect(await new Http2Client(proxy).ask()).toMatchObject({ status: 502 });
+    expect(proxy.path.inFlight).toBe(0);
+  },
+);
 
 test.each([
   {
@@ -79,26 +82,32 @@ test.each([
     what: "a second head",
     answer: [headers(OK), data("abc"), headers(OK, true)],
   },
-])("a response with $what does not look complete to HTTP/1.1 or HTTP/2 clients", async ({ answer }) => {
-  const { proxy } = await proxyTo(answer);
-  const isWhole = ({ status }: { readonly status: number }) => status === 200;
-  const isBroken = () => false;
-  expect(await ask(proxy).then(isWhole, isBroken)).toBe(false);
-  expect(await new Http2Client(proxy).ask().then(isWhole, isBroken)).toBe(false);
-  await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
-});
+])(
+  "a response with $what does not look complete to HTTP/1.1 or HTTP/2 clients",
+  async ({ answer }) => {
+    const { proxy } = await proxyTo(answer);
+    const isWhole = ({ status }: { readonly status: number }) => status === 200;
+    const isBroken = () => false;
+    expect(await ask(proxy).then(isWhole, isBroken)).toBe(false);
+    expect(await new Http2Client(proxy).ask().then(isWhole, isBroken)).toBe(false);
+    await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
+  },
+);
 
 test.each([
   { what: "a body", answer: [headers({ ...OK, "content-length": "5" }), data("hello")] },
   { what: "no body", answer: [headers({ ...OK, "content-length": "0" })] },
   { what: "a body without a length", answer: [headers(OK), data("hello")] },
-])("the agent resets a response stream with $what that the endpoint leaves open", async ({ answer }) => {
-  const { proxy, endpoint } = await proxyTo(answer);
-  await ask(proxy).catch(() => undefined);
-  const isClosed = () => endpoint.received.includes(RESET_OF_FIRST);
-  await waitUntil("the endpoint is told", isClosed);
-  expect(proxy.path.inFlight).toBe(0);
-});
+])(
+  "the agent resets a response stream with $what that the endpoint leaves open",
+  async ({ answer }) => {
+    const { proxy, endpoint } = await proxyTo(answer);
+    await ask(proxy).catch(() => undefined);
+    const isClosed = () => endpoint.received.includes(RESET_OF_FIRST);
+    await waitUntil("the endpoint is told", isClosed);
+    expect(proxy.path.inFlight).toBe(0);
+  },
+);
 
 const CALM = Buffer.from([0, 0, 0, 11]);
 

@@ -88,29 +88,34 @@ test("a client that aborts in the middle of a response does not affect other cli
 test.each([
   { connection: "a new", isWarm: false },
   { connection: "a known", isWarm: true },
-])("calls above a server's concurrent stream limit all succeed on $connection connection", async (way) => {
-  const held: (() => void)[] = [];
-  const server = await textServer(
-    {
-      unary: ({ request }, reply) => {
-        if (request === "hold") held.push(() => reply(null, "held"));
-        else reply(null, "done");
+])(
+  "calls above a server's concurrent stream limit all succeed on $connection connection",
+  async (way) => {
+    const held: (() => void)[] = [];
+    const server = await textServer(
+      {
+        unary: ({ request }, reply) => {
+          if (request === "hold") held.push(() => reply(null, "held"));
+          else reply(null, "done");
+        },
       },
-    },
-    { "grpc.max_concurrent_streams": 2 },
-  );
-  const client = clientOf(await proxyToGrpc([server]));
-  if (way.isWarm) await client.say();
-  let isOver = false;
-  const answers = Promise.all(Array.from({ length: 20 }, () => client.say("hold"))).finally(() => {
-    isOver = true;
-  });
-  await waitUntil("all are answered", () => {
-    for (const answer of held.splice(0)) answer();
-    return isOver;
-  });
-  expect(await answers).toEqual(Array.from({ length: 20 }, () => "held"));
-});
+      { "grpc.max_concurrent_streams": 2 },
+    );
+    const client = clientOf(await proxyToGrpc([server]));
+    if (way.isWarm) await client.say();
+    let isOver = false;
+    const answers = Promise.all(Array.from({ length: 20 }, () => client.say("hold"))).finally(
+      () => {
+        isOver = true;
+      },
+    );
+    await waitUntil("all are answered", () => {
+      for (const answer of held.splice(0)) answer();
+      return isOver;
+    });
+    expect(await answers).toEqual(Array.from({ length: 20 }, () => "held"));
+  },
+);
 
 test("headers that need more than one frame arrive", async () => {
   let received = "";

@@ -122,17 +122,22 @@ test.each([
     body: "123",
     is: "stream error 1",
   },
-])("a request with $what is rejected without breaking the shared upstream connection", async ({ fields, body, is }) => {
-  for (const protocol of ["http2", "http1"] as const) {
-    const { proxy, seen } = await sharedProxy(protocol);
-    const other = new Http2Client(proxy);
-    await other.ask();
-    const count = seen.length;
-    expect(await answerTo(proxy, asked(fields, body))).toBe(is);
-    expect((await other.ask({ method: "POST", body: "still here" })).body).toContain("still here");
-    expect(seen.slice(count).filter((text) => text.includes("evil"))).toEqual([]);
-  }
-});
+])(
+  "a request with $what is rejected without breaking the shared upstream connection",
+  async ({ fields, body, is }) => {
+    for (const protocol of ["http2", "http1"] as const) {
+      const { proxy, seen } = await sharedProxy(protocol);
+      const other = new Http2Client(proxy);
+      await other.ask();
+      const count = seen.length;
+      expect(await answerTo(proxy, asked(fields, body))).toBe(is);
+      expect((await other.ask({ method: "POST", body: "still here" })).body).toContain(
+        "still here",
+      );
+      expect(seen.slice(count).filter((text) => text.includes("evil"))).toEqual([]);
+    }
+  },
+);
 
 const TOO_LARGE = "x".repeat(90_000);
 

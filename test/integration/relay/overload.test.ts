@@ -31,17 +31,20 @@ test("an overloaded port serves the connections in its accept queue before it cl
 test.each([
   [{}, 6],
   [{ "x-weir-refused-by": "overload" }, 0],
-])("six 503 responses with the headers %o count as %d failures towards an ejection", async (headers, count) => {
-  const server = await startServer((_, response) => void response.writeHead(503, headers).end());
-  const proxy = await startProxy([endpointAt("a", server.port)]);
-  onTestFinished(async () => {
-    await proxy.stop();
-    await server.stop();
-  });
-  for (let i = 0; i < 6; i++) await sendRaw(proxy.port, REQUEST);
-  expect(proxy.service.loadOf("a")?.failuresInARow).toBe(count);
-  expect(proxy.service.stats.failed).toBe(6);
-});
+])(
+  "six 503 responses with the headers %o count as %d failures towards an ejection",
+  async (headers, count) => {
+    const server = await startServer((_, response) => void response.writeHead(503, headers).end());
+    const proxy = await startProxy([endpointAt("a", server.port)]);
+    onTestFinished(async () => {
+      await proxy.stop();
+      await server.stop();
+    });
+    for (let i = 0; i < 6; i++) await sendRaw(proxy.port, REQUEST);
+    expect(proxy.service.loadOf("a")?.failuresInARow).toBe(count);
+    expect(proxy.service.stats.failed).toBe(6);
+  },
+);
 
 test("a connection with many waiting calls opens no stream until the queue is empty", async () => {
   const received = vi.fn((stream) => stream.respond({ ":status": 200 }, { endStream: true }));

@@ -2,9 +2,9 @@ import { expect, onTestFinished, test } from "vitest";
 import type { ServiceSettings } from "../../../src/data-plane/upstream/upstream-service.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { nothingIsLeft } from "../../support/proxy/nothing-left.ts";
+import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
-import { allOf, echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
 import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
 const ONE_CONNECTION = { maxConnectionsPerEndpoint: 1, connectTimeoutMs: 300, retryAttempts: 0 };
@@ -44,13 +44,16 @@ test("a request waits for a free connection beyond the connect timeout", async (
 test.each([
   { limit: "its own timeout", settings: { requestTimeoutMs: 1_000 } },
   { limit: "an explicit connect timeout", settings: { limitsPoolWait: true } },
-])("a request that waits for a pooled connection is rejected after $limit, with an error that names the setting", async ({ settings }) => {
-  const { proxy, finish } = await aFullPool(settings);
-  const { status, headers, body } = await ask(proxy);
-  expect([status, headers["x-weir-reason"]]).toEqual([503, "UO"]);
-  expect(body).toContain("pool.maxConnectionsPerEndpoint");
-  await finish();
-});
+])(
+  "a request that waits for a pooled connection is rejected after $limit, with an error that names the setting",
+  async ({ settings }) => {
+    const { proxy, finish } = await aFullPool(settings);
+    const { status, headers, body } = await ask(proxy);
+    expect([status, headers["x-weir-reason"]]).toEqual([503, "UO"]);
+    expect(body).toContain("pool.maxConnectionsPerEndpoint");
+    await finish();
+  },
+);
 
 test("requests that time out in the pool's queue are not reported as connect failures", async () => {
   const server = await startServer(() => undefined);
@@ -81,7 +84,7 @@ async function aFullTcpPool(
     return socket;
   };
   const first = open("first");
-  await textOf(first, "first");
+  await readUntilText(first, "first");
   return { proxy, services, open, first };
 }
 
@@ -91,21 +94,21 @@ test("a TCP connection waits for a full primary, and does not go to its backup",
   await waitUntil(() => expect(proxy.service.stats.inFlight).toBe(2));
   expect(services[0]?.acceptedCount).toBe(1);
   first.end();
-  await textOf(second, "second");
+  await readUntilText(second, "second");
   expect(services[1]?.acceptedCount).toBe(0);
   second.end();
-  await nothingIsLeft(proxy);
+  await waitUntilProxyIdle(proxy);
 });
 
 test("a TCP connection does not wait while another instance has capacity", async () => {
   const { services, open } = await aFullTcpPool([0, 0], { retryAttempts: 2 });
-  await textOf(open("second"), "second");
+  await readUntilText(open("second"), "second");
   expect(services.map(({ acceptedCount }) => acceptedCount)).toEqual([1, 1]);
 });
 
 test("an evicted instance gets none of the waiting TCP connections", async () => {
   const { proxy, services, open } = await aFullTcpPool([0]);
-  const rejected = allOf(open("second")).catch(String);
+  const rejected = readUntilEnd(open("second")).catch(String);
   await waitUntil(() => expect(proxy.service.stats.inFlight).toBe(2));
   const [load] = proxy.service.candidates;
   proxy.pools.cut((load && proxy.service.targetOf(load.endpoint, "tcp")?.key) ?? "", "evicted", 0);

@@ -11,7 +11,7 @@ import {
   startProxy,
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
-import { always, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
+import { alwaysRespondWith, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
 async function proxyTo(port: number, options?: TestProxyOptions) {
@@ -49,7 +49,7 @@ test("the agent closes the connection of a client that half-closes while it awai
 });
 
 test("requests that a client sent before it closed its side are all answered", async () => {
-  const endpoint = await rawEndpoint(always(OK));
+  const endpoint = await rawEndpoint(alwaysRespondWith(OK));
   const proxy = await proxyTo(endpoint.port);
   const { socket, received } = client(proxy.port, true);
   socket.end(GET + GET + GET);
@@ -92,7 +92,7 @@ test("the client receives the response of an endpoint that rejects an upload and
 test("a slow client receives the whole response before the connection closes", async () => {
   const body = "x".repeat(8_000_000);
   const endpoint = await rawEndpoint(
-    always(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`),
+    alwaysRespondWith(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`),
   );
   const proxy = await proxyTo(endpoint.port);
   const { socket, received } = client(proxy.port);
@@ -167,7 +167,7 @@ test.each([
     got: "upgrade: x/2",
   },
 ])("the proxy relays $what", async ({ request, sent, got }) => {
-  const endpoint = await rawEndpoint(always(sent));
+  const endpoint = await rawEndpoint(alwaysRespondWith(sent));
   const proxy = await proxyTo(endpoint.port);
   const received = await sendRaw(proxy.port, `${request}Connection: close\r\n\r\n`);
   expect(received).toContain(got);

@@ -67,14 +67,17 @@ test.each([
   { method: "PUT", status: 200 },
   { method: "POST", status: 502 },
   { method: "PATCH", status: 502 },
-])("a $method request whose upstream connection is reset ends with status $status", async ({ method, status }) => {
-  const cutting = await server((request) => request.socket.destroy());
-  const proxy = await proxyTo([cutting, await server(echo)]);
-  const statuses = [await ask(proxy, { method }), await ask(proxy, { method })].map(
-    (answer) => answer.status,
-  );
-  expect(statuses.sort()).toEqual([200, status]);
-});
+])(
+  "a $method request whose upstream connection is reset ends with status $status",
+  async ({ method, status }) => {
+    const cutting = await server((request) => request.socket.destroy());
+    const proxy = await proxyTo([cutting, await server(echo)]);
+    const statuses = [await ask(proxy, { method }), await ask(proxy, { method })].map(
+      (answer) => answer.status,
+    );
+    expect(statuses.sort()).toEqual([200, status]);
+  },
+);
 
 test("a small response that is truncated is retried on another endpoint", async () => {
   const breaking = await server((_request, response) => {

@@ -122,14 +122,17 @@ test("a stopping listener without a successor closes idle connections after the 
   agent.destroy();
 });
 
-test.runIf(IS_LINUX)("the error for a port in use names the port and suggests --take-over", async () => {
-  const endpoint = await server();
-  const first = await proxyTo(endpoint);
-  cleanups.push(() => first.listener.stop(0));
-  const second = proxyTo(endpoint, first.address);
-  await expect(second).rejects.toThrow(`port ${first.port}`);
-  await expect(proxyTo(endpoint, first.address)).rejects.toThrow("--take-over");
-});
+test.runIf(IS_LINUX)(
+  "the error for a port in use names the port and suggests --take-over",
+  async () => {
+    const endpoint = await server();
+    const first = await proxyTo(endpoint);
+    cleanups.push(() => first.listener.stop(0));
+    const second = proxyTo(endpoint, first.address);
+    await expect(second).rejects.toThrow(`port ${first.port}`);
+    await expect(proxyTo(endpoint, first.address)).rejects.toThrow("--take-over");
+  },
+);
 
 test.each([
   { listen: "nonsense", text: "HOST:PORT" },

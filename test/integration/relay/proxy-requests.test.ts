@@ -221,13 +221,16 @@ test.each([
   { host: "nobody.weir", status: 503, reason: "NR", text: "weir register nobody" },
   { host: "example.com", status: 404, reason: "NR", text: "pathPrefix" },
   { host: "orders.weir", status: 503, reason: "UH", text: "default/orders has no endpoints" },
-])("a request to $host, which has no endpoints, gets a $status with an explanation", async (expected) => {
-  const proxy = await proxyTo([]);
-  const { status, headers, body } = await ask(proxy, { headers: { host: expected.host } });
-  expect(status).toBe(expected.status);
-  expect(headers["x-weir-reason"]).toBe(expected.reason);
-  expect(body).toContain(expected.text);
-});
+])(
+  "a request to $host, which has no endpoints, gets a $status with an explanation",
+  async (expected) => {
+    const proxy = await proxyTo([]);
+    const { status, headers, body } = await ask(proxy, { headers: { host: expected.host } });
+    expect(status).toBe(expected.status);
+    expect(headers["x-weir-reason"]).toBe(expected.reason);
+    expect(body).toContain(expected.text);
+  },
+);
 
 test("a unix socket can be an endpoint", async () => {
   const socketPath = `/tmp/weir-proxy-${process.pid}.sock`;

@@ -12,7 +12,7 @@ import { TokenList } from "../../../src/io/tls/token-list.ts";
 import type { ListenerSecurity } from "../../../src/ports/listener-security.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { type Answer, ask, echo } from "../../support/proxy/http-client.ts";
+import { ask, echo, type TestResponse } from "../../support/proxy/http-client.ts";
 import {
   endpointAt,
   sendRaw,
@@ -36,7 +36,7 @@ async function secureProxy(security: ListenerSecurity): Promise<TestProxy> {
   return proxy;
 }
 
-function askTls({ port }: TestProxy, options: RequestOptions): Promise<Answer> {
+function askTls({ port }: TestProxy, options: RequestOptions): Promise<TestResponse> {
   return new Promise((resolve, reject) => {
     const hear = (response: IncomingMessage): void => {
       const chunks: Buffer[] = [];
@@ -173,26 +173,32 @@ describe("a proxy port with tokens", () => {
   test.each([
     ["Bearer", `Bearer ${TOKEN}`],
     ["the password of Basic, which is what http_proxy can say", basic(TOKEN)],
-  ])("the proxy accepts a token as %s, and does not forward it to the endpoint", async (_how, value) => {
-    const proxy = await secureProxy({ tokens: TOKENS });
-    const answer = await ask(proxy, { headers: { "proxy-authorization": value } });
-    expect(answer.status).toBe(200);
-    expect(answer.body).not.toContain("proxy-authorization");
-    expect(answer.body).not.toContain(TOKEN);
-  });
+  ])(
+    "the proxy accepts a token as %s, and does not forward it to the endpoint",
+    async (_how, value) => {
+      const proxy = await secureProxy({ tokens: TOKENS });
+      const answer = await ask(proxy, { headers: { "proxy-authorization": value } });
+      expect(answer.status).toBe(200);
+      expect(answer.body).not.toContain("proxy-authorization");
+      expect(answer.body).not.toContain(TOKEN);
+    },
+  );
 
   test.each([
     ["none", {}],
     ["a wrong one", { "proxy-authorization": "Bearer wrong-0123456789abcdef" }],
     ["a wrong password", { "proxy-authorization": basic("wrong-0123456789abcdef") }],
     ["one that is for the endpoint", { authorization: `Bearer ${TOKEN}` }],
-  ])("a request without a valid proxy token (%s) gets a 407 with instructions", async (_what, headers) => {
-    const proxy = await secureProxy({ tokens: TOKENS });
-    const answer = await ask(proxy, { headers });
-    expect(answer.status).toBe(407);
-    expect(answer.headers["proxy-authenticate"]).toContain("Bearer");
-    expect(answer.body).toContain("send Proxy-Authorization: Bearer TOKEN");
-  });
+  ])(
+    "a request without a valid proxy token (%s) gets a 407 with instructions",
+    async (_what, headers) => {
+      const proxy = await secureProxy({ tokens: TOKENS });
+      const answer = await ask(proxy, { headers });
+      expect(answer.status).toBe(407);
+      expect(answer.headers["proxy-authenticate"]).toContain("Bearer");
+      expect(answer.body).toContain("send Proxy-Authorization: Bearer TOKEN");
+    },
+  );
 
   test("an upgrade request requires a proxy token", async () => {
     const proxy = await secureProxy({ tokens: TOKENS });

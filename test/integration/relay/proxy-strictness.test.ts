@@ -133,17 +133,20 @@ test.each([
     text: "not HTTP/2.0",
   },
   { rule: "a TLS hello is no request", bytes: "\x16\x03\x01\x02\x00\x01\x00", text: "" },
-])("the proxy rejects a request that violates the rule: $rule", async ({ bytes, status = 400, text }) => {
-  const received = await sendRaw(proxy.port, Buffer.from(bytes, "latin1"));
-  expect(received).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
-  expect(received).toContain("x-weir-reason: BR");
-  expect(received).toContain("connection: close");
-  expect(received).toContain(text);
-  // The client gets exactly one response, and the endpoint receives no request.
-  expect(received.match(/HTTP\/1\.1 \d/g)).toHaveLength(1);
-  expect(asked).toEqual([]);
-  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
-});
+])(
+  "the proxy rejects a request that violates the rule: $rule",
+  async ({ bytes, status = 400, text }) => {
+    const received = await sendRaw(proxy.port, Buffer.from(bytes, "latin1"));
+    expect(received).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
+    expect(received).toContain("x-weir-reason: BR");
+    expect(received).toContain("connection: close");
+    expect(received).toContain(text);
+    // The client gets exactly one response, and the endpoint receives no request.
+    expect(received.match(/HTTP\/1\.1 \d/g)).toHaveLength(1);
+    expect(asked).toEqual([]);
+    await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
+  },
+);
 
 test("a request head above the size limit gets a 431", async () => {
   const received = await sendRaw(proxy.port, `${POST}X: ${"y".repeat(40_000)}\r\n\r\n`);

@@ -7,7 +7,7 @@ import type { Protocol } from "../../../src/core/model/instance.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { nothingIsLeft } from "../../support/proxy/nothing-left.ts";
+import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import {
   closedPort,
   endpointAt,
@@ -19,7 +19,7 @@ import {
 } from "../../support/proxy/proxy.ts";
 import { connectThrough } from "../../support/proxy/tunnel.ts";
 import { TestCa } from "../../support/security/certificates.ts";
-import { echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { echo, readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
 
 const CONNECT = "CONNECT orders.weir:80 HTTP/1.1\r\nHost: orders.weir:80\r\n\r\n";
 const GET = "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n";
@@ -31,7 +31,7 @@ test("Node's built-in fetch with http_proxy is load-balanced per request", async
   const env = { NODE_USE_ENV_PROXY: "1", http_proxy: proxy.url, no_proxy: "" };
   const answers = await output(process.execPath, ["--input-type=module", "-e", script], env);
   expect(answers.split("\n").toSorted().join("")).toBe("aabb");
-  await nothingIsLeft(proxy);
+  await waitUntilProxyIdle(proxy);
 });
 
 test.runIf(hasTool("curl"))(
@@ -48,7 +48,7 @@ test.runIf(hasTool("curl"))(
       output("curl", ["-sS", "--insecure", "--proxytunnel", "--proxy", proxy.url, url]);
     expect(await curl(plain, "http://orders.weir/")).toBe("plain");
     expect(await curl(secure, "https://orders.weir/")).toBe("secret");
-    await nothingIsLeft(secure);
+    await waitUntilProxyIdle(secure);
     // curl does not wait for the server's last bytes, so its close may be logged as a broken connection.
     expect(secure.accessLines).toContainEqual(
       expect.objectContaining({ method: "CONNECT", endpoint: "orders-0" }),
@@ -69,7 +69,7 @@ test("a WebSocket goes through a tunnel", async () => {
   client.send("hello");
   expect(String(await answer)).toBe("hello");
   client.close();
-  await nothingIsLeft(proxy);
+  await waitUntilProxyIdle(proxy);
 });
 
 test("bytes sent immediately after the CONNECT request are not lost", async () => {
@@ -83,9 +83,9 @@ test("in a tunnel to a tcp service, the server may send first", async () => {
   const proxy = await proxyTo([service.port], {}, "tcp");
   const { status, socket } = await connectThrough(proxy.port, "orders.weir:25");
   expect(status).toBe(200);
-  expect(await textOf(socket, "\n")).toBe("220 ready\r\n");
+  expect(await readUntilText(socket, "\n")).toBe("220 ready\r\n");
   socket.end();
-  await nothingIsLeft(proxy);
+  await waitUntilProxyIdle(proxy);
   expect(proxy.accessLines).toContainEqual(
     expect.objectContaining({ method: "CONNECT", status: 200, flags: "" }),
   );
@@ -99,9 +99,9 @@ test.each([
   const proxy = await proxyTo([(await tcpService(echo)).port]);
   const { socket } = await connectThrough(proxy.port, "orders.weir:6379");
   socket.write(sent);
-  expect(await textOf(socket, sent)).toBe(sent);
+  expect(await readUntilText(socket, sent)).toBe(sent);
   socket.end();
-  await nothingIsLeft(proxy);
+  await waitUntilProxyIdle(proxy);
 });
 
 test("a CONNECT to a host outside the mesh is rejected with a no_proxy hint", async () => {
@@ -111,21 +111,24 @@ test("a CONNECT to a host outside the mesh is rejected with a no_proxy hint", as
   const answer = await connectThrough(proxy.port, "example.com:443");
   expect(answer).toMatchObject({ status: 502, reason: "NR" });
   expect(await answer.text).toContain("no_proxy=example.com");
-  await nothingIsLeft(proxy);
+  await waitUntilProxyIdle(proxy);
 });
 
 test.each([
   { host: "unknown.weir", because: "weir register unknown" },
   { host: "orders.weir", because: "no endpoint" },
-])("a request in a tunnel to $host gets an error that explains why no instance is available", async ({ host, because }) => {
-  const proxy = await proxyTo([]);
-  const { status, socket } = await connectThrough(proxy.port, `${host}:80`);
-  expect(status).toBe(200);
-  socket.write(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
-  expect(await textOf(socket, because)).toContain(because);
-  socket.end();
-  await nothingIsLeft(proxy);
-});
+])(
+  "a request in a tunnel to $host gets an error that explains why no instance is available",
+  async ({ host, because }) => {
+    const proxy = await proxyTo([]);
+    const { status, socket } = await connectThrough(proxy.port, `${host}:80`);
+    expect(status).toBe(200);
+    socket.write(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
+    expect(await readUntilText(socket, because)).toContain(because);
+    socket.end();
+    await waitUntilProxyIdle(proxy);
+  },
+);
 
 test("an absolute URL with a host outside the mesh is rejected with a no_proxy hint", async () => {
   const proxy = await proxyTo([]);
@@ -141,7 +144,7 @@ test("a CONNECT to an unreachable tcp service gets a 502", async () => {
     status: 502,
     reason: "UF",
   });
-  await nothingIsLeft(dead);
+  await waitUntilProxyIdle(dead);
 });
 
 test("an upstream failure after the 200 response to CONNECT resets the client's connection", async () => {
@@ -151,7 +154,7 @@ test("an upstream failure after the 200 response to CONNECT resets the client's 
   const failed = new Promise<NodeJS.ErrnoException>((resolve) => socket.once("error", resolve));
   socket.write("\x16\x03\x01");
   expect((await failed).code).toBe("ECONNRESET");
-  await nothingIsLeft(proxy);
+  await waitUntilProxyIdle(proxy);
 });
 
 test("a CONNECT's token authorizes all requests in the tunnel, and revoking the token closes the tunnel", async () => {
@@ -168,7 +171,7 @@ test("a CONNECT's token authorizes all requests in the tunnel, and revoking the 
   const headers = { "proxy-authorization": "Bearer right" };
   const { socket } = await connectThrough(proxy.port, "orders.weir:80", headers);
   socket.write(GET);
-  expect(await textOf(socket, "\r\n\r\n")).toMatch(/^HTTP\/1\.1 200 /);
+  expect(await readUntilText(socket, "\r\n\r\n")).toMatch(/^HTTP\/1\.1 200 /);
   const closed = new Promise((resolve) => socket.once("close", resolve));
   right = "new";
   changed();

@@ -13,7 +13,11 @@ import {
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
 import { type CallOptions, grpcStatusOf, startCall } from "../../support/proxy/relay-call.ts";
-import { echoOnce, type Upgrades, webSocketInstance } from "../../support/proxy/web-sockets.ts";
+import {
+  echoOnce,
+  type WebSocketSupport,
+  webSocketInstance,
+} from "../../support/proxy/web-sockets.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 
 /** All combinations of client protocol, instance protocol and agents on the path (one, two, or two joined). */
@@ -256,15 +260,18 @@ describe.each(WAYS.filter(({ client }) => client === "grpc"))("gRPC, $agents age
 describe.each(WAYS.filter(({ client }) => client === "http1"))(
   "a WebSocket to $instance through $agents agents",
   (way) => {
-    const accepted: Upgrades[] = way.instance === "http1" ? ["http1"] : ["streams", "both"];
+    const accepted: WebSocketSupport[] = way.instance === "http1" ? ["http1"] : ["streams", "both"];
 
-    test.each(accepted)("a WebSocket relays messages and closes cleanly if the instance's upgrade support is %s", async (upgrades) => {
-      const proxy = await proxyTo(way, await webSocketInstance(upgrades));
-      const text = "x".repeat(500_000);
-      expect((await echoOnce(proxy, text)) === text).toBe(true);
-      await waitUntil("it has ended", () => proxy.path.inFlight === 0);
-      expect(proxy.service.stats).toMatchObject({ succeeded: 1, failed: 0 });
-    });
+    test.each(accepted)(
+      "a WebSocket relays messages and closes cleanly if the instance's upgrade support is %s",
+      async (upgrades) => {
+        const proxy = await proxyTo(way, await webSocketInstance(upgrades));
+        const text = "x".repeat(500_000);
+        expect((await echoOnce(proxy, text)) === text).toBe(true);
+        await waitUntil("it has ended", () => proxy.path.inFlight === 0);
+        expect(proxy.service.stats).toMatchObject({ succeeded: 1, failed: 0 });
+      },
+    );
 
     test("a WebSocket is rejected with an explanation if the instance supports no upgrades", async () => {
       const proxy = await proxyTo(way, await webSocketInstance("none"));

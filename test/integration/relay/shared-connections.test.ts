@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { MUX_PROTOCOL } from "../../../src/io/proxy/mux/frames.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aJoinedMesh, closed } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, waitForClose } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { inboundTo } from "../../support/proxy/inbound.ts";
@@ -127,7 +127,7 @@ test.each([
   const options = { rejectUnauthorized: false, ALPNProtocols: [MUX_PROTOCOL] };
   const socket = connectTls({ host: "127.0.0.1", port, ...options }).on("error", () => {});
   socket.resume().write(Buffer.from(bytes));
-  await closed(socket);
+  await waitForClose(socket);
 });
 
 test("no request fails while an agent stops, and the agent does not wait for its callers to disconnect [full]", async () => {

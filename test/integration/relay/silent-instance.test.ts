@@ -2,7 +2,7 @@ import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
-import { tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
 import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nHost: orders.weir\r\n\r\n";
@@ -32,7 +32,7 @@ test.each(["http1", "tcp"] as const)(
       socket.write(REQUEST);
       return socket;
     };
-    await textOf(open(), "ok");
+    await readUntilText(open(), "ok");
     isFrozen = true;
     const clients = Array.from({ length: 5 }, open);
     await waitUntil(() => expect(primary.sockets.size).toBeGreaterThanOrEqual(5));

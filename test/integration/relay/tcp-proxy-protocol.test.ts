@@ -8,9 +8,9 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { nothingIsLeft } from "../../support/proxy/nothing-left.ts";
+import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
-import { allOf, echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
 import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 import { findNginx } from "../../support/third-party/nginx.ts";
 
@@ -33,7 +33,7 @@ test("source hashing uses the client address from the PROXY protocol header", as
     const bytes = Buffer.concat([headerOf(client), Buffer.from("hello")]);
     socket.write(bytes.subarray(0, 7));
     socket.write(bytes.subarray(7));
-    expect(await textOf(socket, "hello")).toBe("hello");
+    expect(await readUntilText(socket, "hello")).toBe("hello");
     socket.end();
     return services.findIndex(({ acceptedCount }, i) => acceptedCount !== before[i]);
   };
@@ -42,7 +42,7 @@ test("source hashing uses the client address from the PROXY protocol header", as
   for (const client of clients) first.push(await chosen(client));
   expect(new Set(first).size).toBe(services.length);
   for (const [i, client] of clients.entries()) expect(await chosen(client)).toBe(first[i]);
-  await nothingIsLeft(proxy);
+  await waitUntilProxyIdle(proxy);
 });
 
 test.each([
@@ -58,27 +58,33 @@ test.each([
     const socket = open();
     socket.write(bytes);
     if (isEnding) socket.end();
-    await expect(allOf(socket)).rejects.toThrow("ECONNRESET");
+    await expect(readUntilEnd(socket)).rejects.toThrow("ECONNRESET");
     expect(warnings).toEqual([expect.objectContaining({ why: expect.stringContaining(says) })]);
     expect(service.acceptedCount).toBe(0);
   },
 );
 
-test.skipIf(findNginx() === undefined)("nginx receives the client's address through the PROXY protocol [full]", async () => {
-  const proxy = await proxyTo([await nginxThatTells()]);
-  const direct = await openListener(proxy, { sendProxyProtocol: true });
-  const behind = await openListener(proxy, { acceptProxyProtocol: true, sendProxyProtocol: true });
-  const ask = "GET / HTTP/1.0\r\n\r\n";
-  const socket = direct.open();
-  socket.write(ask);
-  const told = await textOf(socket, "client");
-  expect(told).toContain(`client 127.0.0.1 ${socket.localPort} at ${direct.port}`);
-  for (const client of ["203.0.113.7", "2001:db8::7"]) {
-    const other = behind.open();
-    other.write(Buffer.concat([headerOf(client), Buffer.from(ask)]));
-    expect(await textOf(other, "client")).toContain(`client ${client} 4711 at 5432`);
-  }
-});
+test.skipIf(findNginx() === undefined)(
+  "nginx receives the client's address through the PROXY protocol [full]",
+  async () => {
+    const proxy = await proxyTo([await nginxThatTells()]);
+    const direct = await openListener(proxy, { sendProxyProtocol: true });
+    const behind = await openListener(proxy, {
+      acceptProxyProtocol: true,
+      sendProxyProtocol: true,
+    });
+    const ask = "GET / HTTP/1.0\r\n\r\n";
+    const socket = direct.open();
+    socket.write(ask);
+    const told = await readUntilText(socket, "client");
+    expect(told).toContain(`client 127.0.0.1 ${socket.localPort} at ${direct.port}`);
+    for (const client of ["203.0.113.7", "2001:db8::7"]) {
+      const other = behind.open();
+      other.write(Buffer.concat([headerOf(client), Buffer.from(ask)]));
+      expect(await readUntilText(other, "client")).toContain(`client ${client} 4711 at 5432`);
+    }
+  },
+);
 
 async function proxyTo(ports: readonly number[]): Promise<TestProxy> {
   const endpoints = ports.map((port, i) => endpointAt(`orders-${i}`, port, undefined, "tcp"));

@@ -3,7 +3,7 @@ import { connect, NatsError } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
-import { ifFresh } from "../../../src/io/nats/kv-bucket.ts";
+import { ignoreRevisionConflict } from "../../../src/io/nats/kv-bucket.ts";
 import { natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { dumpBucket, loadBucket } from "../../compat/jetstream.ts";
@@ -46,106 +46,109 @@ async function stage() {
   };
 }
 
-test("ifFresh treats both NATS error codes for a stale write as a conflict", async () => {
+test("ignoreRevisionConflict treats both NATS error codes for a stale write as a conflict", async () => {
   const refusal = (code: number) =>
     Promise.reject(
       Object.assign(new NatsError("", ""), {
         api_error: { code: 400, err_code: code, description: "" },
       }),
     );
-  expect([await ifFresh(refusal(10071)), await ifFresh(refusal(10164))]).toEqual([
-    undefined,
-    undefined,
-  ]);
-  await expect(ifFresh(refusal(10077))).rejects.toBeInstanceOf(NatsError);
+  expect([
+    await ignoreRevisionConflict(refusal(10071)),
+    await ignoreRevisionConflict(refusal(10164)),
+  ]).toEqual([undefined, undefined]);
+  await expect(ignoreRevisionConflict(refusal(10077))).rejects.toBeInstanceOf(NatsError);
 });
 
-describe.skipIf(findNatsServer() === undefined)("JetStream data modified with the NATS tools", () => {
-  test.each(["delete", "purge"] as const)(
-    "a %s of a KV key deletes the resource on running and newly started replicas",
-    async (verb) => {
-      const { first, replica, kv } = await stage();
-      await kv[verb]("default.orders");
-      const later = replica();
-      await until("both agree", () =>
-        [first, later].every((one) => isWell(one) && !balancingIn(one, orders)),
-      );
-      await first.write(policyChange(orders, "peak_ewma", { expected: "none" }));
-    },
-  );
-
-  test("a KV value that Weir did not write is reported by its key, and can be overwritten", async () => {
-    const { first, kv } = await stage();
-    await kv.put("default.orders", "balancing: peak_ewma");
-    await until("it is named", () => first.state.problem.includes("key default.orders"));
-    expect(balancingIn(first, orders)).toBe("random");
-    await first.write(policyChange(orders, "round_robin"));
-    await until("the problem ends", () => isWell(first));
-  });
-
-  test.each([
-    ["purged", "lacks revision 1 of the Policy of default/orders"],
-    ["deleted", "was recreated"],
-  ])("a running replica detects a %s stream, and can repair it", async (what, why) => {
-    const { first, replica, streams } = await stage();
-    await (what === "purged" ? streams.purge(STREAM) : streams.delete(STREAM));
-    await until("it is noticed", () => first.state.problem.includes(why));
-    expect(await first.repair()).toBe(1);
-    const later = replica();
-    await until("both have it", () =>
-      [first, later].every((one) => isWell(one) && balancingIn(one, orders)),
+describe.skipIf(findNatsServer() === undefined)(
+  "JetStream data modified with the NATS tools",
+  () => {
+    test.each(["delete", "purge"] as const)(
+      "a %s of a KV key deletes the resource on running and newly started replicas",
+      async (verb) => {
+        const { first, replica, kv } = await stage();
+        await kv[verb]("default.orders");
+        const later = replica();
+        await until("both agree", () =>
+          [first, later].every((one) => isWell(one) && !balancingIn(one, orders)),
+        );
+        await first.write(policyChange(orders, "peak_ewma", { expected: "none" }));
+      },
     );
-  });
 
-  test("a replica distrusts a stream restored from an old backup even after new writes, and repair merges both histories", async () => {
-    const { connection, first, path, replica, streams } = await stage();
-    const backup = await dumpBucket(connection, BUCKET);
-    await first.write(policyChange(orders, "source_hash"));
-    await first.close();
-    await streams.delete(STREAM);
-    await loadBucket(connection, backup);
-    const other = replica();
-    await until("it is writable", () => isWell(other));
-    await other.write(policyChange(carts, "random"));
-    await other.write(policyChange(carts, "peak_ewma"));
-    const back = replica(path);
-    await until("it is noticed", () => back.state.problem.includes("lacks revision 2"));
-    await back.repair();
-    for (const store of [back, other]) {
-      await until(
-        "they agree",
-        () => isWell(store) && store.history.digest() === back.history.digest(),
+    test("a KV value that Weir did not write is reported by its key, and can be overwritten", async () => {
+      const { first, kv } = await stage();
+      await kv.put("default.orders", "balancing: peak_ewma");
+      await until("it is named", () => first.state.problem.includes("key default.orders"));
+      expect(balancingIn(first, orders)).toBe("random");
+      await first.write(policyChange(orders, "round_robin"));
+      await until("the problem ends", () => isWell(first));
+    });
+
+    test.each([
+      ["purged", "lacks revision 1 of the Policy of default/orders"],
+      ["deleted", "was recreated"],
+    ])("a running replica detects a %s stream, and can repair it", async (what, why) => {
+      const { first, replica, streams } = await stage();
+      await (what === "purged" ? streams.purge(STREAM) : streams.delete(STREAM));
+      await until("it is noticed", () => first.state.problem.includes(why));
+      expect(await first.repair()).toBe(1);
+      const later = replica();
+      await until("both have it", () =>
+        [first, later].every((one) => isWell(one) && balancingIn(one, orders)),
       );
-      expect(policiesIn(store, orders).map(({ policy }) => policy?.balancing)).toEqual([
-        "source_hash",
-        "random",
-      ]);
-      expect(balancingIn(store, carts)).toBe("peak_ewma");
-    }
-  });
+    });
 
-  test("the store sets max_bytes for an account that requires it, and a deleted leader bucket is recreated", async () => {
-    const config =
-      "accounts { A { jetstream { max_bytes_required: true }, users: [{ user: a, password: b }] } }";
-    const server = await natsServer({ hasJetStream: true, config });
-    const servers = [server.url.replace("//", "//a:b@")];
-    const store = policyKv({ server, path: join(scratchFolder(), "copy") }, { servers });
-    await until("it is writable", () => isWell(store));
-    await store.write(policyChange(orders, "random"));
-    const dial = {
-      servers,
-      name: "test",
-      inboxPrefix: INBOX_PREFIX,
-      clock: systemClock,
-      random: Math.random,
-    };
-    const cell = natsLeaseCell({ ...dial, bucket: "leader", job: "policies", replicas: 1 });
-    onTestFinished(() => cell.close());
-    await until("it is written", () => cell.write("a", 0));
-    const connection = await connect({ servers: server.url, user: "a", pass: "b" });
-    onTestFinished(() => connection.close());
-    await (await connection.jetstreamManager()).streams.delete("KV_leader");
-    expect(await cell.read()).toBeUndefined();
-    expect(await cell.write("b", 0)).toBeGreaterThan(0);
-  });
-});
+    test("a replica distrusts a stream restored from an old backup even after new writes, and repair merges both histories", async () => {
+      const { connection, first, path, replica, streams } = await stage();
+      const backup = await dumpBucket(connection, BUCKET);
+      await first.write(policyChange(orders, "source_hash"));
+      await first.close();
+      await streams.delete(STREAM);
+      await loadBucket(connection, backup);
+      const other = replica();
+      await until("it is writable", () => isWell(other));
+      await other.write(policyChange(carts, "random"));
+      await other.write(policyChange(carts, "peak_ewma"));
+      const back = replica(path);
+      await until("it is noticed", () => back.state.problem.includes("lacks revision 2"));
+      await back.repair();
+      for (const store of [back, other]) {
+        await until(
+          "they agree",
+          () => isWell(store) && store.history.digest() === back.history.digest(),
+        );
+        expect(policiesIn(store, orders).map(({ policy }) => policy?.balancing)).toEqual([
+          "source_hash",
+          "random",
+        ]);
+        expect(balancingIn(store, carts)).toBe("peak_ewma");
+      }
+    });
+
+    test("the store sets max_bytes for an account that requires it, and a deleted leader bucket is recreated", async () => {
+      const config =
+        "accounts { A { jetstream { max_bytes_required: true }, users: [{ user: a, password: b }] } }";
+      const server = await natsServer({ hasJetStream: true, config });
+      const servers = [server.url.replace("//", "//a:b@")];
+      const store = policyKv({ server, path: join(scratchFolder(), "copy") }, { servers });
+      await until("it is writable", () => isWell(store));
+      await store.write(policyChange(orders, "random"));
+      const dial = {
+        servers,
+        name: "test",
+        inboxPrefix: INBOX_PREFIX,
+        clock: systemClock,
+        random: Math.random,
+      };
+      const cell = natsLeaseCell({ ...dial, bucket: "leader", job: "policies", replicas: 1 });
+      onTestFinished(() => cell.close());
+      await until("it is written", () => cell.write("a", 0));
+      const connection = await connect({ servers: server.url, user: "a", pass: "b" });
+      onTestFinished(() => connection.close());
+      await (await connection.jetstreamManager()).streams.delete("KV_leader");
+      expect(await cell.read()).toBeUndefined();
+      expect(await cell.write("b", 0)).toBeGreaterThan(0);
+    });
+  },
+);

@@ -6,7 +6,7 @@ import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { updateEncoder } from "../../../src/io/wire/update.ts";
-import { aControlPlane, anInput } from "../../support/control-plane/control-plane.ts";
+import { aControlPlane, aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";
@@ -35,7 +35,7 @@ test("a resource of a new kind is applied, reaches the subscribed agents, and su
   });
   onTestFinished(() => plane.stop());
   for (const service of ["orders", "carts"])
-    plane.replica.register(anInput({ service, leaseMs: 300_000 }));
+    plane.replica.register(aRegisterInput({ service, leaseMs: 300_000 }));
   const terminal = aTerminal();
   const others = [resourceService(plane.access.resources)];
   terminal.address = await serveForTest(

@@ -8,7 +8,12 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
-import { type Asked, aRoutedMesh, askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.ts";
+import {
+  aRoutedMesh,
+  askHttp1,
+  askHttp2,
+  type RoutedRequestOptions,
+} from "../../support/mesh/routed-mesh.ts";
 import { aKeyServer, aSigningKey, bearer } from "../../support/security/token-issuer.ts";
 
 const HSTS = { "strict-transport-security": "max-age=60" };
@@ -25,7 +30,7 @@ async function aSite(spec: object, settings: object = {}, protocol: "http1" | "h
   await mesh.instance("v1");
   await mesh.route(spec, "edge");
   const gateway = await aPlainGateway(mesh.address, settings);
-  const ask = (path: string, asked: Asked = {}, client = askHttp1) =>
+  const ask = (path: string, asked: RoutedRequestOptions = {}, client = askHttp1) =>
     client(gateway.address, path, { host: "shop.example.com", ...asked });
   return { mesh, gateway, ask, last: () => mesh.seen.at(-1)?.headers ?? {} };
 }
@@ -75,7 +80,7 @@ test("a JWT authenticates a request, supplies claim headers and rate limit keys,
   await gateway.stop();
   keys.stop();
   const { address } = await aPlainGateway(`127.0.0.1:${await freePort()}`, { stateDir });
-  const again = async (asked: Asked) =>
+  const again = async (asked: RoutedRequestOptions) =>
     (await askHttp1(address, "/api", { host: "a", ...asked })).status;
   expect([await again({}), await again(await as("eve"))]).toEqual([401, 200]);
 });
@@ -330,7 +335,7 @@ test("error pages replace the gateway's own errors, and nothing else [full]", as
     rules: [at("/a", { maxBody: 1 }), at("/office", { networks: { allow: [] } })],
   });
   for (const client of [askHttp1, askHttp2]) {
-    const bodyOf = async (path: string, asked: Asked = {}): Promise<string> =>
+    const bodyOf = async (path: string, asked: RoutedRequestOptions = {}): Promise<string> =>
       (await ask(path, asked, client)).body;
     expect(await ask("/none", {}, client)).toMatchObject({
       status: 404,

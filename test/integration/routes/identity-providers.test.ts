@@ -1,12 +1,12 @@
 import type { JWTPayload } from "jose";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { fencesIn } from "../../support/docs/text-fences.ts";
+import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
 import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { aKeyServer, aSigningKey, bearer } from "../../support/security/token-issuer.ts";
 
-const EXAMPLES = fencesIn("docs/tasks/gateway-tokens.md", "route");
+const EXAMPLES = markedCodeBlocksIn("docs/tasks/gateway-tokens.md", "route");
 
 type SigningKey = Awaited<ReturnType<typeof aSigningKey>>;
 

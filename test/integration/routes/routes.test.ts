@@ -5,10 +5,10 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import {
-  type Asked,
   aRoutedMesh,
   askHttp1,
   askHttp2,
+  type RoutedRequestOptions,
   tally,
 } from "../../support/mesh/routed-mesh.ts";
 
@@ -26,10 +26,10 @@ async function aMeshFor(client: string, protocol: "http1" | "http2") {
   const instances = { v1: await mesh.instance("v1"), v2: await mesh.instance("v2") };
   const { listenAddress } = await anAgent(mesh.address);
   const send = client.includes("1.1") ? askHttp1 : askHttp2;
-  const ask = (path: string, asked?: Asked) => send(listenAddress, path, asked);
+  const ask = (path: string, asked?: RoutedRequestOptions) => send(listenAddress, path, asked);
   await ask("/");
   mesh.seen.length = 0;
-  const bodies = async (count: number, asked?: Asked) =>
+  const bodies = async (count: number, asked?: RoutedRequestOptions) =>
     tally(count, async () => (await ask("/", asked)).body);
   return { mesh, instances, ask, bodies };
 }
@@ -223,7 +223,7 @@ test("a session stays at a replaced version for sessionDrain, unless a rule sele
   const policy = "policy: adaptive?session=header:x-session&sessionDrain=1h";
   const { listenAddress } = await anAgent(mesh.address, policy);
   const headers = { "x-session": `${(await askHttp1(listenAddress, "/")).headers["x-session"]}` };
-  const bodyOf = async (path: string, asked?: Asked) =>
+  const bodyOf = async (path: string, asked?: RoutedRequestOptions) =>
     (await askHttp1(listenAddress, path, asked)).body;
   await mesh.instance("v2");
   await mesh.route({ rules: [{ matches: [{ path: { prefix: "/beta" } }], backends: [v("v2")] }] });

@@ -5,9 +5,9 @@ import { freePort } from "../../support/harness/free-port.ts";
 import {
   AS_TCP,
   aJoinedMesh,
-  closed,
   idOf,
   TCP_LISTENER_SPEC,
+  waitForClose,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
@@ -15,7 +15,12 @@ import { echoServers } from "../../support/proxy/echo-server.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
 import { webSocketInstance } from "../../support/proxy/web-sockets.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
-import { allOf, echo as echoBytes, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import {
+  echo as echoBytes,
+  readUntilEnd,
+  readUntilText,
+  tcpService,
+} from "../../support/tcp/tcp-service.ts";
 
 const ca = await testAuthority();
 const ONLY_WEB = { allow: [{ callers: ["web"] }] };
@@ -85,11 +90,11 @@ test("open TCP connections are re-authorized when the rules change [full]", asyn
   const [allowed, forbidden] = [web.connect(), carts.connect()];
   for (const socket of [allowed, forbidden]) {
     socket.write("1");
-    await textOf(socket, "1");
+    await readUntilText(socket, "1");
   }
-  await Promise.all([closed(forbidden), mesh.apply("Access", ONLY_WEB)]);
-  expect(String(await allOf(allowed.end("2")))).toBe("2");
-  await expect(allOf(carts.connect().end("x"))).rejects.toThrow();
+  await Promise.all([waitForClose(forbidden), mesh.apply("Access", ONLY_WEB)]);
+  expect(String(await readUntilEnd(allowed.end("2")))).toBe("2");
+  await expect(readUntilEnd(carts.connect().end("x"))).rejects.toThrow();
 });
 
 test("an open WebSocket is re-authorized when the rules change [full]", async () => {
@@ -100,7 +105,7 @@ test("an open WebSocket is re-authorized when the rules change [full]", async ()
     socket.on("error", () => {}),
     "open",
   );
-  await Promise.all([closed(socket), mesh.apply("Access", ONLY_WEB)]);
+  await Promise.all([waitForClose(socket), mesh.apply("Access", ONLY_WEB)]);
 });
 
 test("without a control plane, an agent restores its rules and inbound port from disk, or else rejects all requests [full]", async () => {

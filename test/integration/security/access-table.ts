@@ -10,74 +10,75 @@ import type { Verb } from "../../../src/ports/authorizer.ts";
  * The right that an API requires. `member`: any identity. `public`: none, but an invalid certificate is rejected.
  * `open`: no check at all.
  */
-export type Need = Verb | "member" | "public" | "open";
+export type AccessRequirement = Verb | "member" | "public" | "open";
 
 const lease = { service: "orders", instance_id: "a" };
 const policy = { service: "orders", balancing: "random" };
 const name = { kind: "Policy", name: "orders" };
 const instance = { service: "orders", id: "b", address: { ip: "10.0.0.1" }, ports: [{ port: 80 }] };
 
-export const CALLS: Record<string, { readonly verb: Verb; readonly request: object }> = {
-  "weir.v1.RegistryService/Register": { verb: "register", request: { instance } },
-  "weir.v1.RegistryService/Renew": { verb: "register", request: { leases: [lease] } },
-  "weir.v1.RegistryService/Deregister": { verb: "deregister", request: { lease } },
-  "weir.v1.RegistryService/Drain": { verb: "drain", request: { lease } },
-  "weir.v1.RegistryService/Undrain": { verb: "drain", request: { lease } },
-  "weir.v1.RegistryService/ListServices": { verb: "list", request: {} },
-  "weir.v1.RegistryService/ListInstances": { verb: "list", request: { service: "orders" } },
-  "weir.v1.DiscoveryService/Resolve": { verb: "watch", request: { service: "orders" } },
-  "weir.v1.DiscoveryService/WatchEndpoints": { verb: "watch", request: { service: "orders" } },
-  "weir.v1.DiscoveryService/Explain": { verb: "watch", request: { service: "orders" } },
-  "weir.v1.AdminService/ListAgents": { verb: "inspect", request: {} },
-  "weir.v1.AdminService/Evict": { verb: "admin", request: { lease } },
-  "weir.v1.AdminService/GetStatus": { verb: "inspect", request: {} },
-  "weir.v1.AdminService/ListAlarms": { verb: "inspect", request: {} },
-  "weir.v1.AdminService/ListMembers": { verb: "inspect", request: {} },
-  "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },
-  "weir.v1.AdminService/ListCallers": { verb: "list", request: {} },
-  "weir.v1.AdminService/GetTraffic": { verb: "list", request: { service: "orders" } },
-  "weir.v1.ResourceService/ApplyResources": {
-    verb: "policy",
-    request: { resources: [{ name, spec: "{}" }] },
-  },
-  "weir.v1.ResourceService/GetResource": { verb: "list", request: { name } },
-  "weir.v1.ResourceService/ListResources": { verb: "list", request: {} },
-  "weir.v1.ResourceService/DeleteResource": { verb: "policy", request: { name } },
-  "weir.v1.ResourceService/ListResourceRevisions": { verb: "list", request: { name } },
-  "weir.v1.ResourceService/RollbackResource": { verb: "policy", request: { name } },
-  "weir.v1.ResourceService/WaitForResource": { verb: "list", request: { name } },
-  "weir.v1.ResourceService/ListResourceKinds": { verb: "list", request: {} },
-  "weir.v1.BackupService/CreateBackup": { verb: "admin", request: {} },
-  "weir.v1.BackupService/ReadBackup": { verb: "admin", request: {} },
-  "weir.v1.BackupService/RepairStore": { verb: "admin", request: {} },
-  "weir.v1.RouteService/ExplainRoute": { verb: "list", request: { service: "orders" } },
-  "weir.v1.RouteService/ReviewRoute": { verb: "list", request: { service: "orders" } },
-  "weir.v1.RolloutService/StartRollout": { verb: "policy", request: { service: "orders" } },
-  "weir.v1.RolloutService/ChangeRollout": {
-    verb: "policy",
-    request: { service: "orders", action: "abort" },
-  },
-  "weir.v1.RolloutService/GetRollout": { verb: "list", request: { service: "orders" } },
-  "weir.v1.RolloutService/ListRollouts": { verb: "list", request: {} },
-  "weir.v1.GatewayService/ReportGateway": {
-    verb: "watch",
-    request: { run_id: "r", namespace: "default", route: "orders" },
-  },
-  "weir.v1.TapService/Tap": { verb: "tap", request: { service: "orders", tap_id: "t" } },
-  "weir.v1.WeightService/SetWeight": { verb: "policy", request: { service: "orders" } },
-  "weir.v1.PolicyService/ApplyPolicy": { verb: "policy", request: { policy } },
-  "weir.v1.PolicyService/GetPolicy": { verb: "list", request: { service: "orders" } },
-  "weir.v1.PolicyService/ListPolicies": { verb: "list", request: {} },
-  "weir.v1.PolicyService/DeletePolicy": { verb: "policy", request: { service: "orders" } },
-  "weir.v1.PolicyService/ListPolicyRevisions": { verb: "list", request: { service: "orders" } },
-  "weir.v1.PolicyService/RollbackPolicy": {
-    verb: "policy",
-    request: { service: "orders", revision: 1 },
-  },
-};
+export const GRPC_METHOD_RIGHTS: Record<string, { readonly verb: Verb; readonly request: object }> =
+  {
+    "weir.v1.RegistryService/Register": { verb: "register", request: { instance } },
+    "weir.v1.RegistryService/Renew": { verb: "register", request: { leases: [lease] } },
+    "weir.v1.RegistryService/Deregister": { verb: "deregister", request: { lease } },
+    "weir.v1.RegistryService/Drain": { verb: "drain", request: { lease } },
+    "weir.v1.RegistryService/Undrain": { verb: "drain", request: { lease } },
+    "weir.v1.RegistryService/ListServices": { verb: "list", request: {} },
+    "weir.v1.RegistryService/ListInstances": { verb: "list", request: { service: "orders" } },
+    "weir.v1.DiscoveryService/Resolve": { verb: "watch", request: { service: "orders" } },
+    "weir.v1.DiscoveryService/WatchEndpoints": { verb: "watch", request: { service: "orders" } },
+    "weir.v1.DiscoveryService/Explain": { verb: "watch", request: { service: "orders" } },
+    "weir.v1.AdminService/ListAgents": { verb: "inspect", request: {} },
+    "weir.v1.AdminService/Evict": { verb: "admin", request: { lease } },
+    "weir.v1.AdminService/GetStatus": { verb: "inspect", request: {} },
+    "weir.v1.AdminService/ListAlarms": { verb: "inspect", request: {} },
+    "weir.v1.AdminService/ListMembers": { verb: "inspect", request: {} },
+    "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },
+    "weir.v1.AdminService/ListCallers": { verb: "list", request: {} },
+    "weir.v1.AdminService/GetTraffic": { verb: "list", request: { service: "orders" } },
+    "weir.v1.ResourceService/ApplyResources": {
+      verb: "policy",
+      request: { resources: [{ name, spec: "{}" }] },
+    },
+    "weir.v1.ResourceService/GetResource": { verb: "list", request: { name } },
+    "weir.v1.ResourceService/ListResources": { verb: "list", request: {} },
+    "weir.v1.ResourceService/DeleteResource": { verb: "policy", request: { name } },
+    "weir.v1.ResourceService/ListResourceRevisions": { verb: "list", request: { name } },
+    "weir.v1.ResourceService/RollbackResource": { verb: "policy", request: { name } },
+    "weir.v1.ResourceService/WaitForResource": { verb: "list", request: { name } },
+    "weir.v1.ResourceService/ListResourceKinds": { verb: "list", request: {} },
+    "weir.v1.BackupService/CreateBackup": { verb: "admin", request: {} },
+    "weir.v1.BackupService/ReadBackup": { verb: "admin", request: {} },
+    "weir.v1.BackupService/RepairStore": { verb: "admin", request: {} },
+    "weir.v1.RouteService/ExplainRoute": { verb: "list", request: { service: "orders" } },
+    "weir.v1.RouteService/ReviewRoute": { verb: "list", request: { service: "orders" } },
+    "weir.v1.RolloutService/StartRollout": { verb: "policy", request: { service: "orders" } },
+    "weir.v1.RolloutService/ChangeRollout": {
+      verb: "policy",
+      request: { service: "orders", action: "abort" },
+    },
+    "weir.v1.RolloutService/GetRollout": { verb: "list", request: { service: "orders" } },
+    "weir.v1.RolloutService/ListRollouts": { verb: "list", request: {} },
+    "weir.v1.GatewayService/ReportGateway": {
+      verb: "watch",
+      request: { run_id: "r", namespace: "default", route: "orders" },
+    },
+    "weir.v1.TapService/Tap": { verb: "tap", request: { service: "orders", tap_id: "t" } },
+    "weir.v1.WeightService/SetWeight": { verb: "policy", request: { service: "orders" } },
+    "weir.v1.PolicyService/ApplyPolicy": { verb: "policy", request: { policy } },
+    "weir.v1.PolicyService/GetPolicy": { verb: "list", request: { service: "orders" } },
+    "weir.v1.PolicyService/ListPolicies": { verb: "list", request: {} },
+    "weir.v1.PolicyService/DeletePolicy": { verb: "policy", request: { service: "orders" } },
+    "weir.v1.PolicyService/ListPolicyRevisions": { verb: "list", request: { service: "orders" } },
+    "weir.v1.PolicyService/RollbackPolicy": {
+      verb: "policy",
+      request: { service: "orders", revision: 1 },
+    },
+  };
 
 /** The gRPC methods that exist, or have this requirement, only in a cluster with identities. */
-export const IDENTITY_CALLS: Record<string, Need> = {
+export const IDENTITY_METHOD_RIGHTS: Record<string, AccessRequirement> = {
   "weir.v1.ResourceService/ListResourceKinds": "member",
   "weir.v1.RightsService/GetCaller": "public",
   "weir.v1.RightsService/GetVerdict": "public",
@@ -101,7 +102,7 @@ export const IDENTITY_CALLS: Record<string, Need> = {
 const ENDPOINTS = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
 
 /** Each streaming gRPC message that has an effect, as [method, required right, sample message]. */
-export const MESSAGES: readonly (readonly [string, Verb, object])[] = [
+export const STREAM_MESSAGE_RIGHTS: readonly (readonly [string, Verb, object])[] = [
   ["weir.v1.RegistryService/Attach", "register", { register: { registrations: [{ instance }] } }],
   ["weir.v1.RegistryService/Attach", "register", { health: { reports: [{ lease, health: 2 }] } }],
   ["weir.v1.RegistryService/Attach", "deregister", { deregister: { leases: [lease] } }],
@@ -117,7 +118,7 @@ export const MESSAGES: readonly (readonly [string, Verb, object])[] = [
  * The xDS methods, with sample messages. One stream may carry all services of a process, so an unauthorized request
  * gets an empty result, not an error. The first message of a load report only identifies the client.
  */
-export const XDS: readonly (readonly [string, object[]])[] = [
+export const XDS_SAMPLE_REQUESTS: readonly (readonly [string, object[]])[] = [
   [
     "envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources",
     [{ type_url: ENDPOINTS, resource_names: ["default/orders"] }],
@@ -133,9 +134,9 @@ export const XDS: readonly (readonly [string, object[]])[] = [
 ];
 
 /** Matches the health and reflection methods, which need no right: they only describe the server and its status. */
-export const OPEN = /^grpc\.(health|reflection)\./;
+export const UNGUARDED_METHODS = /^grpc\.(health|reflection)\./;
 
-export const PAGES: Record<string, Verb | "open"> = {
+export const ADMIN_PAGE_RIGHTS: Record<string, Verb | "open"> = {
   "/healthz": "open",
   "/readyz": "open",
   "/version": "open",
@@ -158,7 +159,7 @@ export const PAGES: Record<string, Verb | "open"> = {
   "/findings": "inspect",
 };
 
-export const CHANGES: Record<string, Verb> = {
+export const ADMIN_POST_RIGHTS: Record<string, Verb> = {
   "/drain": "drain",
   "/undrain": "drain",
   "/evict": "admin",
@@ -168,7 +169,7 @@ export const CHANGES: Record<string, Verb> = {
 
 export const EUREKA_INSTANCE = JSON.stringify({ instance: { hostName: "127.0.0.1", port: 80 } });
 
-export const EUREKA: Record<string, Verb> = {
+export const EUREKA_ROUTE_RIGHTS: Record<string, Verb> = {
   "POST /eureka/apps/orders": "register",
   "PUT /eureka/apps/orders/a": "register",
   "DELETE /eureka/apps/orders/a": "deregister",
@@ -185,17 +186,18 @@ export const EUREKA: Record<string, Verb> = {
 
 const NACOS_INSTANCE = { ip: "10.0.0.1", port: 80 };
 
-export const NACOS: readonly (readonly [type: string, verb: Verb, body: object])[] = [
-  ["InstanceRequest", "register", { type: "registerInstance", instance: NACOS_INSTANCE }],
-  ["BatchInstanceRequest", "register", { instances: [NACOS_INSTANCE] }],
-  ["SubscribeServiceRequest", "watch", { subscribe: true }],
-  ["ServiceQueryRequest", "watch", {}],
-  ["ServiceListRequest", "watch", {}],
-];
+export const NACOS_REQUEST_RIGHTS: readonly (readonly [type: string, verb: Verb, body: object])[] =
+  [
+    ["InstanceRequest", "register", { type: "registerInstance", instance: NACOS_INSTANCE }],
+    ["BatchInstanceRequest", "register", { instances: [NACOS_INSTANCE] }],
+    ["SubscribeServiceRequest", "watch", { subscribe: true }],
+    ["ServiceQueryRequest", "watch", {}],
+    ["ServiceListRequest", "watch", {}],
+  ];
 
 const NACOS_QUERY = "serviceName=orders&ip=127.0.0.1&port=80";
 
-export const NACOS_HTTP: Record<string, Need> = {
+export const NACOS_ROUTE_RIGHTS: Record<string, AccessRequirement> = {
   [`POST /nacos/v1/ns/instance?${NACOS_QUERY}`]: "register",
   [`DELETE /nacos/v1/ns/instance?${NACOS_QUERY}`]: "deregister",
   [`PUT /nacos/v1/ns/instance/beat?${NACOS_QUERY}`]: "register",
@@ -212,7 +214,7 @@ export const CONSUL_ENTRY = {
 };
 
 /** Per Consul route: the required right, the path suffix and the request body. All writes target `orders`. */
-export const CONSUL: Record<string, readonly [Need, string?, object?]> = {
+export const CONSUL_ROUTE_RIGHTS: Record<string, readonly [AccessRequirement, string?, object?]> = {
   "PUT agent/service/register": ["register", "", CONSUL_SERVICE],
   "PUT agent/service/deregister/": ["deregister", "a"],
   "PUT agent/service/maintenance/": ["drain", "a?enable=true"],

@@ -21,22 +21,26 @@ import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
 import { startAdmin } from "../../../src/io/http/admin-listener.ts";
 import { startRegistryHttp } from "../../../src/io/http/registry/registry-listener.ts";
 import type { Verb } from "../../../src/ports/authorizer.ts";
-import { aControlPlane, anInput, NO_ALARMS } from "../../support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+  NO_ALARMS,
+} from "../../support/control-plane/control-plane.ts";
 import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import {
-  CALLS,
-  CHANGES,
-  EUREKA,
+  ADMIN_PAGE_RIGHTS,
+  ADMIN_POST_RIGHTS,
   EUREKA_INSTANCE,
-  IDENTITY_CALLS,
-  MESSAGES,
-  NACOS,
-  OPEN,
-  PAGES,
-  XDS,
+  EUREKA_ROUTE_RIGHTS,
+  GRPC_METHOD_RIGHTS,
+  IDENTITY_METHOD_RIGHTS,
+  NACOS_REQUEST_RIGHTS,
+  STREAM_MESSAGE_RIGHTS,
+  UNGUARDED_METHODS,
+  XDS_SAMPLE_REQUESTS,
 } from "./access-table.ts";
 
 let plane: ControlPlane;
@@ -51,7 +55,7 @@ beforeEach(async () => {
     return "not you";
   };
   plane = aControlPlane(new FakeClock(), { authorizer: { refusal } });
-  plane.replica.register(anInput({ id: "a" }));
+  plane.replica.register(aRegisterInput({ id: "a" }));
   services = weirServices({
     ...plane.access,
     health: new HealthRegistry(),
@@ -90,7 +94,7 @@ function clientOf(path: string): { readonly client: Client; readonly method: str
   return { client, method };
 }
 
-test.each(Object.entries(CALLS))(
+test.each(Object.entries(GRPC_METHOD_RIGHTS))(
   "%s is denied and has no effect without the required right",
   async (path, { verb, request }) => {
     const { client, method } = clientOf(path);
@@ -107,62 +111,74 @@ test.each(Object.entries(CALLS))(
   },
 );
 
-test.each(MESSAGES)("a message on %s needs the right to %s", async (path, verb, message) => {
-  const { client, method } = clientOf(path);
-  const before = plane.discovery.version;
-  const stream = Reflect.get(client, method).call(client);
-  const refused = new Promise<number>((resolve) => {
-    stream.on("error", ({ code }: ServiceError) => resolve(code));
-    stream.on("data", ({ registered }: { registered?: { results: { code: number }[] } }) => {
-      if (registered !== undefined) resolve(registered.results[0]?.code ?? 0);
+test.each(STREAM_MESSAGE_RIGHTS)(
+  "a message on %s needs the right to %s",
+  async (path, verb, message) => {
+    const { client, method } = clientOf(path);
+    const before = plane.discovery.version;
+    const stream = Reflect.get(client, method).call(client);
+    const refused = new Promise<number>((resolve) => {
+      stream.on("error", ({ code }: ServiceError) => resolve(code));
+      stream.on("data", ({ registered }: { registered?: { results: { code: number }[] } }) => {
+        if (registered !== undefined) resolve(registered.results[0]?.code ?? 0);
+      });
     });
-  });
-  stream.write({ hello: { agent_id: "agent", client_id: "client" } });
-  stream.write(message);
-  expect(await refused).toBe(status.PERMISSION_DENIED);
-  stream.cancel();
-  expect(asked).toEqual([verb]);
-  expect(plane.discovery.version).toBe(before);
-});
+    stream.write({ hello: { agent_id: "agent", client_id: "client" } });
+    stream.write(message);
+    expect(await refused).toBe(status.PERMISSION_DENIED);
+    stream.cancel();
+    expect(asked).toEqual([verb]);
+    expect(plane.discovery.version).toBe(before);
+  },
+);
 
-test.each(XDS)("%s reveals no endpoints without the watch right", async (path, messages) => {
-  const { client, method } = clientOf(path);
-  const stream = Reflect.get(client, method).call(client);
-  stream.on("error", () => undefined);
-  const answered = new Promise<object>((resolve) => stream.once("data", resolve));
-  for (const message of messages) stream.write(message);
-  expect(JSON.stringify(await answered)).not.toContain("127.0.0.1");
-  await waitUntil("the right is checked", async () => asked.length > 0);
-  expect(new Set(asked)).toEqual(new Set(["watch"]));
-  stream.cancel();
-});
+test.each(XDS_SAMPLE_REQUESTS)(
+  "%s reveals no endpoints without the watch right",
+  async (path, messages) => {
+    const { client, method } = clientOf(path);
+    const stream = Reflect.get(client, method).call(client);
+    stream.on("error", () => undefined);
+    const answered = new Promise<object>((resolve) => stream.once("data", resolve));
+    for (const message of messages) stream.write(message);
+    expect(JSON.stringify(await answered)).not.toContain("127.0.0.1");
+    await waitUntil("the right is checked", async () => asked.length > 0);
+    expect(new Set(asked)).toEqual(new Set(["watch"]));
+    stream.cancel();
+  },
+);
 
-test.each(Object.entries(PAGES))("the admin page %s has the access requirement: %s", async (path, verb) => {
-  const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
-  const admin = await startAdmin("127.0.0.1:0", pages);
-  onTestFinished(() => admin.stop());
-  const port = Number(admin.address.split(":")[1]);
-  const answer = await ask({ port }, { path, headers: { host: "localhost" } });
-  expect(asked).toEqual(verb === "open" ? [] : [verb]);
-  expect(answer.status).toBe(verb === "open" ? 200 : 403);
-});
+test.each(Object.entries(ADMIN_PAGE_RIGHTS))(
+  "the admin page %s has the access requirement: %s",
+  async (path, verb) => {
+    const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
+    const admin = await startAdmin("127.0.0.1:0", pages);
+    onTestFinished(() => admin.stop());
+    const port = Number(admin.address.split(":")[1]);
+    const answer = await ask({ port }, { path, headers: { host: "localhost" } });
+    expect(asked).toEqual(verb === "open" ? [] : [verb]);
+    expect(answer.status).toBe(verb === "open" ? 200 : 403);
+  },
+);
 
-test.each(Object.entries(CHANGES))("POST %s on the admin port requires the %s right", async (path, verb) => {
-  const changes = adminChanges(plane.access);
-  const admin = await startAdmin("127.0.0.1:0", {}, { changes });
-  onTestFinished(() => admin.stop());
-  const fields = { service: "orders", instance: "a", balancing: "random", weight: 1 };
-  const answer = await fetch(`http://${admin.address}${path}`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify(fields),
-  });
-  expect(answer.status).toBe(403);
-  expect(asked).toEqual([verb]);
-});
+test.each(Object.entries(ADMIN_POST_RIGHTS))(
+  "POST %s on the admin port requires the %s right",
+  async (path, verb) => {
+    const changes = adminChanges(plane.access);
+    const admin = await startAdmin("127.0.0.1:0", {}, { changes });
+    onTestFinished(() => admin.stop());
+    const fields = { service: "orders", instance: "a", balancing: "random", weight: 1 };
+    const answer = await fetch(`http://${admin.address}${path}`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(fields),
+    });
+    expect(answer.status).toBe(403);
+    expect(asked).toEqual([verb]);
+  },
+);
 
 // Skips the metadata update, which reads the instance first.
-test.each(Object.entries(EUREKA).filter(([call]) => !call.includes("metadata")))(
+test.each(Object.entries(EUREKA_ROUTE_RIGHTS).filter(([call]) => !call.includes("metadata")))(
   "%s of the Eureka API requires the %s right",
   async (call, verb) => {
     const api = eurekaApi(plane.access.registry);
@@ -177,7 +193,7 @@ test.each(Object.entries(EUREKA).filter(([call]) => !call.includes("metadata")))
   },
 );
 
-test.each(NACOS)("a Nacos %s requires the %s right", async (type, verb, body) => {
+test.each(NACOS_REQUEST_RIGHTS)("a Nacos %s requires the %s right", async (type, verb, body) => {
   const api = nacosApi(plane.access.registry, new FakeClock());
   const caller = { name: "anonymous", peer: "test" };
   api.connect(caller, { send: async () => undefined, fail: () => undefined });
@@ -194,14 +210,19 @@ test("the access table lists every gRPC method and admin route of the control pl
   const methods = services.flatMap(({ definition }) =>
     Object.values(definition).map(({ path }) => path.slice(1)),
   );
-  const known = [...Object.keys(CALLS), ...[...MESSAGES, ...XDS].map(([path]) => path)];
+  const known = [
+    ...Object.keys(GRPC_METHOD_RIGHTS),
+    ...[...STREAM_MESSAGE_RIGHTS, ...XDS_SAMPLE_REQUESTS].map(([path]) => path),
+  ];
   // callers.test.ts covers the calls that need a cluster with identities.
   const guarded = methods.filter(
-    (path) => !OPEN.test(path) && (path in CALLS || !(path in IDENTITY_CALLS)),
+    (path) =>
+      !UNGUARDED_METHODS.test(path) &&
+      (path in GRPC_METHOD_RIGHTS || !(path in IDENTITY_METHOD_RIGHTS)),
   );
   expect(new Set(known)).toEqual(new Set(guarded));
   const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
-  const paths = Object.keys(PAGES).map((path) => path.split("?")[0]);
+  const paths = Object.keys(ADMIN_PAGE_RIGHTS).map((path) => path.split("?")[0]);
   expect(new Set(paths)).toEqual(new Set(Object.keys(pages)));
-  expect(Object.keys(CHANGES)).toEqual(Object.keys(adminChanges(plane.access)));
+  expect(Object.keys(ADMIN_POST_RIGHTS)).toEqual(Object.keys(adminChanges(plane.access)));
 });

@@ -7,12 +7,12 @@ import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { aJoinedMesh, TCP_LISTENER_SPEC } from "../../support/mesh/joined-mesh.ts";
-import { aMesh, registered } from "../../support/mesh/mesh.ts";
+import { aMesh, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
-import { allOf } from "../../support/tcp/tcp-service.ts";
+import { readUntilEnd } from "../../support/tcp/tcp-service.ts";
 
 const NAME = "api.example.com";
 
@@ -42,7 +42,7 @@ test.each([
       },
     );
     const mesh = await aJoinedMesh();
-    await registered(mesh.address, "b", await portOf(server), { protocol });
+    await registerEndpoint(mesh.address, "b", await portOf(server), { protocol });
     const agent = await mesh.agent(undefined);
     const strict = await mesh.agent(await (await testAuthority()).identity("web"));
     await mesh.apply("BackendTls", { serverName: NAME });
@@ -75,10 +75,10 @@ test("TCP connections and the library's gRPC calls get TLS too", async () => {
     },
   );
   const mesh = await aJoinedMesh();
-  await registered(mesh.address, "b", await portOf(server), { protocol: "tcp" });
+  await registerEndpoint(mesh.address, "b", await portOf(server), { protocol: "tcp" });
   const agent = await mesh.agent(undefined, TCP_LISTENER_SPEC);
   await mesh.apply("BackendTls", { ca, serverName: NAME });
-  expect(String(await allOf(agent.connect().end("x")))).toBe("x");
+  expect(String(await readUntilEnd(agent.connect().end("x")))).toBe("x");
   await aMesh(mesh.address);
   expect(await new EchoClient("weir:orders").say()).toBe("a");
 });

@@ -3,13 +3,19 @@ import { once } from "node:events";
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { consulRoutes } from "../../../src/apps/control-plane/compat/consul/consul-api.ts";
-import { CALLS as EUREKA_CHANGES } from "../../../src/apps/control-plane/compat/eureka/changes.ts";
+import { INSTANCE_CALL_HANDLERS as EUREKA_CHANGES } from "../../../src/apps/control-plane/compat/eureka/changes.ts";
 import { newLookUps } from "../../../src/apps/control-plane/compat/eureka/reads.ts";
-import { ANSWERS } from "../../../src/apps/control-plane/compat/nacos/answers.ts";
+import { NACOS_REQUEST_HANDLERS } from "../../../src/apps/control-plane/compat/nacos/answers.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { aSecuredPlane } from "../../support/security/rights.ts";
 import * as table from "./access-table.ts";
-import { allowedFor, CALLERS, type Caller, clusterWithCallers, SERVICES } from "./callers.ts";
+import {
+  CALLERS,
+  type Caller,
+  callersAllowedFor,
+  clusterWithCallers,
+  PROTO_SERVICE_DEFINITIONS,
+} from "./callers.ts";
 
 /** An API under test: its name, the callers that should be allowed, and a function that tries it as a caller. */
 
@@ -40,7 +46,7 @@ function passesGrpc(error: ServiceError | null): boolean {
 
 function methodOf(path: string) {
   const [service = "", name = ""] = path.split("/");
-  const method = SERVICES[service]?.[name];
+  const method = PROTO_SERVICE_DEFINITIONS[service]?.[name];
   if (method === undefined) throw new Error(`there is no ${path}`);
   return [method.path, method.requestSerialize, method.responseDeserialize] as const;
 }
@@ -78,7 +84,9 @@ async function passesStream(
   return passesGrpc(await ended) && !responses.includes("lacks the right");
 }
 
-test("every gRPC method allows exactly the expected callers in a strict cluster", { timeout: 120_000 }, async () => {
+test("every gRPC method allows exactly the expected callers in a strict cluster", {
+  timeout: 120_000,
+}, async () => {
   const cluster = await clusterWithCallers();
   const clients = new Map(CALLERS.map((caller) => [caller, cluster.grpc(caller)]));
   onTestFinished(() => {
@@ -90,20 +98,24 @@ test("every gRPC method allows exactly the expected callers in a strict cluster"
     const client = cluster.grpc(caller);
     return use(client).finally(() => client.close());
   };
-  const calls = new Map<string, { verb: table.Need; request: object }>(Object.entries(table.CALLS));
-  for (const [path, verb] of Object.entries(table.IDENTITY_CALLS))
+  const calls = new Map<string, { verb: table.AccessRequirement; request: object }>(
+    Object.entries(table.GRPC_METHOD_RIGHTS),
+  );
+  for (const [path, verb] of Object.entries(table.IDENTITY_METHOD_RIGHTS))
     calls.set(path, { verb, request: {} });
   const hello = { hello: { agent_id: "agent", client_id: "client" } };
   const streams = [
-    ...table.MESSAGES.map(([path, need, message]) => [path, need, [hello, message]] as const),
-    ...table.XDS.map(([path, messages]) => [path, "watch", messages] as const),
+    ...table.STREAM_MESSAGE_RIGHTS.map(
+      ([path, need, message]) => [path, need, [hello, message]] as const,
+    ),
+    ...table.XDS_SAMPLE_REQUESTS.map(([path, messages]) => [path, "watch", messages] as const),
   ];
   await expectRows([
     ...Array.from(
       calls,
       ([path, { verb, request }]): Row => [
         path,
-        allowedFor(verb, isAboutOrders(request)),
+        callersAllowedFor(verb, isAboutOrders(request)),
         (caller) =>
           using(caller, async (client) => {
             const error = await call(client, path, request);
@@ -117,7 +129,7 @@ test("every gRPC method allows exactly the expected callers in a strict cluster"
     ...streams.map(
       ([path, need, messages]): Row => [
         `${path} ${JSON.stringify(messages.at(-1))}`,
-        allowedFor(need, true),
+        callersAllowedFor(need, true),
         (caller) => using(caller, (client) => passesStream(client, path, messages)),
       ],
     ),
@@ -130,14 +142,19 @@ test("every gRPC method allows exactly the expected callers in a strict cluster"
     "data",
   );
   const served = listed.service.flatMap(({ name }: { name: string }) =>
-    Object.keys(SERVICES[name] ?? { unknown: name }).map((method) => `${name}/${method}`),
+    Object.keys(PROTO_SERVICE_DEFINITIONS[name] ?? { unknown: name }).map(
+      (method) => `${name}/${method}`,
+    ),
   );
   const known = [...calls.keys(), ...streams.map(([path]) => path)];
-  const guarded = (paths: string[]) => new Set(paths.filter((path) => !table.OPEN.test(path)));
+  const guarded = (paths: string[]) =>
+    new Set(paths.filter((path) => !table.UNGUARDED_METHODS.test(path)));
   expect(guarded(known)).toEqual(guarded(served));
 });
 
-test("every admin route allows exactly the expected callers in a strict cluster", { timeout: 120_000 }, async () => {
+test("every admin route allows exactly the expected callers in a strict cluster", {
+  timeout: 120_000,
+}, async () => {
   const { http, server } = await clusterWithCallers();
   const row = (call: string, allowed: Caller[], body = ""): Row => [
     call,
@@ -151,20 +168,25 @@ test("every admin route allows exactly the expected callers in a strict cluster"
     weight: 1,
   });
   await expectRows([
-    ...Object.entries(table.PAGES).map(([path, need]) =>
-      row(`GET ${path}`, allowedFor(path === "/version" ? "member" : need, isAboutOrders(path))),
+    ...Object.entries(table.ADMIN_PAGE_RIGHTS).map(([path, need]) =>
+      row(
+        `GET ${path}`,
+        callersAllowedFor(path === "/version" ? "member" : need, isAboutOrders(path)),
+      ),
     ),
-    ...Object.entries(table.CHANGES).map(([path, verb]) =>
-      row(`POST ${path}`, allowedFor(verb, true), fields),
+    ...Object.entries(table.ADMIN_POST_RIGHTS).map(([path, verb]) =>
+      row(`POST ${path}`, callersAllowedFor(verb, true), fields),
     ),
-    row("GET /", allowedFor("open", false)),
+    row("GET /", callersAllowedFor("open", false)),
   ]);
   const { body } = await http("operator", server().adminAddress, "GET /no-such-page");
-  const paths = Object.keys(table.PAGES).map((path) => path.split("?")[0]);
+  const paths = Object.keys(table.ADMIN_PAGE_RIGHTS).map((path) => path.split("?")[0]);
   expect(new Set(paths)).toEqual(new Set(body.match(/\/\S+/g)));
 });
 
-test("every Consul route allows exactly the expected callers in a strict cluster", { timeout: 120_000 }, async () => {
+test("every Consul route allows exactly the expected callers in a strict cluster", {
+  timeout: 120_000,
+}, async () => {
   const { http, server } = await clusterWithCallers();
   const ask = (caller: Caller, route: string, name = "", body?: object) =>
     http(
@@ -179,10 +201,10 @@ test("every Consul route allows exactly the expected callers in a strict cluster
     await ask("owner", "PUT agent/service/register", "", table.CONSUL_SERVICE);
     await ask("owner", "PUT catalog/register", "", table.CONSUL_ENTRY);
   };
-  const rows = Object.entries(table.CONSUL).map(
+  const rows = Object.entries(table.CONSUL_ROUTE_RIGHTS).map(
     ([route, [need, name, body]]): Row => [
       route,
-      allowedFor(need, true),
+      callersAllowedFor(need, true),
       async (caller) => {
         if (caller === "other service" && route.startsWith("PUT")) await prepare();
         return passesHttp(await ask(caller, route, name, body));
@@ -191,54 +213,58 @@ test("every Consul route allows exactly the expected callers in a strict cluster
   );
   await expectRows(rows, prepare);
   const routes = consulRoutes({ host: "127.0.0.1" } as never);
-  expect(new Set(Object.keys(table.CONSUL))).toEqual(new Set(Object.keys(routes)));
+  expect(new Set(Object.keys(table.CONSUL_ROUTE_RIGHTS))).toEqual(new Set(Object.keys(routes)));
 });
 
 test.each([
-  ["eureka", table.EUREKA, "POST /eureka/apps/orders"],
-  ["nacosHttp", table.NACOS_HTTP, Object.keys(table.NACOS_HTTP)[0] ?? ""],
-] as const)("every route of the %s port allows exactly the expected callers in a strict cluster", { timeout: 120_000 }, async (port, calls, register) => {
-  const { http, server } = await clusterWithCallers();
-  const instance = JSON.stringify({
-    instance: { instanceId: "a", hostName: "127.0.0.1", port: 80 },
-  });
-  const ask = (caller: Caller, call: string) =>
-    http(
-      caller,
-      server().compatListeners[port] ?? "",
-      call,
-      call.startsWith("POST /eureka") ? instance : "",
+  ["eureka", table.EUREKA_ROUTE_RIGHTS, "POST /eureka/apps/orders"],
+  ["nacosHttp", table.NACOS_ROUTE_RIGHTS, Object.keys(table.NACOS_ROUTE_RIGHTS)[0] ?? ""],
+] as const)(
+  "every route of the %s port allows exactly the expected callers in a strict cluster",
+  { timeout: 120_000 },
+  async (port, calls, register) => {
+    const { http, server } = await clusterWithCallers();
+    const instance = JSON.stringify({
+      instance: { instanceId: "a", hostName: "127.0.0.1", port: 80 },
+    });
+    const ask = (caller: Caller, call: string) =>
+      http(
+        caller,
+        server().compatListeners[port] ?? "",
+        call,
+        call.startsWith("POST /eureka") ? instance : "",
+      );
+    const remove = Object.keys(calls).find((call) => call.startsWith("DELETE")) ?? "";
+    const rows = Object.entries(calls).map(
+      ([call, need]): Row => [
+        call,
+        callersAllowedFor(need, true),
+        async (caller) => {
+          await ask("operator", remove);
+          await ask("owner", register);
+          return passesHttp(await ask(caller, call));
+        },
+      ],
     );
-  const remove = Object.keys(calls).find((call) => call.startsWith("DELETE")) ?? "";
-  const rows = Object.entries(calls).map(
-    ([call, need]): Row => [
-      call,
-      allowedFor(need, true),
-      async (caller) => {
-        await ask("operator", remove);
-        await ask("owner", register);
-        return passesHttp(await ask(caller, call));
-      },
-    ],
-  );
-  await expectRows(rows);
-  const paths = Object.keys(calls).map((call) => call.split("?")[0] ?? "");
-  const { body } = await ask("operator", "GET /nacos/v1/ns/none");
-  const served =
-    port === "eureka"
-      ? [
-          ...Object.keys(EUREKA_CHANGES).map((one) =>
-            `${one} `.replace(" ", " /eureka/apps/orders/a/").replace(/\/?\s?$/, ""),
-          ),
-          ...Object.keys(newLookUps()).map((one) => `GET /eureka/${one}/`),
-        ]
-      : Array.from(
-          body.matchAll(/([A-Z]{3,}) ([a-z/]+)/g),
-          ([, method, path]) => `${method} /nacos/v1/ns/${path}`,
-        );
-  expect(served.length).toBeGreaterThan(5);
-  expect(served.filter((one) => !paths.some((path) => path.startsWith(one)))).toEqual([]);
-});
+    await expectRows(rows);
+    const paths = Object.keys(calls).map((call) => call.split("?")[0] ?? "");
+    const { body } = await ask("operator", "GET /nacos/v1/ns/none");
+    const served =
+      port === "eureka"
+        ? [
+            ...Object.keys(EUREKA_CHANGES).map((one) =>
+              `${one} `.replace(" ", " /eureka/apps/orders/a/").replace(/\/?\s?$/, ""),
+            ),
+            ...Object.keys(newLookUps()).map((one) => `GET /eureka/${one}/`),
+          ]
+        : Array.from(
+            body.matchAll(/([A-Z]{3,}) ([a-z/]+)/g),
+            ([, method, path]) => `${method} /nacos/v1/ns/${path}`,
+          );
+    expect(served.length).toBeGreaterThan(5);
+    expect(served.filter((one) => !paths.some((path) => path.startsWith(one)))).toEqual([]);
+  },
+);
 
 /** The identities that can be assigned to a port whose clients cannot authenticate, by the caller that they represent. */
 const PORT_IDENTITIES = [
@@ -248,26 +274,31 @@ const PORT_IDENTITIES = [
   ["other service", "service/shop/cart"],
 ] as const;
 
-test.each(PORT_IDENTITIES)("the Nacos gRPC port grants exactly the rights of its assigned identity: %s", async (as, nacos) => {
-  const { plane, clock, apply } = aSecuredPlane("strict");
-  await apply({ ports: { nacos } });
-  const api = nacosApi(plane.access.registry, clock);
-  const caller = { name: "anonymous", peer: "127.0.0.1:1" };
-  const rows = [...table.NACOS, ["HealthCheckRequest", "member", {}] as const];
-  for (const [type, need, body] of rows) {
-    const ask = async () => {
-      api.connect(caller, { send: async () => undefined, fail: () => undefined });
-      return JSON.stringify(
-        await api.request(caller, { type, body: { serviceName: "orders", ...body } }),
-      );
-    };
-    const passes = !/lacks the right|is refused/.test(await ask().catch(String));
-    expect([type, passes]).toEqual([type, allowedFor(need, true).includes(as)]);
-  }
-  expect(new Set(rows.map(([type]) => type))).toEqual(new Set(ANSWERS.keys()));
-});
+test.each(PORT_IDENTITIES)(
+  "the Nacos gRPC port grants exactly the rights of its assigned identity: %s",
+  async (as, nacos) => {
+    const { plane, clock, apply } = aSecuredPlane("strict");
+    await apply({ ports: { nacos } });
+    const api = nacosApi(plane.access.registry, clock);
+    const caller = { name: "anonymous", peer: "127.0.0.1:1" };
+    const rows = [...table.NACOS_REQUEST_RIGHTS, ["HealthCheckRequest", "member", {}] as const];
+    for (const [type, need, body] of rows) {
+      const ask = async () => {
+        api.connect(caller, { send: async () => undefined, fail: () => undefined });
+        return JSON.stringify(
+          await api.request(caller, { type, body: { serviceName: "orders", ...body } }),
+        );
+      };
+      const passes = !/lacks the right|is refused/.test(await ask().catch(String));
+      expect([type, passes]).toEqual([type, callersAllowedFor(need, true).includes(as)]);
+    }
+    expect(new Set(rows.map(([type]) => type))).toEqual(new Set(NACOS_REQUEST_HANDLERS.keys()));
+  },
+);
 
-test("the DNS port refuses queries until an identity is assigned to it", { timeout: 120_000 }, async () => {
+test("the DNS port refuses queries until an identity is assigned to it", {
+  timeout: 120_000,
+}, async () => {
   const { server, api } = await clusterWithCallers();
   const resolver = new Resolver({ timeout: 20_000, tries: 1 });
   resolver.setServers([server().compatListeners.dns ?? ""]);

@@ -10,7 +10,7 @@ import { signCertificate } from "../../../src/apps/control-plane/identity/io/cer
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
 import { secureCluster } from "../../support/security/secure-cluster.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
-import type { Need } from "./access-table.ts";
+import type { AccessRequirement } from "./access-table.ts";
 
 /**
  * The kinds of test caller. `owner` is the service `orders`, and `other service` is in another namespace. Both invalid
@@ -28,7 +28,7 @@ export const CALLERS = [
 export type Caller = (typeof CALLERS)[number];
 
 /** Returns the callers that should be allowed. Written independently of the product's authorization code. */
-export function allowedFor(need: Need, isAboutOrders: boolean): Caller[] {
+export function callersAllowedFor(need: AccessRequirement, isAboutOrders: boolean): Caller[] {
   const members: Caller[] = ["reader", "owner", "other service", "operator"];
   if (need === "open") return [...CALLERS];
   if (need === "public") return ["anonymous", ...members];
@@ -43,10 +43,10 @@ const PROTOS = readdirSync("proto", { recursive: true, encoding: "utf8" }).filte
 );
 
 /** The gRPC service definitions by full name, loaded from the proto files without Weir's generated code. */
-export const SERVICES = loadSync(PROTOS, { includeDirs: ["proto"], keepCase: true }) as Record<
-  string,
-  ServiceDefinition
->;
+export const PROTO_SERVICE_DEFINITIONS = loadSync(PROTOS, {
+  includeDirs: ["proto"],
+  keepCase: true,
+}) as Record<string, ServiceDefinition>;
 
 const ANY = "127.0.0.1:0";
 

@@ -8,12 +8,12 @@ import {
   AS_TCP,
   aJoinedMesh,
   clientSocket,
-  closed,
   TCP_LISTENER_SPEC,
+  waitForClose,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
-import { echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { echo, readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
 
 const HOUR_MS = 3_600_000;
 const ca = await testAuthority();
@@ -40,8 +40,8 @@ async function aConnection(kind: string) {
   socket.write(
     "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n",
   );
-  await textOf(socket, "\r\n\r\n");
-  const judged = vi.spyOn(VerifiedPeer.prototype, "hasHolderOf");
+  await readUntilText(socket, "\r\n\r\n");
+  const judged = vi.spyOn(VerifiedPeer.prototype, "hasSameHolderAs");
   onTestFinished(() => void vi.restoreAllMocks());
   return {
     socket,
@@ -78,9 +78,9 @@ test.each(["TCP", "WebSocket"])(
     await renew();
     judgeAfter(2);
     socket.write("still open");
-    expect(await textOf(socket, "still open")).toBe("still open");
+    expect(await readUntilText(socket, "still open")).toBe("still open");
     judgeAfter(10);
-    await closed(socket.on("end", () => socket.end()));
+    await waitForClose(socket.on("end", () => socket.end()));
   },
 );
 
@@ -93,9 +93,9 @@ test("a renewal does not extend the holder's other connections, and a revocation
   await once(copy, "data");
   await renew();
   judgeAfter(2);
-  await closed(copy);
+  await waitForClose(copy);
   socket.write("still open");
-  expect(await textOf(socket, "still open")).toBe("still open");
+  expect(await readUntilText(socket, "still open")).toBe("still open");
   identities.orders.change({ revoked: ["web"] });
-  await closed(socket);
+  await waitForClose(socket);
 });

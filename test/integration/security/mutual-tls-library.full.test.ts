@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { joinedIdentity } from "../../../src/io/joined-identity.ts";
+import { openJoinedIdentity } from "../../../src/io/joined-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { idOf } from "../../support/mesh/joined-mesh.ts";
 import { aMesh, aServer } from "../../support/mesh/mesh.ts";
@@ -16,7 +16,7 @@ async function joinedLibraries() {
   const cluster = await secureCluster();
   const joined = async (name: string) => {
     const identity = await cluster.member("service", `default/${name}`);
-    vi.mocked(joinedIdentity).mockResolvedValueOnce({ identity, stop: () => {} } as never);
+    vi.mocked(openJoinedIdentity).mockResolvedValueOnce({ identity, stop: () => {} } as never);
     return [await aMesh(cluster.address, { name }), identity] as const;
   };
   const [[web, ofWeb], [orders, ofOrders]] = [await joined("web"), await joined("orders")];

@@ -8,14 +8,14 @@ import {
   AS_TCP,
   aJoinedMesh,
   clientSocket,
-  closed,
   TCP_LISTENER_SPEC,
+  waitForClose,
 } from "../../support/mesh/joined-mesh.ts";
-import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
-import { echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { echo, readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
 
 const [ca, next] = [await testAuthority(), await testAuthority()];
 
@@ -123,13 +123,13 @@ test.each([
   await web.sees();
   const socket = web.connect();
   socket.write("1");
-  await textOf(socket, "1");
+  await readUntilText(socket, "1");
   for (const [name, identity] of Object.entries(both))
     identity.change({ svids: await ca.svids(name) });
   socket.write("2");
-  await textOf(socket, "2");
+  await readUntilText(socket, "2");
   both.orders.change(change);
-  await closed(socket);
+  await waitForClose(socket);
 });
 
 test("switching to strict mode closes open plaintext tunnels at both the instance and the caller", async () => {
@@ -137,18 +137,18 @@ test("switching to strict mode closes open plaintext tunnels at both the instanc
   const { port } = await tcpService(echo);
   const both = { web: await ca.identity("web"), orders: await ca.identity("orders") };
   for (const identity of Object.values(both)) identity.change({ mode: "permissive" });
-  await registered(mesh.address, "a-old", port, { protocol: "tcp" });
+  await registerEndpoint(mesh.address, "a-old", port, { protocol: "tcp" });
   const web = await mesh.agent(both.web, TCP_LISTENER_SPEC);
   await web.sees();
   const outgoing = web.connect();
   outgoing.write("1");
-  await textOf(outgoing, "1");
+  await readUntilText(outgoing, "1");
   const orders = await mesh.beside(both.orders, port, AS_TCP);
   const incoming = clientSocket(
     connect((await orders.sees(2)).find((one) => one !== port) ?? 0, "127.0.0.1"),
   );
   incoming.write("1");
-  await textOf(incoming, "1");
+  await readUntilText(incoming, "1");
   for (const identity of Object.values(both)) identity.change({ mode: "strict" });
-  await Promise.all([closed(outgoing), closed(incoming)]);
+  await Promise.all([waitForClose(outgoing), waitForClose(incoming)]);
 });

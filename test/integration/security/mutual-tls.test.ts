@@ -14,13 +14,18 @@ import {
   idOf,
   TCP_LISTENER_SPEC,
 } from "../../support/mesh/joined-mesh.ts";
-import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
 import { echoOnce, webSocketInstance } from "../../support/proxy/web-sockets.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
-import { allOf, echo as echoBytes, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import {
+  echo as echoBytes,
+  readUntilEnd,
+  readUntilText,
+  tcpService,
+} from "../../support/tcp/tcp-service.ts";
 
 const ca = await testAuthority();
 const CALLER = "x-weir-caller";
@@ -98,13 +103,13 @@ test("TCP supports half-close and server-first protocols, over mutual TLS and in
   });
   const { web, inbound, identities } = await aPair(port, AS_TCP);
   const bytes = randomBytes(1_000_000);
-  const answer = await allOf(web.connect().end(bytes));
+  const answer = await readUntilEnd(web.connect().end(bytes));
   expect(answer.equals(Buffer.concat([Buffer.from("hello "), bytes]))).toBe(true);
-  expect(await textOf(web.connect(), "hello")).toBe("hello ");
+  expect(await readUntilText(web.connect(), "hello")).toBe("hello ");
   const direct = () => clientSocket(connect(inbound, "127.0.0.1"));
-  await expect(allOf(direct().end("x"))).rejects.toThrow();
+  await expect(readUntilEnd(direct().end("x"))).rejects.toThrow();
   identities.orders.change({ mode: "permissive" });
-  expect(await textOf(direct(), "hello")).toBe("hello ");
+  expect(await readUntilText(direct(), "hello")).toBe("hello ");
 });
 
 test("a TCP server's reset reaches the client through both agents [full]", async () => {
@@ -113,14 +118,14 @@ test("a TCP server's reset reaches the client through both agents [full]", async
   );
   const socket = (await aPair(port, AS_TCP)).web.connect();
   socket.write("x");
-  await expect(allOf(socket)).rejects.toThrow("ECONNRESET");
+  await expect(readUntilEnd(socket)).rejects.toThrow("ECONNRESET");
 });
 
 test("a TCP connection goes to another instance when a server is down but its agent is up [full]", async () => {
   const { mesh, web } = await aPair(await freePort(), AS_TCP);
   await mesh.beside(await ca.identity("orders"), (await tcpService(echoBytes)).port, AS_TCP);
   await web.sees(2);
-  for (let i = 0; i < 6; i++) expect(String(await allOf(web.connect().end("x")))).toBe("x");
+  for (let i = 0; i < 6; i++) expect(String(await readUntilEnd(web.connect().end("x")))).toBe("x");
 });
 
 test("each port of an instance gets an inbound port [full]", async () => {
@@ -134,7 +139,7 @@ test("each port of an instance gets an inbound port [full]", async () => {
   const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_SPEC);
   await web.sees();
   expect(callersIn(await web.ask())).toEqual([[CALLER, idOf("web")]]);
-  expect(String(await allOf(web.connect().end("x")))).toBe("x");
+  expect(String(await readUntilEnd(web.connect().end("x")))).toBe("x");
 });
 
 test("a caller rejects an endpoint with another service's certificate, and sends no request [full]", async () => {
@@ -215,7 +220,7 @@ test.each(["plaintext", "TLS"])(
 
 test("a strict caller sends no plaintext unless the service's Access resource is permissive [full]", async () => {
   const mesh = await aJoinedMesh();
-  await registered(mesh.address, "old", (await aServer(echo)).port);
+  await registerEndpoint(mesh.address, "old", (await aServer(echo)).port);
   const identity = await ca.identity("web");
   const web = await mesh.agent(identity);
   await web.sees();

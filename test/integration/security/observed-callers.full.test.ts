@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aJoinedMesh, idOf } from "../../support/mesh/joined-mesh.ts";
-import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
@@ -17,7 +17,7 @@ test("observed callers are listed in permissive mode, and the suggested rules al
   const identity = await ca.identity("orders");
   identity.change({ mode: "permissive" });
   await mesh.beside(identity, port);
-  await registered(mesh.address, "old", port, { service: "legacy" });
+  await registerEndpoint(mesh.address, "old", port, { service: "legacy" });
   const web = await mesh.agent(await ca.identity("web"));
   const carts = await mesh.agent(await ca.identity("shop/carts"));
   const [inbound = 0] = await web.sees();
@@ -69,6 +69,6 @@ test("a traffic edge is reported as encrypted only while its source reaches all 
       return callers.some((one) => one.source === "default/web" && one.isEncrypted) === isEncrypted;
     });
   await edgeIs(true);
-  await registered(mesh.address, "old", port);
+  await registerEndpoint(mesh.address, "old", port);
   await edgeIs(false);
 });

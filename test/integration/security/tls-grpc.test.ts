@@ -10,7 +10,7 @@ import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { ControlPlaneAccessSettings } from "../../../src/ports/control-plane-access.ts";
 import type { StreamEnd } from "../../../src/ports/stream-end.ts";
-import { at } from "../../support/client/fake-streams.ts";
+import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { type PairFiles, TestCa } from "../../support/security/certificates.ts";
@@ -49,7 +49,7 @@ function watchEnd(address: string, settings: ControlPlaneAccessSettings): Promis
       locality: NO_LOCALITY,
       softwareVersion: "1",
     };
-    const stream = grpcWatchSource(accessOf(settings)).open(at(address), hello, {
+    const stream = grpcWatchSource(accessOf(settings)).open(destinationAt(address), hello, {
       welcome: () => undefined,
       update: () => undefined,
       heartbeat: () => undefined,
@@ -176,7 +176,7 @@ test("an attach session authenticates with a client certificate", async () => {
   const source = grpcAttachSource(accessOf({ ca: ca.path, ...ca.issue() }));
   const welcome = await new Promise((resolve, reject) => {
     const hello = { clientId: "agent-1", softwareVersion: "1" };
-    const session = source.open(at(server.address), hello, {
+    const session = source.open(destinationAt(server.address), hello, {
       welcome: resolve,
       registered: () => undefined,
       deregistered: () => undefined,

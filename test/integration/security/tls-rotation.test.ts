@@ -10,7 +10,7 @@ import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import { startAdmin } from "../../../src/io/http/admin-listener.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { StreamEnd } from "../../../src/ports/stream-end.ts";
-import { at } from "../../support/client/fake-streams.ts";
+import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -91,7 +91,7 @@ async function openStream({ address }: SecureServer) {
       locality: NO_LOCALITY,
       softwareVersion: "1",
     };
-    const stream = grpcWatchSource(access).open(at(address), hello, {
+    const stream = grpcWatchSource(access).open(destinationAt(address), hello, {
       welcome: () => resolve(),
       update: () => undefined,
       heartbeat: () => undefined,

@@ -165,20 +165,23 @@ describe("the gRPC port", () => {
       details: expect.stringContaining("was removed from the control plane's --token-file"),
     };
 
-    test.each(["attach", "watch"] as const)("removing a token ends its %s streams with an explanation", async (method) => {
-      const stream = (
-        method === "attach"
-          ? connectForTest(RegistryServiceClient, server.address).attach(metadata)
-          : connectForTest(DiscoveryServiceClient, server.address).watch(metadata)
-      ) as ClientDuplexStream<unknown, unknown>;
-      const ended = new Promise((resolve) => stream.on("error", resolve));
-      const welcomed = new Promise((resolve) => stream.once("data", resolve));
-      const hello = { $case: "hello", value: { ...HELLO, clientId: "a" } };
-      stream.write({ message: hello });
-      await welcomed;
-      remove();
-      expect(await ended).toMatchObject(revoked);
-    });
+    test.each(["attach", "watch"] as const)(
+      "removing a token ends its %s streams with an explanation",
+      async (method) => {
+        const stream = (
+          method === "attach"
+            ? connectForTest(RegistryServiceClient, server.address).attach(metadata)
+            : connectForTest(DiscoveryServiceClient, server.address).watch(metadata)
+        ) as ClientDuplexStream<unknown, unknown>;
+        const ended = new Promise((resolve) => stream.on("error", resolve));
+        const welcomed = new Promise((resolve) => stream.once("data", resolve));
+        const hello = { $case: "hello", value: { ...HELLO, clientId: "a" } };
+        stream.write({ message: hello });
+        await welcomed;
+        remove();
+        expect(await ended).toMatchObject(revoked);
+      },
+    );
 
     test("removing a token ends its pending calls", async () => {
       const client = connectForTest(RegistryServiceClient, server.address);
@@ -262,9 +265,12 @@ describe("the admin port", () => {
     return await ask({ port }, { path, headers: { host: "localhost", ...headers } });
   }
 
-  test.each(["/healthz", "/readyz?verbose"])("%s on the admin port needs no token", async (path) => {
-    expect((await get(path)).status).toBe(200);
-  });
+  test.each(["/healthz", "/readyz?verbose"])(
+    "%s on the admin port needs no token",
+    async (path) => {
+      expect((await get(path)).status).toBe(200);
+    },
+  );
 
   test("admin pages other than the probes require a token", async () => {
     const refused = await get("/metrics");

@@ -87,10 +87,13 @@ describe("invalid Register messages", () => {
       code: status.RESOURCE_EXHAUSTED,
     },
     { what: "nothing", bytes: Buffer.alloc(0), code: status.INVALID_ARGUMENT },
-  ])("a Register request that contains $what is rejected, and the server keeps working", async ({ bytes, code }) => {
-    expect((await send("Register", bytes))?.code).toBe(code);
-    expect(await isWell()).toBe(true);
-  });
+  ])(
+    "a Register request that contains $what is rejected, and the server keeps working",
+    async ({ bytes, code }) => {
+      expect((await send("Register", bytes))?.code).toBe(code);
+      expect(await isWell()).toBe(true);
+    },
+  );
 });
 
 describe("invalid registration values", () => {

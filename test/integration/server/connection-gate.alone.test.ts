@@ -7,7 +7,7 @@ import { MAX_OPENED_A_TURN } from "../../../src/io/grpc/server/connection-gate.t
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { ControlPlaneAccessSettings } from "../../../src/ports/control-plane-access.ts";
 import type { WatchSource } from "../../../src/ports/watch-source.ts";
-import { at } from "../../support/client/fake-streams.ts";
+import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/security/certificates.ts";
@@ -23,7 +23,7 @@ const AT_ONCE = 2 * MAX_OPENED_A_TURN;
 function open(source: WatchSource, address: string, agentId: string): Promise<string> {
   const hello = { agentId, isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };
   return new Promise((resolve) => {
-    const stream = source.open(at(address), hello, {
+    const stream = source.open(destinationAt(address), hello, {
       welcome: () => resolve("welcome"),
       update: () => undefined,
       heartbeat: () => undefined,

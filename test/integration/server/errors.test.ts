@@ -99,16 +99,19 @@ test.each<{ what: string; resolve: Resolve }>([
       throw "password=hunter2 \ud800";
     },
   },
-])("$what in a handler fails only that call, and the error text is logged but not sent to the client", async ({ resolve }) => {
-  const { client, unexpected } = await start(resolve);
-  const failed = call(client);
-  await expect(failed).rejects.toMatchObject({ code: "INTERNAL" });
-  await expect(failed).rejects.not.toThrow(/hunter2/);
-  expect(unexpected).toEqual([
-    expect.stringMatching(/^\/weir\.v1\.DiscoveryService\/Resolve: .*hunter2/),
-  ]);
-  await expect(call(client)).rejects.toMatchObject({ code: "INTERNAL" });
-});
+])(
+  "$what in a handler fails only that call, and the error text is logged but not sent to the client",
+  async ({ resolve }) => {
+    const { client, unexpected } = await start(resolve);
+    const failed = call(client);
+    await expect(failed).rejects.toMatchObject({ code: "INTERNAL" });
+    await expect(failed).rejects.not.toThrow(/hunter2/);
+    expect(unexpected).toEqual([
+      expect.stringMatching(/^\/weir\.v1\.DiscoveryService\/Resolve: .*hunter2/),
+    ]);
+    await expect(call(client)).rejects.toMatchObject({ code: "INTERNAL" });
+  },
+);
 
 test("a lone surrogate in an error message does not crash the process", async () => {
   const { client } = await start(() => Promise.reject(new MeshError("SUPERSEDED", "by \ud83d")));
@@ -193,14 +196,17 @@ test.each<{ what: string; open: Open; code: string }>([
     }),
     code: "PROTOCOL_VIOLATION",
   },
-])("when $what, the stream ends with $code and the server keeps running", async ({ open, code }) => {
-  const { client, unexpected } = await start(() => RESPONSE, open);
-  const { error } = await watchUntilEnd(client);
-  expect(error?.code).toBe(code);
-  expect(error?.message).not.toContain("hunter2");
-  expect(unexpected).toHaveLength(code === "INTERNAL" ? 1 : 0);
-  expect(await call(client)).toMatchObject({ epoch: 1n });
-});
+])(
+  "when $what, the stream ends with $code and the server keeps running",
+  async ({ open, code }) => {
+    const { client, unexpected } = await start(() => RESPONSE, open);
+    const { error } = await watchUntilEnd(client);
+    expect(error?.code).toBe(code);
+    expect(error?.message).not.toContain("hunter2");
+    expect(unexpected).toHaveLength(code === "INTERNAL" ? 1 : 0);
+    expect(await call(client)).toMatchObject({ epoch: 1n });
+  },
+);
 
 test("messages written before a stream fails are delivered, and later writes are dropped", async () => {
   const { client } = await start(

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
 import type { RegistrationId, ServiceKey } from "../../../src/core/model/names.ts";
-import { aControlPlane, anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+  TestAgent,
+} from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 
 /** Tests mass registration, deregistration and flapping on one replica with a fake clock. */
@@ -19,7 +23,7 @@ test("sixty of a hundred instances that deregister within a minute are all remov
   clock.advance(10);
   for (let i = 0; i < 100; i++) {
     const registrationId = `r-o${i}` as RegistrationId;
-    plane.replica.register(anInput({ id: `o${i}`, registrationId, leaseMs: 300_000 }));
+    plane.replica.register(aRegisterInput({ id: `o${i}`, registrationId, leaseMs: 300_000 }));
   }
   clock.advance(10);
   const agent = new TestAgent(plane, "agent-1").watch();
@@ -41,7 +45,7 @@ test("watchers are notified of every deregistration of an instance that flaps te
   const agent = new TestAgent(plane, "agent-1").watch();
   for (let i = 0; i < 500; i++) {
     const registrationId = `r-${i}` as RegistrationId;
-    plane.replica.register(anInput({ id: "a", registrationId }));
+    plane.replica.register(aRegisterInput({ id: "a", registrationId }));
     clock.advance(50);
     agent.ack();
     await plane.replica.deregister({ ...lease("a"), registrationId });
@@ -74,7 +78,7 @@ test("an agent that subscribes and unsubscribes ten thousand times leaks no subs
   const [seen] = plane.admin.agents({ size: 10, token: "" }).items;
   expect(seen?.subscriptionCount).toBe(0);
   const before = agent.frames.length;
-  for (const service of names) plane.replica.register(anInput({ service, id: service }));
+  for (const service of names) plane.replica.register(aRegisterInput({ service, id: service }));
   clock.advance(100);
   expect(agent.frames.length).toBe(before);
 });

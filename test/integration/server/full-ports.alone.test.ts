@@ -4,7 +4,7 @@ import { encode } from "dns-packet";
 import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { exchange, get, limitedMesh, open } from "./limited-mesh.ts";
+import { limitedMesh, openSocketTo, rawGetRequest, sendAndReadAll } from "./limited-mesh.ts";
 
 async function aMesh() {
   const mesh = await limitedMesh(scratchFolder());
@@ -25,7 +25,9 @@ async function crowd(address: string, count: number, bytes: string): Promise<str
     for (const socket of sockets) socket.destroy();
   });
   while (sockets.length < count) {
-    const some = Array.from({ length: Math.min(256, count - sockets.length) }, () => open(address));
+    const some = Array.from({ length: Math.min(256, count - sockets.length) }, () =>
+      openSocketTo(address),
+    );
     sockets.push(...some);
     for (const socket of some)
       socket.on("data", (data) => received.push(String(data))).write(bytes);
@@ -43,16 +45,18 @@ test("long polls above the admin port's limit are rejected, and health probes su
   const received = await crowd(
     admin,
     1_025,
-    get(`/endpoints?service=a&after=${version}&wait=300`, ""),
+    rawGetRequest(`/endpoints?service=a&after=${version}&wait=300`, ""),
   );
   await waitUntil(() =>
     expect(received.join("")).toMatch(/^HTTP\/1.1 503.*limit of 1024 waiting queries/s),
   );
-  expect(await exchange(admin, get("/services"))).toContain("200 OK");
+  expect(await sendAndReadAll(admin, rawGetRequest("/services"))).toContain("200 OK");
   // Idle connections are closed after a few seconds, so each attempt opens new connections.
   const whenFull = async () => {
     await crowd(admin, 1_024, "");
-    return Promise.all(["/services", "/healthz"].map((path) => exchange(admin, get(path))));
+    return Promise.all(
+      ["/services", "/healthz"].map((path) => sendAndReadAll(admin, rawGetRequest(path))),
+    );
   };
   await waitUntil(async () =>
     expect(await whenFull()).toEqual([
@@ -66,16 +70,25 @@ test("blocking queries leave capacity for Consul heartbeats, and a full port rep
   const mesh = await aMesh();
   const { consul } = mesh.at;
   const index = (await fetch(`http://${consul}/v1/health/service/b`)).headers.get("x-consul-index");
-  const received = await crowd(consul, 4_097, get(`/v1/health/service/b?index=${index}`, ""));
+  const received = await crowd(
+    consul,
+    4_097,
+    rawGetRequest(`/v1/health/service/b?index=${index}`, ""),
+  );
   await waitUntil(() =>
     expect(received.join("")).toMatch(/^HTTP\/1.1 503.*limit of 4096 waiting queries/s),
   );
   expect(
-    await exchange(consul, get("/v1/agent/check/pass/service:a").replace("GET", "PUT")),
+    await sendAndReadAll(
+      consul,
+      rawGetRequest("/v1/agent/check/pass/service:a").replace("GET", "PUT"),
+    ),
   ).toContain("200 OK");
   await crowd(consul, 4_096, "");
   await waitUntil(async () =>
-    expect(await exchange(consul, get("/v1/status/leader"))).toContain("limit of 8192 connections"),
+    expect(await sendAndReadAll(consul, rawGetRequest("/v1/status/leader"))).toContain(
+      "limit of 8192 connections",
+    ),
   );
   expect(await mesh.isWell()).toBe(true);
 }, 180_000);
@@ -84,6 +97,9 @@ test("a full DNS port answers REFUSED", async () => {
   const { at } = await aMesh();
   await crowd(at.dns, 256, "");
   const query = encode({ type: "query", questions: [{ type: "A", name: "a.weir" }] });
-  const response = await exchange(at.dns, Buffer.concat([Buffer.from([0, query.length]), query]));
+  const response = await sendAndReadAll(
+    at.dns,
+    Buffer.concat([Buffer.from([0, query.length]), query]),
+  );
   expect(response.charCodeAt(5) & 0xf).toBe(5);
 }, 180_000);

@@ -41,7 +41,9 @@ export async function limitedMesh(folder: string) {
     at,
     /** Returns whether the server and the agent both respond, and neither has logged an internal error. */
     async isWell(): Promise<boolean> {
-      const pages = [at.admin, at.agentAdmin].map((admin) => exchange(admin, get("/healthz")));
+      const pages = [at.admin, at.agentAdmin].map((admin) =>
+        sendAndReadAll(admin, rawGetRequest("/healthz")),
+      );
       const isUp = (await Promise.all(pages)).every((text) => text.startsWith("HTTP/1.1 200"));
       return isUp && !/unexpectedly|internal error/.test(server.stderr + agent.stderr);
     },
@@ -49,19 +51,19 @@ export async function limitedMesh(folder: string) {
   };
 }
 
-export function get(path: string, more = "connection: close\r\n"): string {
+export function rawGetRequest(path: string, more = "connection: close\r\n"): string {
   return `GET ${path} HTTP/1.1\r\nhost: localhost\r\n${more}\r\n`;
 }
 
-export function open(address: string): Socket {
+export function openSocketTo(address: string): Socket {
   return connect(splitHostPort(address)).on("error", () => undefined);
 }
 
 /** Sends `bytes`, and resolves with everything received until the server closes the connection. */
-export function exchange(address: string, bytes: string | Buffer): Promise<string> {
+export function sendAndReadAll(address: string, bytes: string | Buffer): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
-    const socket = open(address).setEncoding("latin1");
+    const socket = openSocketTo(address).setEncoding("latin1");
     socket.on("data", (more) => {
       text += more;
     });
@@ -73,7 +75,11 @@ export function exchange(address: string, bytes: string | Buffer): Promise<strin
  * Sends gRPC messages on one call.
  * @returns the responses, or the status code and details if the call fails
  */
-export function call(address: string, path: string, ...messages: Uint8Array[]): Promise<string> {
+export function sendGrpcMessages(
+  address: string,
+  path: string,
+  ...messages: Uint8Array[]
+): Promise<string> {
   const client = new Client(address, credentials.createInsecure());
   const stream = client.makeBidiStreamRequest(
     path,

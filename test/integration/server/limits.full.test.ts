@@ -15,7 +15,14 @@ import { instanceToWire } from "../../../src/io/wire/instance.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-import { call, exchange, get, type LimitedMesh, limitedMesh, SMALL_HEAP } from "./limited-mesh.ts";
+import {
+  type LimitedMesh,
+  limitedMesh,
+  rawGetRequest,
+  SMALL_HEAP,
+  sendAndReadAll,
+  sendGrpcMessages,
+} from "./limited-mesh.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "weir-limits-"));
 let mesh: LimitedMesh;
@@ -38,7 +45,7 @@ const pairs = (count: number, size = 1) =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, "v".repeat(size)]));
 
 const longHead = (port: Port) => () =>
-  exchange(mesh.at[port], get("/", `x: ${"a".repeat(33_000)}\r\n`));
+  sendAndReadAll(mesh.at[port], rawGetRequest("/", `x: ${"a".repeat(33_000)}\r\n`));
 
 const send = (port: Port, method: string, path: string) => (body: string) => async () => {
   const headers = { "content-type": "application/json" };
@@ -58,7 +65,7 @@ function repeated(field: number, count: number, content: Uint8Array = new Uint8A
 const grpc =
   (method: string, ...messages: Buffer[]) =>
   () =>
-    call(mesh.at.listen, method, ...messages);
+    sendGrpcMessages(mesh.at.listen, method, ...messages);
 const instance = (more: object) => {
   const request = {
     ...RegisterRequest.decode(Buffer.alloc(0)),
@@ -110,7 +117,7 @@ function longHttp2Head(): Promise<string> {
 /** Sends a 5,000-byte DNS query over TCP, and returns the response code. */
 async function longQuery(): Promise<string> {
   const query = Buffer.concat([Buffer.from([0x13, 0x88]), Buffer.alloc(5_000)]);
-  return `code ${(await exchange(mesh.at.dns, query)).charCodeAt(5) & 0xf}`;
+  return `code ${(await sendAndReadAll(mesh.at.dns, query)).charCodeAt(5) & 0xf}`;
 }
 
 /**

@@ -224,17 +224,20 @@ describe("grpc prober", () => {
     { service: "carts", isImplemented: true, ok: false, detail: /NOT_SERVING$/ },
     { service: "none", isImplemented: true, ok: false, detail: /does not know .*"none"/ },
     { service: "", isImplemented: false, ok: false, detail: /does not implement/ },
-  ])("a gRPC probe of \"$service\" (health service implemented: $isImplemented) reports ok: $ok", async (expected) => {
-    const port = await startHealthServer(expected.isImplemented);
-    const { service } = expected;
-    const result = await grpcProber.probe(
-      { kind: "grpc", host, port, service },
-      PATIENT_MS,
-      never(),
-    );
-    expect(result.detail).toMatch(expected.detail);
-    expect(result.ok).toBe(expected.ok);
-  });
+  ])(
+    'a gRPC probe of "$service" (health service implemented: $isImplemented) reports ok: $ok',
+    async (expected) => {
+      const port = await startHealthServer(expected.isImplemented);
+      const { service } = expected;
+      const result = await grpcProber.probe(
+        { kind: "grpc", host, port, service },
+        PATIENT_MS,
+        never(),
+      );
+      expect(result.detail).toMatch(expected.detail);
+      expect(result.ok).toBe(expected.ok);
+    },
+  );
 
   test("a gRPC probe of an HTTP/1.1 server fails", async () => {
     const { port } = await listen(createHttpServer((_request, response) => response.end("hello")));

@@ -6,7 +6,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { byteByByte } from "../../support/tcp/slow-relay.ts";
+import { startByteByByteRelay } from "../../support/tcp/slow-relay.ts";
 
 /** A generous timeout that only guards against hangs. */
 const LIMIT_MS = 90_000;
@@ -39,13 +39,13 @@ test.skipIf(findNatsServer() === undefined)(
     const nats = await NatsServerProcess.start();
     onTestFinished(() => nats.stop());
     const one = await aReplica("one", nats.port);
-    const two = await aReplica("two", await byteByByte(nats.port));
+    const two = await aReplica("two", await startByteByByteRelay(nats.port));
     const application = createServer((_, response) => response.end("served"));
     await new Promise<void>((resolve) => application.listen(0, "127.0.0.1", () => resolve()));
     onTestFinished(() => void application.close());
     const { port } = application.address() as AddressInfo;
     const state = ["--state-dir", scratchFolder(), "--listen", ANY, "--admin", ANY];
-    const slowly = `127.0.0.1:${await byteByByte(portOf(two))}`;
+    const slowly = `127.0.0.1:${await startByteByByteRelay(portOf(two))}`;
     weir("agent", ...state, "--control-plane", slowly, "--service", "orders", "--port", `${port}`);
     const far = ["--state-dir", scratchFolder(), "--listen", ANY, "--admin", ANY];
     const other = weir("agent", ...far, "--control-plane", one);

@@ -16,8 +16,8 @@ import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import type { RegistrationResult } from "../../../src/ports/attach-source.ts";
 import type { StreamEnd } from "../../../src/ports/stream-end.ts";
 import type { WatchStream } from "../../../src/ports/watch-source.ts";
-import { at, FakeLog } from "../../support/client/fake-streams.ts";
-import { WATCHES_NOTHING } from "../../support/client/watches-nothing.ts";
+import { destinationAt, FakeLog } from "../../support/client/fake-streams.ts";
+import { EMPTY_ENDPOINT_CACHE } from "../../support/client/watches-nothing.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 
@@ -42,7 +42,7 @@ function watched(address: string, agentId = "agent-1") {
   const ends: StreamEnd[] = [];
   let epoch: number | undefined;
   const hello = { agentId, isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };
-  const stream: WatchStream = grpcWatchSource().open(at(address), hello, {
+  const stream: WatchStream = grpcWatchSource().open(destinationAt(address), hello, {
     welcome: (welcome) => {
       epoch = welcome.epoch;
     },
@@ -68,7 +68,7 @@ function attached(address: string) {
   const results: RegistrationResult[] = [];
   let isWelcome = false;
   const session = grpcAttachSource().open(
-    at(address),
+    destinationAt(address),
     { clientId: "c", softwareVersion: "1" },
     {
       welcome: () => {
@@ -214,7 +214,7 @@ test("a watcher fails over from a frozen server after 5 s, and closes the frozen
     source: grpcWatchSource(),
     replicas: new ReplicaList([`127.0.0.1:${port}`, grpcAddress], random),
     hello: { agentId: "a", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" },
-    services: WATCHES_NOTHING,
+    services: EMPTY_ENDPOINT_CACHE,
     clock,
     random,
     log: new FakeLog(),

@@ -19,20 +19,23 @@ test.each([
     port: "a port with tokens",
     security: { tokens: new TokenList([{ name: "a", token: TOKEN }]) },
   },
-])("a stream on $port can be reset with ENHANCE_YOUR_CALM, and its client gets RESOURCE_EXHAUSTED", async (on) => {
-  const serverReflectionInfo = (call: object) =>
-    http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
-  const service = { definition: ServerReflectionService, handlers: { serverReflectionInfo } };
-  const server = await startGrpcServer("127.0.0.1:0", [service], {
-    admission: new Admission(),
-    security: on.security,
-  });
-  onTestFinished(() => server.stop());
-  const metadata = new Metadata();
-  metadata.set("authorization", `Bearer ${TOKEN}`);
-  const client = connectForTest(ServerReflectionClient, server.address);
-  const stream = client.serverReflectionInfo(metadata);
-  stream.on("data", () => undefined);
-  const error = await new Promise<ServiceError>((resolve) => stream.on("error", resolve));
-  expect(error.code).toBe(status.RESOURCE_EXHAUSTED);
-});
+])(
+  "a stream on $port can be reset with ENHANCE_YOUR_CALM, and its client gets RESOURCE_EXHAUSTED",
+  async (on) => {
+    const serverReflectionInfo = (call: object) =>
+      http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    const service = { definition: ServerReflectionService, handlers: { serverReflectionInfo } };
+    const server = await startGrpcServer("127.0.0.1:0", [service], {
+      admission: new Admission(),
+      security: on.security,
+    });
+    onTestFinished(() => server.stop());
+    const metadata = new Metadata();
+    metadata.set("authorization", `Bearer ${TOKEN}`);
+    const client = connectForTest(ServerReflectionClient, server.address);
+    const stream = client.serverReflectionInfo(metadata);
+    stream.on("data", () => undefined);
+    const error = await new Promise<ServiceError>((resolve) => stream.on("error", resolve));
+    expect(error.code).toBe(status.RESOURCE_EXHAUSTED);
+  },
+);

@@ -18,7 +18,7 @@ import {
 } from "../../../src/io/grpc/services/discovery-server.ts";
 import { EndpointsStream } from "../../../src/io/grpc/services/endpoints-stream.ts";
 import { updateEncoder, updateFromWire } from "../../../src/io/wire/update.ts";
-import { aControlPlane, anInput } from "../../support/control-plane/control-plane.ts";
+import { aControlPlane, aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
@@ -37,7 +37,7 @@ function aReplica(sizeOf = updateEncoder.sizeOf) {
   const register = (id: string, version = "1") => {
     const registrationId = `r${++count}` as RegistrationId;
     plane.replica.register(
-      anInput({ id, registrationId, metadata: new Map([["version", version]]) }),
+      aRegisterInput({ id, registrationId, metadata: new Map([["version", version]]) }),
     );
     clock.advance(10);
   };
@@ -199,7 +199,7 @@ test("changes that exceed the gRPC message limit arrive as a snapshot in chunks"
   const latest = () => messages.at(-1)?.value as ResourceUpdate | undefined;
   await waitUntil(() => expect(latest()?.digest?.count).toBe(1));
   const metadata = new Map([["note", "x".repeat(3_900)]]);
-  for (let i = 0; i < 1_500; i++) plane.replica.register(anInput({ id: `i${i}`, metadata }));
+  for (let i = 0; i < 1_500; i++) plane.replica.register(aRegisterInput({ id: `i${i}`, metadata }));
   clock.advance(10);
   await waitUntil(() => {
     clock.advance(1);

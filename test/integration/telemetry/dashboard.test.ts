@@ -2,9 +2,9 @@ import { writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { loadedFiles } from "../../support/control-plane/dashboard-files.ts";
+import { fetchDashboardFiles } from "../../support/control-plane/dashboard-files.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 const JSON_TYPE = { "content-type": "application/json" };
 
@@ -35,8 +35,8 @@ interface Event {
 
 test("POST requests drain, undrain and evict an instance, and each action is recorded as an event", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
-  await registered(address, "a", 1);
-  await registered(address, "b", 2);
+  await registerEndpoint(address, "a", 1);
+  await registerEndpoint(address, "b", 2);
   const instance = { service: "orders", instance: "a" };
   expect(await post(adminAddress, "/drain", instance)).toMatchObject({ status: 200 });
   expect(await post(adminAddress, "/undrain", instance)).toMatchObject({ status: 200 });
@@ -65,7 +65,7 @@ test("a policy is set and deleted by POST", async () => {
 
 test("cross-origin requests to the admin port are rejected and change nothing", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
-  const api = await registered(address, "a", 1);
+  const api = await registerEndpoint(address, "a", 1);
   const plain = { "content-type": "text/plain" };
   expect(await forged(adminAddress, plain)).toBe(415);
   expect(await forged(adminAddress, { ...JSON_TYPE, origin: "http://evil.example" })).toBe(403);
@@ -95,7 +95,7 @@ test("the dashboard's static files need no token, but its API requests do", asyn
   const tokenFile = join(scratchFolder(), "tokens");
   writeFileSync(tokenFile, "ops:secret-secret-secret\n", { mode: 0o600 });
   const { adminAddress } = await aControlPlaneServer({ tokenFile });
-  const files = await loadedFiles(`http://${adminAddress}`);
+  const files = await fetchDashboardFiles(`http://${adminAddress}`);
   expect(Object.keys(files).length).toBeGreaterThan(10);
   expect(new Set(Object.values(files))).toEqual(new Set([200]));
   const { headers } = await fetch(`http://${adminAddress}/`);

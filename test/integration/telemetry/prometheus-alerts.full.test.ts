@@ -5,7 +5,10 @@ import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { dashboardsIn, filledIn } from "../../support/telemetry/grafana-dashboards.ts";
+import {
+  dashboardsIn,
+  substituteGrafanaVariables,
+} from "../../support/telemetry/grafana-dashboards.ts";
 import { findPrometheus } from "../../support/third-party/prometheus.ts";
 
 /** Checks packaging/prometheus/alerts.yml with promtool: each fault must fire its own alert and no other. */
@@ -238,7 +241,10 @@ function statsTest(series: Record<string, string>, stats: Record<string, number>
       values: values(text),
     })),
     promql_expr_test: Object.entries(stats).map(([name, value]) => ({
-      expr: filledIn(panels.find(({ title }) => title === name)?.targets[0]?.expr ?? "", "5m"),
+      expr: substituteGrafanaVariables(
+        panels.find(({ title }) => title === name)?.targets[0]?.expr ?? "",
+        "5m",
+      ),
       eval_time: "10m",
       exp_samples: [{ labels: "{}", value }],
     })),

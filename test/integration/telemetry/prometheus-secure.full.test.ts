@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
-import { catchUp } from "../../../src/io/member/catch-up.ts";
+import { refreshIdentityOnce } from "../../../src/io/member/catch-up.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -80,7 +80,7 @@ test.skipIf(findPrometheus("prometheus") === undefined)(
       await waitUntil(
         `the step ${step}`,
         async () => {
-          await catchUp(cluster.operator);
+          await refreshIdentityOnce(cluster.operator);
           return cluster
             .api()
             .identity.rotate({ step, caCert: "", caKey: "", certificateTtlSeconds: 0 });

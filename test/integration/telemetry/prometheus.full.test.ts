@@ -18,7 +18,7 @@ import { anInstance } from "../../support/registry/builders.ts";
 import {
   dashboardsIn,
   emptyPanels,
-  filledIn,
+  substituteGrafanaVariables,
   type Variable,
 } from "../../support/telemetry/grafana-dashboards.ts";
 import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
@@ -95,7 +95,9 @@ function configFor(replicas: readonly RunningServer[]): string {
 async function choices(prometheus: Prometheus, { query }: Variable): Promise<string[]> {
   const text = typeof query === "string" ? query : query.query;
   const [, series = "", label = ""] = /^label_values\((.+), (\w+)\)$/.exec(text) ?? [];
-  return await prometheus.get(`label/${label}/values`, { "match[]": filledIn(series) });
+  return await prometheus.get(`label/${label}/values`, {
+    "match[]": substituteGrafanaVariables(series),
+  });
 }
 
 beforeEach(() => {

@@ -1,7 +1,7 @@
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { replicaIn } from "../../support/security/secure-cluster.ts";
+import { startReplicaIn } from "../../support/security/secure-cluster.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 
 const WIDE = "wmwmwmwmwmwmwmwmwmwm";
@@ -50,7 +50,7 @@ test.skipIf(findChromium() === undefined)(
   async () => {
     vi.stubEnv("WEIR_LOG_LEVEL", "silent");
     onTestFinished(() => void vi.unstubAllEnvs());
-    const replica = await replicaIn(scratchFolder());
+    const replica = await startReplicaIn(scratchFolder());
     const browser = await chromium.launch({ executablePath: findChromium() ?? "" });
     onTestFinished(() => browser.close());
     const page = await browser.newPage();

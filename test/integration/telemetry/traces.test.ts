@@ -6,7 +6,11 @@ import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
 import { Http2Client } from "../../support/proxy/http2-programs.ts";
-import { aCollector, KIND, type ReceivedSpan } from "../../support/telemetry/collector.ts";
+import {
+  aCollector,
+  OTLP_SPAN_KIND,
+  type ReceivedSpan,
+} from "../../support/telemetry/collector.ts";
 
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const CALLER = "b7ad6b7169203331";
@@ -42,8 +46,8 @@ test("the spans of the caller, both agents and the instance belong to one trace"
   });
   const answer = await ask(agent, { path: "/a?token=secret", headers: SAMPLED });
   await agent.stop();
-  const client = only(collector.spans, KIND.client);
-  const server = only(collector.spans, KIND.server);
+  const client = only(collector.spans, OTLP_SPAN_KIND.client);
+  const server = only(collector.spans, OTLP_SPAN_KIND.server);
   expect(client).toMatchObject({ traceId: TRACE, parentSpanId: CALLER, name: "GET", status: {} });
   expect(server).toMatchObject({ traceId: TRACE, parentSpanId: client.spanId, name: "GET" });
   expect(JSON.parse(answer.body).headers).toMatchObject({
@@ -119,8 +123,8 @@ test("gRPC spans are named after their method, and carry the status that the cli
   const client = new EchoClient(agent.listenAddress, options);
   expect(await client.say("fail 9", { headers: SAMPLED })).toContain("9: told to");
   await agent.stop();
-  const sent = only(collector.spans, KIND.client);
-  const received = only(collector.spans, KIND.server);
+  const sent = only(collector.spans, OTLP_SPAN_KIND.client);
+  const received = only(collector.spans, OTLP_SPAN_KIND.server);
   expect(sent).toMatchObject({ parentSpanId: CALLER, name: "weir.test.Echo/Unary" });
   expect(received).toMatchObject({ parentSpanId: sent.spanId, name: "weir.test.Echo/Unary" });
   const call = { "rpc.system.name": "grpc", "rpc.method": "weir.test.Echo/Unary" };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
 interface Stats {
   readonly perSecond: number;
@@ -18,7 +18,7 @@ test("the control plane reports a service's traffic as clients observe it, per c
   const { port } = await aServer((request, response) => {
     response.writeHead(request.url === "/bad" ? 500 : 200).end();
   });
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address);
   const web = await aServer((_request, response) => response.end());
   await mesh.register({ service: "web", port: web.port, probe: { none: true } });
@@ -50,7 +50,7 @@ test("each request is counted under one outcome, both per service and per operat
   const { port } = await aServer(({ url = "" }, response) => {
     if (url !== "/hang") response.writeHead(url.startsWith("/pay") ? 500 : 200).end();
   });
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address);
   for (const path of ["orders/1", "orders/2?page=1", "pay/3"])
     await (await mesh.fetch(`http://orders.weir/${path}`)).text();
@@ -79,7 +79,7 @@ test("a streamed response's latency is measured up to its headers, not to its en
     response.write("first");
     setTimeout(() => response.end(), 1_500);
   });
-  await registered(address, "a", port);
+  await registerEndpoint(address, "a", port);
   const mesh = await aMesh(address, { subscribe: ["orders"] });
   const startedAtMs = performance.now();
   const response = await mesh.fetch("http://orders.weir/events");
@@ -95,7 +95,11 @@ test("a streamed response's latency is measured up to its headers, not to its en
 
 test("with `operations: false`, requests are counted but their paths are not reported [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
-  await registered(address, "a", (await aServer((_request, response) => response.end())).port);
+  await registerEndpoint(
+    address,
+    "a",
+    (await aServer((_request, response) => response.end())).port,
+  );
   const mesh = await aMesh(address, { operations: false });
   await (await mesh.fetch("http://orders.weir/private")).text();
   const metrics = async () => (await fetch(`http://${adminAddress}/metrics`)).text();

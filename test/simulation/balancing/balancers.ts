@@ -11,7 +11,7 @@ import {
 } from "../../../src/data-plane/upstream/upstream-service.ts";
 import type { SimHost } from "./sim-host.ts";
 
-export type End = (
+export type EndRequestCallback = (
   outcome: AttemptOutcome,
   report: LoadReport | undefined,
   nowMs: number,
@@ -20,7 +20,7 @@ export type End = (
 
 /** Chooses hosts for the requests of one client. */
 export interface Balancer {
-  begin(nowMs: number): { readonly host: number; readonly end: End };
+  begin(nowMs: number): { readonly host: number; readonly end: EndRequestCallback };
   /** Replaces the endpoints, as a control plane update would. Each endpoint's id is its host's index. */
   update(endpoints: readonly Endpoint[]): void;
 }
@@ -54,11 +54,11 @@ export class AgentBalancer implements Balancer {
     this.#service.update(endpoints);
   }
 
-  begin(startedAtMs: number): { host: number; end: End } {
+  begin(startedAtMs: number): { host: number; end: EndRequestCallback } {
     const load = this.#service.pick(startedAtMs, this.#random, this.#newKey(), NOTHING_TRIED);
     if (load === undefined) throw new Error("a service with endpoints has one for each request");
     this.#service.begin(load, startedAtMs);
-    const end: End = (outcome, report, nowMs, firstByteAtMs) => {
+    const end: EndRequestCallback = (outcome, report, nowMs, firstByteAtMs) => {
       if (report !== undefined) this.#service.reported(load, report, nowMs);
       this.#service.end(load, outcome, startedAtMs, nowMs, firstByteAtMs);
     };
@@ -85,7 +85,7 @@ export class Oracle implements Balancer {
 
   update(): void {}
 
-  begin(): { host: number; end: End } {
+  begin(): { host: number; end: EndRequestCallback } {
     // Starts at a random host, so that ties are broken evenly.
     const first = Math.floor(this.#random() * this.#hosts.length);
     let [best, least] = [first, Number.POSITIVE_INFINITY];

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { Timeline } from "../timeline.ts";
-import { type SimPolicy, simulate } from "./fleet.ts";
-import type { Figures } from "./latencies.ts";
+import { type SimPolicy, simulateBalancing } from "./fleet.ts";
+import type { BalancingResults } from "./latencies.ts";
 import { SCENARIOS } from "./scenarios.ts";
 import { SharedCores } from "./shared-cores.ts";
 
 /** Runs a small part of `npm run bench -- balancing`. The same seed gives the same results on every machine. */
-function figuresOf(policy: SimPolicy, name: string, utilisation = 0.8): Figures {
+function figuresOf(policy: SimPolicy, name: string, utilisation = 0.8): BalancingResults {
   const scenario = SCENARIOS[name];
   if (scenario === undefined) throw new Error(`no scenario ${name}`);
-  return simulate({ scenario, policy, utilisation, seed: 7, measuredMs: 3_000 });
+  return simulateBalancing({ scenario, policy, utilisation, seed: 7, measuredMs: 3_000 });
 }
 
 test("requests share a server's cores equally", () => {
@@ -26,7 +26,7 @@ test("requests share a server's cores equally", () => {
   timeline.after(25, () => {
     cores.speed = 2;
   });
-  timeline.runAtOnce(100);
+  timeline.runUntilSync(100);
   // Two requests share the core until 23 ms. Then "long" runs alone, at twice the speed from 25 ms on.
   expect(ends).toEqual(["short 23", "long 34"]);
 });
@@ -54,9 +54,12 @@ test.each([
 test.each([
   { scenario: "zones", mostPercent: 25 },
   { scenario: "zone_lost", mostPercent: 40 },
-])("in the scenario $scenario, adaptive sends few requests to other zones", ({ scenario, mostPercent }) => {
-  expect(figuresOf("adaptive", scenario).awayPercent).toBeLessThan(mostPercent);
-});
+])(
+  "in the scenario $scenario, adaptive sends few requests to other zones",
+  ({ scenario, mostPercent }) => {
+    expect(figuresOf("adaptive", scenario).awayPercent).toBeLessThan(mostPercent);
+  },
+);
 /** A policy that trusted these load reports would have 1.6 to 3.6 times the latency of `least_request`. */
 test.each(["wrong_unit", "wrong_count", "late"])(
   "in the scenario %s, adaptive ignores misleading load reports",

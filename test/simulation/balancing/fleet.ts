@@ -8,8 +8,8 @@ import { exponential, lognormal } from "../../support/determinism/random-times.t
 import { endpointNamed } from "../../support/proxy/loads.ts";
 import { Timeline } from "../timeline.ts";
 import { AgentBalancer, type Balancer, Oracle } from "./balancers.ts";
-import { type Figures, Latencies } from "./latencies.ts";
-import { OneAtATime } from "./one-at-a-time.ts";
+import { type BalancingResults, Latencies } from "./latencies.ts";
+import { SerialCore } from "./one-at-a-time.ts";
 import { Prequal } from "./prequal.ts";
 import type { Scenario } from "./scenarios.ts";
 import { SharedCores } from "./shared-cores.ts";
@@ -31,7 +31,7 @@ export const ORACLES = ["oracle_shortest", "oracle_least"] as const;
 
 export type SimPolicy = PolicyName | (typeof ORACLES)[number] | "prequal";
 
-export interface Cell {
+export interface BalancingExperiment {
   readonly scenario: Scenario;
   readonly policy: SimPolicy;
   /** Offered demand as a share of the mean capacity. */
@@ -41,12 +41,12 @@ export interface Cell {
 }
 
 /** Simulates one policy in one scenario. For a given seed, all policies see the same requests and server speeds. */
-export function simulate(cell: Cell): Figures {
+export function simulateBalancing(cell: BalancingExperiment): BalancingResults {
   return new Fleet(cell).run();
 }
 
 class Fleet {
-  readonly #cell: Cell;
+  readonly #cell: BalancingExperiment;
   readonly #warmUpMs: number;
   readonly #timeline = new Timeline();
   readonly #latencies = new Latencies(DEADLINE_MS);
@@ -55,7 +55,7 @@ class Fleet {
   readonly #arrivals: Random;
   readonly #speeds: Random;
 
-  constructor(cell: Cell) {
+  constructor(cell: BalancingExperiment) {
     this.#cell = cell;
     this.#warmUpMs = cell.scenario.warmUpMs ?? DEFAULT_WARM_UP_MS;
     const { scenario, policy, seed } = cell;
@@ -71,17 +71,17 @@ class Fleet {
     this.#tellClients();
   }
 
-  run(): Figures {
+  run(): BalancingResults {
     const { scenario, measuredMs } = this.#cell;
     if (scenario.speedNow !== undefined)
       for (const host of this.#hosts) this.#change(host, scenario.speedNow);
     this.#arrive();
-    this.#timeline.runAtOnce(this.#warmUpMs);
+    this.#timeline.runUntilSync(this.#warmUpMs);
     const [first] = this.#hosts;
     if (first !== undefined) first.fault = scenario.fault;
     if (scenario.restarted !== undefined) this.#restart(scenario.restarted);
     if (scenario.isLost !== undefined) this.#tellClients(scenario.isLost);
-    this.#timeline.runAtOnce(this.#warmUpMs + measuredMs);
+    this.#timeline.runUntilSync(this.#warmUpMs + measuredMs);
     return this.#latencies.figures();
   }
 
@@ -89,7 +89,7 @@ class Fleet {
     const { scenario } = this.#cell;
     const timeline = this.#timeline;
     const cores = scenario.isOneAtATime
-      ? new OneAtATime(timeline, speed)
+      ? new SerialCore(timeline, speed)
       : new SharedCores(timeline, scenario.cores, speed);
     return new SimHost(timeline, cores, scenario, index);
   }

@@ -20,7 +20,7 @@ export interface GeneratedFleet {
 }
 
 /** Returns a random number between `least` and `most`. Each order of magnitude is equally likely. */
-export function between(random: Random, least: number, most: number): number {
+export function randomLogUniform(random: Random, least: number, most: number): number {
   return least * (most / least) ** random();
 }
 
@@ -31,15 +31,16 @@ export function oneOf<T>(random: Random, values: readonly T[]): T {
 /** Generates a random fleet. Half of the fleets have two or three instances, as most real services do. */
 export function generateFleet(seed: number): GeneratedFleet {
   const random = newFastRandom(seed);
-  const instances = random() < 0.5 ? oneOf(random, [2, 2, 3]) : Math.round(between(random, 4, 100));
+  const instances =
+    random() < 0.5 ? oneOf(random, [2, 2, 3]) : Math.round(randomLogUniform(random, 4, 100));
   const traffic = oneOf(random, ["http", "http", "grpc", "tcp"] as const);
   return {
     seed,
     weights: generateWeights(random, instances),
-    clients: random() < 0.3 ? 1 : Math.round(between(random, 2, 200)),
+    clients: random() < 0.3 ? 1 : Math.round(randomLogUniform(random, 2, 200)),
     loop: oneOf(random, ["open", "closed"] as const),
-    perSecond: between(random, 1, 1_000),
-    responseMs: between(random, 1, 10_000),
+    perSecond: randomLogUniform(random, 1, 1_000),
+    responseMs: randomLogUniform(random, 1, 10_000),
     sizes: oneOf(random, ["similar", "lognormal", "routes"] as const),
     traffic,
     reports:
@@ -48,12 +49,12 @@ export function generateFleet(seed: number): GeneratedFleet {
 }
 
 function generateWeights(random: Random, instances: number): number[] {
-  const canary = Math.round(between(random, 1, 30));
+  const canary = Math.round(randomLogUniform(random, 1, 30));
   const weightOf = oneOf(random, [
     () => 100,
     (index: number) => (index === 0 ? canary : 100),
     () => oneOf(random, [100, 200, 400]),
-    () => Math.round(between(random, 10, 1_000)),
+    () => Math.round(randomLogUniform(random, 10, 1_000)),
   ]);
   return Array.from({ length: instances }, (_, index) => weightOf(index));
 }

@@ -88,7 +88,7 @@ class Run {
       const atOnce = Math.min(1_000, Math.ceil((perSecond * responseMs) / 1_000));
       for (let i = 0; i < atOnce; i++) this.#repeat(i % clients);
     }
-    this.#timeline.runAtOnce(Number.MAX_VALUE);
+    this.#timeline.runUntilSync(Number.MAX_VALUE);
     return this.#record;
   }
 

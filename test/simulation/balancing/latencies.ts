@@ -1,6 +1,6 @@
 import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
 
-export interface Figures {
+export interface BalancingResults {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly errorsPercent: number;
@@ -36,7 +36,7 @@ export class Latencies {
     if (outcome === "success" || latencyMs >= this.#deadlineMs) this.#latencies.push(latencyMs);
   }
 
-  figures(): Figures {
+  figures(): BalancingResults {
     const sorted = Float64Array.from(this.#latencies).sort();
     const at = (share: number): number => sorted[Math.floor(sorted.length * share)] ?? 0;
     const errorsPercent = (100 * this.#errors) / this.#requests;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
 import {
+  type BalancingLaw,
   errorsAreNotRewarded,
-  type Law,
   noWorseThanRoundRobin,
   oneSampleStarvesNothing,
   recoveredInstanceReturns,
@@ -20,25 +20,37 @@ const FLEETS: readonly (readonly [PolicyName, number])[] = [
   ["source_hash", 3],
 ];
 
-function breaches(law: Law, policy: PolicyName, fleets: number): string[] {
+function breaches(law: BalancingLaw, policy: PolicyName, fleets: number): string[] {
   return Array.from({ length: fleets }, (_, i) => law(i + 1, policy)).flat();
 }
 
-test.each(FLEETS)("%s gives identical instances traffic in proportion to their weights", (policy, fleets) => {
-  expect(breaches(sharesFollowWeights, policy, fleets)).toEqual([]);
-});
+test.each(FLEETS)(
+  "%s gives identical instances traffic in proportion to their weights",
+  (policy, fleets) => {
+    expect(breaches(sharesFollowWeights, policy, fleets)).toEqual([]);
+  },
+);
 
-test.each(FLEETS)("%s sends no extra traffic to an instance that fails or rejects quickly [full]", (policy, fleets) => {
-  expect(breaches(errorsAreNotRewarded, policy, fleets)).toEqual([]);
-});
+test.each(FLEETS)(
+  "%s sends no extra traffic to an instance that fails or rejects quickly [full]",
+  (policy, fleets) => {
+    expect(breaches(errorsAreNotRewarded, policy, fleets)).toEqual([]);
+  },
+);
 
-test.each(FLEETS)("%s does not starve an instance after one bad response [full]", (policy, fleets) => {
-  expect(breaches(oneSampleStarvesNothing, policy, fleets)).toEqual([]);
-});
+test.each(FLEETS)(
+  "%s does not starve an instance after one bad response [full]",
+  (policy, fleets) => {
+    expect(breaches(oneSampleStarvesNothing, policy, fleets)).toEqual([]);
+  },
+);
 
-test.each(FLEETS)("%s sends traffic again to an instance that has recovered [full]", (policy, fleets) => {
-  expect(breaches(recoveredInstanceReturns, policy, fleets)).toEqual([]);
-});
+test.each(FLEETS)(
+  "%s sends traffic again to an instance that has recovered [full]",
+  (policy, fleets) => {
+    expect(breaches(recoveredInstanceReturns, policy, fleets)).toEqual([]);
+  },
+);
 
 test("adaptive is never clearly worse than weighted round robin [full]", () => {
   expect(breaches(noWorseThanRoundRobin, "adaptive", 30)).toEqual([]);

@@ -2,12 +2,12 @@
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
 import type { Timeline } from "../timeline.ts";
-import { between, type GeneratedFleet, generateFleet, oneOf } from "./generated-fleet.ts";
+import { type GeneratedFleet, generateFleet, oneOf, randomLogUniform } from "./generated-fleet.ts";
 import { type Incident, type RunOptions, type RunRecord, runFleet } from "./generated-run.ts";
-import { OneAtATime } from "./one-at-a-time.ts";
+import { SerialCore } from "./one-at-a-time.ts";
 import { type Cores, SharedCores } from "./shared-cores.ts";
 
-export type Law = (seed: number, policy: PolicyName) => string[];
+export type BalancingLaw = (seed: number, policy: PolicyName) => string[];
 
 /** Below this expected number of requests, chance alone can change an instance's share by 20 %. */
 const MIN_EXPECTED = 250;
@@ -24,7 +24,7 @@ function requestsFor(fleet: GeneratedFleet, instance: number, expected: number):
 }
 
 /** Returns an instance's traffic since request `from`, relative to its weighted share. NaN if the sample is too small. */
-function gotten(
+function relativeTrafficShare(
   fleet: GeneratedFleet,
   { instances }: RunRecord,
   instance: number,
@@ -42,21 +42,21 @@ function breach(fleet: GeneratedFleet, what: string): string[] {
   return [`${what} in ${text}`];
 }
 
-export const sharesFollowWeights: Law = (seed, policy) => {
+export const sharesFollowWeights: BalancingLaw = (seed, policy) => {
   const fleet = generateFleet(seed);
   const lightest = fleet.weights.indexOf(Math.min(...fleet.weights));
   const record = runFleet(fleet, policy, { requests: requestsFor(fleet, lightest, 400) });
   // With `routes`, about 20 of 400 requests cause most of the load, so a load-aware policy's shares vary more.
   const tolerance = fleet.sizes === "routes" ? 1 / 3 : 0.2;
   const wrong = fleet.weights
-    .map((_, instance) => gotten(fleet, record, instance))
+    .map((_, instance) => relativeTrafficShare(fleet, record, instance))
     .filter((share) => Math.abs(share - 1) > tolerance);
   if (wrong.length === 0) return [];
   return breach(fleet, `shares of ${wrong.map((share) => share.toFixed(2))} times the weight`);
 };
 
 /** An instance that fails all or some of its requests immediately must not get more than its weighted share. */
-export const errorsAreNotRewarded: Law = (seed, policy) => {
+export const errorsAreNotRewarded: BalancingLaw = (seed, policy) => {
   const fleet = generateFleet(seed);
   const random = newFastRandom(-seed);
   const bad = Math.floor(random() * fleet.weights.length);
@@ -68,13 +68,13 @@ export const errorsAreNotRewarded: Law = (seed, policy) => {
     incident: (instance) =>
       instance === bad && random() < part ? { outcome, afterMs: 0.2 } : undefined,
   });
-  const share = gotten(fleet, record, bad);
+  const share = relativeTrafficShare(fleet, record, bad);
   // Allows 10 % for random variation.
   return share > 1.1 ? breach(fleet, `${bad} (${part} ${outcome}) gets ${share.toFixed(2)}`) : [];
 };
 
 /** One error, or one response that is a hundred times slower than usual, must not starve an instance. */
-export const oneSampleStarvesNothing: Law = (seed, policy) => {
+export const oneSampleStarvesNothing: BalancingLaw = (seed, policy) => {
   const fleet = generateFleet(seed);
   const random = newFastRandom(-seed);
   const unlucky = Math.floor(random() * fleet.weights.length);
@@ -94,7 +94,7 @@ export const oneSampleStarvesNothing: Law = (seed, policy) => {
       return incident;
     },
   });
-  const share = gotten(fleet, record, unlucky, from);
+  const share = relativeTrafficShare(fleet, record, unlucky, from);
   return share < 0.75
     ? breach(fleet, `${unlucky} gets ${share.toFixed(2)} after one ${incident.outcome}`)
     : [];
@@ -104,7 +104,7 @@ export const oneSampleStarvesNothing: Law = (seed, policy) => {
  * An instance that was failing, rejecting or slow must regain its share. Ejections expire with time; other penalties
  * fade as each client sends requests.
  */
-export const recoveredInstanceReturns: Law = (seed, policy) => {
+export const recoveredInstanceReturns: BalancingLaw = (seed, policy) => {
   const generated = generateFleet(seed);
   const perSecond = Math.min(100, generated.perSecond);
   const clients = Math.min(5, generated.clients);
@@ -125,7 +125,7 @@ export const recoveredInstanceReturns: Law = (seed, policy) => {
     incident: (instance, request) =>
       instance === bad && request < healedAt ? incident : undefined,
   });
-  const share = gotten(fleet, record, bad, backAt);
+  const share = relativeTrafficShare(fleet, record, bad, backAt);
   return share < (fleet.sizes === "routes" ? 2 / 3 : 0.8)
     ? breach(fleet, `${bad} gets ${share.toFixed(2)} after ${incident.outcome}`)
     : [];
@@ -135,7 +135,7 @@ export const recoveredInstanceReturns: Law = (seed, policy) => {
  * A policy must not be clearly worse than weighted round robin. Capacities match the weights, but one instance may be
  * slow or failing, or all instances may reject excess requests.
  */
-export const noWorseThanRoundRobin: Law = (seed, policy) => {
+export const noWorseThanRoundRobin: BalancingLaw = (seed, policy) => {
   const random = newFastRandom(-seed);
   const generated = generateFleet(seed);
   const { weights } = generated;
@@ -145,12 +145,12 @@ export const noWorseThanRoundRobin: Law = (seed, policy) => {
   const kind = oneOf(random, ["waits", "shares", "queues"] as const);
   const capacity = cores.reduce((sum, count) => sum + count, 0);
   const usable = capacity - (cores[1] ?? 0) * { none: 0, limit: 0, slow: 0.3, fails: 1 }[trouble];
-  const responseMs = (between(random, 0.3, 0.9) * usable * 1_000) / generated.perSecond;
+  const responseMs = (randomLogUniform(random, 0.3, 0.9) * usable * 1_000) / generated.perSecond;
   const fleet = { ...generated, responseMs };
   const coresOf = (instance: number, timeline: Timeline): Cores => {
     const count = cores[instance] ?? 1;
     const speed = trouble === "slow" && instance === 1 ? 0.7 : 1;
-    if (kind === "queues") return new OneAtATime(timeline, speed * count);
+    if (kind === "queues") return new SerialCore(timeline, speed * count);
     if (kind === "waits") return new SharedCores(timeline, Number.POSITIVE_INFINITY, speed);
     return new SharedCores(timeline, Math.ceil(count), (speed * count) / Math.ceil(count));
   };

@@ -7,7 +7,7 @@ interface Work {
 }
 
 /** A server that works on one request at a time, in order of arrival, as Node and Python do. */
-export class OneAtATime implements Cores {
+export class SerialCore implements Cores {
   /** The relative speed. A change applies from the next request on. */
   speed: number;
   readonly #timeline: Timeline;

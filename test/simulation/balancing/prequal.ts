@@ -1,6 +1,6 @@
 import type { Random } from "../../../src/core/model/random.ts";
 import type { Timeline } from "../timeline.ts";
-import type { Balancer, End } from "./balancers.ts";
+import type { Balancer, EndRequestCallback } from "./balancers.ts";
 import type { SimHost } from "./sim-host.ts";
 
 const PROBES_PER_REQUEST = 3;
@@ -42,7 +42,7 @@ export class Prequal implements Balancer {
 
   update(): void {}
 
-  begin(nowMs: number): { host: number; end: End } {
+  begin(nowMs: number): { host: number; end: EndRequestCallback } {
     this.#timeline.after(PROBE_MS, () => this.#probe());
     this.#pool = this.#pool.filter(({ atMs }) => nowMs - atMs <= MAX_AGE_MS);
     const ranked = this.#ranked();

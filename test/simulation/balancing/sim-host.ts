@@ -9,7 +9,10 @@ import type { Cores } from "./shared-cores.ts";
 const FAILS_AFTER_MS = 1;
 
 /** @param report the instance's load report, or `undefined` if it sends none */
-export type Answer = (outcome: AttemptOutcome, report: LoadReport | undefined) => void;
+export type HostResponseCallback = (
+  outcome: AttemptOutcome,
+  report: LoadReport | undefined,
+) => void;
 
 /** A simulated instance, together with the sidecar agent that measures and reports its load. */
 export class SimHost {
@@ -41,7 +44,7 @@ export class SimHost {
    * Serves a request.
    * @returns a function that cancels the request
    */
-  serve(demandMs: number, answer: Answer): () => void {
+  serve(demandMs: number, answer: HostResponseCallback): () => void {
     const request = this.#served.begin(this.#timeline.nowMs);
     const found = this.#inFlight;
     this.#inFlight += 1;

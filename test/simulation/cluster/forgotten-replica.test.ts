@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput, TestAgent } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
@@ -20,7 +20,7 @@ async function forgotten() {
   network.partition(["three"], ["one", "two"]);
   await cluster.pass(FORGOTTEN_MS);
   const session = three.replica.attach("client", { notice() {}, drain() {}, end() {} });
-  session.register(anInput({ id: "a", generation: 1 }));
+  session.register(aRegisterInput({ id: "a", generation: 1 }));
   session.flush();
   network.link("one", "three").isCut = false;
   network.link("three", "one").isCut = false;
@@ -31,14 +31,14 @@ async function forgotten() {
 test("an agent keeps a forgotten replica's instance after moving to a replica that cannot reach the forgotten one", async () => {
   const { cluster, one, two } = await forgotten();
   const agent = new TestAgent(one, "agent-1").watch();
-  expect(agent.told).toEqual(["snapshot>1 +a:healthy"]);
+  expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy"]);
   const moved = new TestAgent(two, "agent-1", true, agent.updates.at(-1)?.positions).watch();
   for (let i = 0; i < 5; i++) {
     await cluster.pass(1_000);
     moved.ack();
   }
   const forGood = moved.updates.findIndex(({ settled }) => settled);
-  expect(moved.told.slice(0, forGood + 1).join(" ")).toContain("+a:healthy");
+  expect(moved.updateLines.slice(0, forGood + 1).join(" ")).toContain("+a:healthy");
 });
 
 test("a replica adopts a forgotten replica's instance when all other replicas are dead", async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { LOG_ENTRIES } from "../../../src/core/replication/change-log.ts";
-import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
@@ -29,7 +29,7 @@ test(
   PATIENCE,
   async () => {
     const { cluster, one, two, three } = await four();
-    one.replica.register(anInput({ id: "a" }));
+    one.replica.register(aRegisterInput({ id: "a" }));
     await cluster.pass(100);
     cluster.network.disconnect("two");
     cluster.network.kill("one");
@@ -47,7 +47,7 @@ test(
   PATIENCE,
   async () => {
     const { cluster, one, two, three } = await four();
-    one.replica.register(anInput({ id: "a" }));
+    one.replica.register(aRegisterInput({ id: "a" }));
     await cluster.pass(100);
     cluster.network.disconnect("two");
     await three.replica.evict(aLease("a"));
@@ -56,11 +56,11 @@ test(
     // Later changes push the eviction out of the log of the replica that recorded it.
     const others = three.replica.attach("others", { notice() {}, drain() {}, end() {} });
     for (let i = 0; i <= LOG_ENTRIES; i++)
-      others.register(anInput({ service: "other", id: `i${i}` }));
+      others.register(aRegisterInput({ service: "other", id: `i${i}` }));
     others.flush();
     const again = cluster.replica("one", "again");
     const session = again.replica.attach("client", { notice() {}, drain() {}, end() {} });
-    session.register(anInput({ id: "b" }));
+    session.register(aRegisterInput({ id: "b" }));
     session.flush();
     const passWithBeats = async (ms: number, stepMs: number): Promise<void> => {
       for (let passed = 0; passed < ms; passed += 5_000) {

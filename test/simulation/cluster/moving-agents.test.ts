@@ -1,22 +1,22 @@
 import { expect, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput, TestAgent } from "../../support/control-plane/control-plane.ts";
 import type { FakeBusNetwork } from "../../support/replication/fake-bus-network.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 function isTold(agent: TestAgent, id: string): boolean {
-  return agent.told.join(" ").includes(`+${id}:`);
+  return agent.updateLines.join(" ").includes(`+${id}:`);
 }
 
 /** Returns the updates that the agent received, up to and including the first settled update. */
-function toldForGood({ updates, told }: TestAgent): string {
+function toldForGood({ updates, updateLines: told }: TestAgent): string {
   return told.slice(0, updates.findIndex(({ settled }) => settled) + 1).join(" ");
 }
 
 /** Attaches a client to the replica, and registers the instance `a`. */
 function attach({ replica }: ControlPlane, generation: number): void {
   const session = replica.attach("client", { notice() {}, drain() {}, end() {} });
-  session.register(anInput({ id: "a", generation }));
+  session.register(aRegisterInput({ id: "a", generation }));
   session.flush();
 }
 
@@ -33,13 +33,13 @@ test("an update sent to agents immediately has a position that covers changes no
   const two = cluster.replica("two");
   await cluster.pass(3_000);
   const agent = new TestAgent(one, "agent-1").watch();
-  one.replica.register(anInput({ id: "a", registrationId: "r-a" as never }));
+  one.replica.register(aRegisterInput({ id: "a", registrationId: "r-a" as never }));
   cluster.clock.advance(0.1);
   // `b` follows `a` so closely that it is batched, but a deregistration is sent to agents immediately.
-  one.replica.register(anInput({ id: "b", registrationId: "r-b" as never }));
+  one.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
   const lease = { service: "default/orders", instanceId: "a", registrationId: "r-a" } as never;
   await one.replica.deregister(lease);
-  expect(agent.told.at(-1)).toContain("+b:");
+  expect(agent.updateLines.at(-1)).toContain("+b:");
   // For a short time, `two` receives no further messages from `one`.
   cluster.network.link("one", "two").isCut = true;
   await cluster.pass(100);
@@ -88,7 +88,7 @@ test("a replica that starts without its peers does not remove endpoints that an 
   const one = cluster.replica("one");
   await cluster.pass(15_000, 100);
   const agent = new TestAgent(one, "agent-1").watch();
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await cluster.pass(100);
   network.outage();
   const two = cluster.replica("two");
@@ -115,7 +115,7 @@ test("a replica that cannot fetch the changes it missed does not send settled up
   await cluster.pass(15_000, 100);
   network.partition(["one"], ["two"]);
   const agent = new TestAgent(one, "agent-1").watch();
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await cluster.pass(100);
   // `two` receives from `one` again, but its requests still do not reach `one`.
   network.link("one", "two").isCut = false;
@@ -141,7 +141,7 @@ test("a partitioned replica sends no settled update until it has received the ch
   await cluster.pass(15_000, 100);
   network.partition(["one", "three"], ["two"]);
   await cluster.pass(15_000, 100);
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   // A newly started agent has no positions from earlier updates.
   const agent = new TestAgent(two, "agent-1").watch();
   await cluster.pass(5_000, 100);

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { OpenSession } from "../../../src/apps/control-plane/registry/attach-sessions.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import type { RegistrationId } from "../../../src/core/model/names.ts";
-import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
@@ -45,7 +45,7 @@ class Client {
         registrationId: `r${i}` as RegistrationId,
         address: probeAddressOf(i),
       };
-      this.#session?.register(anInput({ ...of, generation: this.#generation }));
+      this.#session?.register(aRegisterInput({ ...of, generation: this.#generation }));
     }
     this.#session?.flush();
   }

@@ -151,18 +151,21 @@ function disturb(world: World): void {
   if (world.chance(0.3)) network.partition([pick()], [...NAMES]);
 }
 
-test.each(SEEDS)("replicas converge after random operations and network faults: seed %i", async (seed) => {
-  const world = new World(seed);
-  await world.pass(2_000);
-  const processes = new Map<string, number>();
-  for (let i = 0; i < 120; i++) {
-    if (i % 20 === 0) disturb(world);
-    world.pick(world.replicas).act(processes);
-    await world.pass(world.chance(0.1) ? 2_000 : 20);
-  }
-  world.network.calm();
-  await world.pass(SETTLED_MS);
-  const [first, ...others] = world.replicas.map(({ view }) => view);
-  for (const view of others) expect(view).toEqual(first);
-  expect(world.replicas.every(({ replicator }) => replicator.isSynced)).toBe(true);
-});
+test.each(SEEDS)(
+  "replicas converge after random operations and network faults: seed %i",
+  async (seed) => {
+    const world = new World(seed);
+    await world.pass(2_000);
+    const processes = new Map<string, number>();
+    for (let i = 0; i < 120; i++) {
+      if (i % 20 === 0) disturb(world);
+      world.pick(world.replicas).act(processes);
+      await world.pass(world.chance(0.1) ? 2_000 : 20);
+    }
+    world.network.calm();
+    await world.pass(SETTLED_MS);
+    const [first, ...others] = world.replicas.map(({ view }) => view);
+    for (const view of others) expect(view).toEqual(first);
+    expect(world.replicas.every(({ replicator }) => replicator.isSynced)).toBe(true);
+  },
+);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { MOVE_GRACE_MS } from "../../../src/apps/control-plane/registry/attach-sessions.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { registerOrders, XdsTestClient } from "../../support/control-plane/xds-client.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { aLease } from "../../support/registry/builders.ts";
@@ -166,7 +166,7 @@ test("the shortest lease survives a slow move between replicas, and expires if t
     drain: () => session.closed(),
     end() {},
   });
-  session.register(anInput({ id: "moved", leaseMs: 3_000 }));
+  session.register(aRegisterInput({ id: "moved", leaseMs: 3_000 }));
   for (let i = 0; i < 3; i++) {
     session.flush();
     await cluster.pass(1_000, 100);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import type { LeaseKey } from "../../../src/core/registry/registry.ts";
-import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
@@ -20,7 +20,7 @@ async function cutOff() {
     drain() {},
     end() {},
   });
-  session.register(anInput({ id: "a", generation: 1 }));
+  session.register(aRegisterInput({ id: "a", generation: 1 }));
   session.flush();
   await cluster.pass(50);
   cluster.network.partition(["one"], ["two", "three"]);
@@ -56,7 +56,7 @@ test("a live client whose registration was adopted is asked to reattach, and its
   await heal();
   expect(notices).toEqual(["reattach"]);
   expect(views(one, two, three)).toEqual(new Set(["1+1@two"]));
-  session.register(anInput({ id: "a", generation: 2 }));
+  session.register(aRegisterInput({ id: "a", generation: 2 }));
   session.flush();
   await cluster.pass(1_000);
   expect(views(one, two, three)).toEqual(new Set(["2+1@one"]));
@@ -95,7 +95,7 @@ test("a silent client whose registration another replica expired is asked to rea
   await heal();
   expect(notices).toEqual(["reattach"]);
   expect(views(one, two, three)).toEqual(new Set(["gone"]));
-  session.register(anInput({ id: "a", generation: 2 }));
+  session.register(aRegisterInput({ id: "a", generation: 2 }));
   session.flush();
   await cluster.pass(1_000);
   expect(views(one, two, three)).toEqual(new Set(["2+0@one"]));
@@ -103,7 +103,7 @@ test("a silent client whose registration another replica expired is asked to rea
 
 test("a client that has already moved to another replica is not asked to reattach", async () => {
   const { cluster, one, two, three, notices, heal } = await cutOff();
-  two.replica.register(anInput({ id: "a", generation: 2 }));
+  two.replica.register(aRegisterInput({ id: "a", generation: 2 }));
   await cluster.pass(100);
   await heal();
   expect(notices).toEqual([]);
@@ -143,9 +143,9 @@ test("an outdated attachment that only a restarted replica remembers is treated 
   const port = { name: "http", port: 8081, protocol: "http1" } as const;
   const a = { id: "a", address: { kind: "ip", value: "10.0.0.1" }, ports: [port] } as const;
   const register = (at: ControlPlane, generation: number) =>
-    at.replica.register(anInput({ ...a, generation }));
+    at.replica.register(aRegisterInput({ ...a, generation }));
   register(one, 2);
-  one.replica.register(anInput({ id: "b", address: { kind: "ip", value: "10.0.0.2" } }));
+  one.replica.register(aRegisterInput({ id: "b", address: { kind: "ip", value: "10.0.0.2" } }));
   const { registry } = one.replica;
   registry.remove(recordAt(one), "expired", cluster.clock.wallMs());
   register(one, 3);
@@ -177,11 +177,11 @@ test.each(GOODBYES)(
     const [one, two] = [cluster.replica("one"), cluster.replica("two")];
     await cluster.pass(3_000);
     // On `two`, the id `a` is unused and the id `b` is held by an earlier process.
-    two.replica.register(anInput({ id: "b", registrationId: "rb1" as never }));
+    two.replica.register(aRegisterInput({ id: "b", registrationId: "rb1" as never }));
     await cluster.pass(100);
     cluster.network.partition(["one"], ["two"]);
-    one.replica.register(anInput({ id: "a", registrationId: "ra" as never }));
-    one.replica.register(anInput({ id: "b", registrationId: "rb2" as never }));
+    one.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+    one.replica.register(aRegisterInput({ id: "b", registrationId: "rb2" as never }));
     await goodbye(two, { ...aLease("a"), registrationId: "ra" as never });
     await goodbye(two, { ...aLease("b"), registrationId: "rb2" as never });
     cluster.network.calm();

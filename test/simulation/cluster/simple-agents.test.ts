@@ -4,7 +4,7 @@ import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
 import type { MeshError } from "../../../src/core/model/mesh-error.ts";
 import type { OriginPosition } from "../../../src/core/model/version-vector.ts";
 import type { SimpleMode } from "../../../src/ports/watch-service.ts";
-import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 const ORDERS = { namespace: "default", service: "orders" };
@@ -51,7 +51,9 @@ function simpleAgent(
 }
 
 const register = ({ replica }: ControlPlane, id: string, metadata = NO_METADATA) =>
-  replica.register(anInput({ id, registrationId: `r-${id}` as never, leaseMs: 300_000, metadata }));
+  replica.register(
+    aRegisterInput({ id, registrationId: `r-${id}` as never, leaseMs: 300_000, metadata }),
+  );
 
 const leaseOf = (id: string) =>
   ({ service: "default/orders", instanceId: id, registrationId: "" }) as never;

@@ -1,6 +1,6 @@
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import { BREAKS, type Break } from "../breaks.ts";
-import { FAULTS, isSlow, type Plan, planOf, randomStep } from "../plan.ts";
+import { BREAKS, type PlantedFault } from "../breaks.ts";
+import { FAULTS, isLongSilenceSeed, type Plan, planOf, randomStep } from "../plan.ts";
 import type { Feature } from "./feature.ts";
 import { LIMITS } from "./limits.ts";
 import { PROCESS_ORDER } from "./process-order.ts";
@@ -33,7 +33,7 @@ export const ALL_FAULTS: readonly string[] = [
   ...FEATURES.flatMap(({ faults = [] }) => faults),
 ];
 
-export const ALL_BREAKS: Readonly<Record<string, Break>> = Object.assign(
+export const ALL_BREAKS: Readonly<Record<string, PlantedFault>> = Object.assign(
   { ...BREAKS },
   ...FEATURES.map(({ breaks }) => breaks),
 );
@@ -51,7 +51,10 @@ export function wholePlanOf(seed: number, replicaCount = 0): Plan {
   const steps = plan.steps.flatMap((step) => {
     const due = kinds.filter(([, count]) => random() * plan.steps.length < count);
     const waitMs = step.waitMs / (due.length + 1);
-    const added = due.map(([kind]) => ({ ...randomStep(kind, random, isSlow(seed)), waitMs }));
+    const added = due.map(([kind]) => ({
+      ...randomStep(kind, random, isLongSilenceSeed(seed)),
+      waitMs,
+    }));
     const kind = excluded.includes(step.kind) ? "pick" : step.kind;
     return [...added, { ...step, kind, waitMs }];
   });

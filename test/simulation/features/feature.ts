@@ -1,4 +1,4 @@
-import type { Break } from "../breaks.ts";
+import type { PlantedFault } from "../breaks.ts";
 import type { Fault, Step } from "../plan.ts";
 import type { ReplicaHooks } from "../sim-world.ts";
 import type { World } from "../world.ts";
@@ -15,7 +15,7 @@ export interface Feature<Kind extends string = string> {
   /** Faults that would violate this feature's invariants. Seeds with the feature omit them. */
   readonly excludes?: readonly Fault[];
   /** Injectable bugs that the invariants must detect, keyed by their `--break` name. */
-  readonly breaks?: Readonly<Record<string, Break>>;
+  readonly breaks?: Readonly<Record<string, PlantedFault>>;
   /** Called before any process starts. */
   readonly open: (world: World) => FeatureRun<NoInfer<Kind>>;
 }

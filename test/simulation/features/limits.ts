@@ -2,7 +2,7 @@ import { LimitDivider } from "../../../src/apps/control-plane/limits/limit-divid
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import { resourceKey } from "../../../src/core/resources/resource.ts";
-import { replaced } from "../breaks.ts";
+import { patchMember } from "../breaks.ts";
 import { NAMESPACE, SERVICES } from "../services.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { World } from "../world.ts";
@@ -35,7 +35,9 @@ export const LIMITS: Feature<"shift_demand"> = {
   steps: { shift_demand: 5 },
   breaks: {
     /** Each replica divides the whole rate between its own agents. */
-    "limit-sums": { plant: () => replaced(LimitDivider.prototype, "start", () => () => undefined) },
+    "limit-sums": {
+      plant: () => patchMember(LimitDivider.prototype, "start", () => () => undefined),
+    },
   },
   open(world) {
     const by = { expected: "", changedBy: "operator", changeId: "limits" };

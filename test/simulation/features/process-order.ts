@@ -2,8 +2,8 @@ import { ClusterMembers } from "../../../src/apps/control-plane/replication/clus
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { RegistrationDates } from "../../../src/core/registry/registration-dates.ts";
 import { Member } from "../../../src/core/replication/member.ts";
-import { CALM } from "../../support/replication/fake-bus-network.ts";
-import { replaced, replacedGetter } from "../breaks.ts";
+import { NO_LINK_FAULTS } from "../../support/replication/fake-bus-network.ts";
+import { patchGetter, patchMember } from "../breaks.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { Step } from "../plan.ts";
 import { replicaOf } from "../replica-actions.ts";
@@ -40,7 +40,7 @@ export const PROCESS_ORDER: Feature<"redeploy" | "slow_bus" | "moved_client"> = 
         slow_bus: (step) => slowBus(world, step),
         moved_client: ({ who, what }) => world.network.breakOne(`c${20 + (who % 3)}`, what),
       },
-      started: (plane, { name }) => follow(world, plane, name, silent),
+      started: (plane, { name }) => checkSupersessions(world, plane, name, silent),
       whyNotConverged: () => whyOlderServes(world),
     };
   },
@@ -52,7 +52,7 @@ function redeploy(world: World, machines: readonly SimClient[], { who, what }: S
   const leave = (): void => {
     for (const old of machines) if (old !== next && (what % 5 > 0 || who % 2 === 0)) old.leave(0);
   };
-  world.timeline.after(80, () => next?.process.isRunning && next.want(0, false));
+  world.timeline.after(80, () => next?.process.isRunning && next.registerInstance(0, false));
   if (what % 3 === 0) leave();
   else if (what % 3 === 1) world.timeline.after(4 * what, leave);
 }
@@ -65,13 +65,13 @@ function slowBus(world: World, { who, what, durationMs }: Step): boolean {
   world.say(`the bus to ${name} takes ${1_000 + 3 * what} ms for ${durationMs} ms`);
   for (const link of links) link.delayMs = [1_000 + 3 * what, 1_000 + 3 * what];
   world.timeline.after(durationMs, () => {
-    for (const link of links) link.delayMs = CALM.delayMs;
+    for (const link of links) link.delayMs = NO_LINK_FAULTS.delayMs;
   });
   return links.length > 0;
 }
 
 /** Process order is checked only with several replicas: a lone replica that crashes has only its last snapshot. */
-function isJudged({ replicas }: World): boolean {
+function isOrderChecked({ replicas }: World): boolean {
   return replicas.length > 1;
 }
 
@@ -80,7 +80,7 @@ function isEarlier(one: LedgerEntry, other: LedgerEntry): boolean {
 }
 
 /** @param silent processes considered dead or superseded, whose id an older process may hold temporarily */
-function follow(
+function checkSupersessions(
   world: World,
   plane: ControlPlane,
   name: string,
@@ -112,7 +112,7 @@ function follow(
           .slice(0, Math.max(1, place))
           .map((one) => world.ledger.find(one.registrationId));
         if (!rivals.every((rival) => rival && isEarlier(rival, entry))) silent.add(entry.life);
-        else if (isJudged(world))
+        else if (isOrderChecked(world))
           world.violate(`${registrationId} was superseded at ${name} by an earlier process`);
       });
     },
@@ -120,7 +120,7 @@ function follow(
 }
 
 function whyOlderServes(world: World): string | undefined {
-  const views = isJudged(world) ? world.clients.flatMap((client) => client.views()) : [];
+  const views = isOrderChecked(world) ? world.clients.flatMap((client) => client.views()) : [];
   for (const { registrationId, status } of views) {
     const entry = world.ledger.find(registrationId);
     if (status !== "superseded" || entry === undefined) continue;
@@ -138,8 +138,8 @@ function whyOlderServes(world: World): string | undefined {
 
 function plantDelayAsOffset(): () => void {
   const repairs = [
-    replaced(Member.prototype, "timed", () => undefined),
-    replacedGetter(ClusterMembers.prototype, "clockOffsetsMs", function () {
+    patchMember(Member.prototype, "measureRoundTrip", () => undefined),
+    patchGetter(ClusterMembers.prototype, "clockOffsetsMs", function () {
       return this.list().map(({ clockOffsetMs }) => clockOffsetMs);
     }),
   ];
@@ -152,7 +152,7 @@ type Dates = [given: number | undefined, claimed: number | undefined];
 
 function plantDates(changed: (...dates: Dates) => Dates): () => void {
   const { firstOf } = RegistrationDates.prototype;
-  return replaced(
+  return patchMember(
     RegistrationDates.prototype,
     "firstOf",
     function (this: RegistrationDates, given, claimed, ...rest) {

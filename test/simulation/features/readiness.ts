@@ -6,13 +6,13 @@ import { MeshError } from "../../../src/core/model/mesh-error.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import type { InstanceRecord } from "../../../src/core/registry/record.ts";
 import type { Bus } from "../../../src/ports/bus.ts";
-import { replaced, replacedGetter } from "../breaks.ts";
+import { patchGetter, patchMember } from "../breaks.ts";
 import type { Step } from "../plan.ts";
 import { replicaOf } from "../replica-actions.ts";
 import type { SimReplica } from "../sim-replica.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
-import { knows } from "./known-replicas.ts";
+import { replicaKnowsPeer } from "./known-replicas.ts";
 
 /** The longest stay at an isolated replica: 8 s to detect, 10 s for clients to leave, 5 s to disconnect them. */
 const FIRST_STAY_MS = 30_000;
@@ -47,19 +47,19 @@ export const READINESS: Feature<"lone_start"> = {
     /** A replica that starts without the bus settles. */
     "lone-settles": {
       plant: () =>
-        replacedGetter(Cluster.prototype, "maySettle", function () {
+        patchGetter(Cluster.prototype, "maySettle", function () {
           return this.isSynced;
         }),
     },
     /** A replica that is cut off keeps its clients. */
     "lone-keeps-clients": {
-      plant: () => replaced(StreamTurnover.prototype, "setCutOff", () => undefined),
+      plant: () => patchMember(StreamTurnover.prototype, "setCutOff", () => undefined),
     },
     /** An instance is reported ready as soon as a single replica has it. */
-    "ready-at-once": { plant: () => replaced(ClusterContact.prototype, "isShared", () => true) },
+    "ready-at-once": { plant: () => patchMember(ClusterContact.prototype, "isShared", () => true) },
   },
   open(world) {
-    const laws = new ReadinessLaws(world);
+    const laws = new ReadinessInvariants(world);
     world.eachSecond(() => laws.look());
     return {
       actions: { lone_start: (step) => loneStart(world, step) },
@@ -80,7 +80,7 @@ function loneStart(world: World, { who, durationMs }: Step): boolean {
   return true;
 }
 
-class ReadinessLaws {
+class ReadinessInvariants {
   readonly #world: World;
   readonly #runs = new Map<string, Run>();
   /** When each link last worked, and when it was last in a long outage. Keyed by `FROM TO`. */
@@ -105,7 +105,7 @@ class ReadinessLaws {
     for (const replica of this.#world.replicas) {
       const run = this.#runs.get(replica.name);
       if (run === undefined) continue;
-      for (const other of this.#world.replicas) this.#noteWay(replica, other);
+      for (const other of this.#world.replicas) this.#trackLink(replica, other);
       if (replica.plane?.contact.isCutOff) this.#noteVisits(replica, run);
       if (!replica.process.isRunning || replica.isStopping || run.bus.state.isConnected) {
         run.offSinceMs = undefined;
@@ -127,7 +127,11 @@ class ReadinessLaws {
       for (const other of replicas) {
         const run = this.#runs.get(other.name);
         const state = other.plane?.registry.records.stateOf(service.key, id);
-        if (run === undefined || state === undefined || !knows(this.#world, name, other.name))
+        if (
+          run === undefined ||
+          state === undefined ||
+          !replicaKnowsPeer(this.#world, name, other.name)
+        )
           continue;
         if (state.some((process) => process.registrationId === registrationId)) continue;
         if (other.isStopping || timeline.nowMs - run.startedAtMs < APART_MS) continue;
@@ -164,7 +168,7 @@ class ReadinessLaws {
     }
   }
 
-  #noteWay(from: SimReplica, to: SimReplica): void {
+  #trackLink(from: SimReplica, to: SimReplica): void {
     const { bus, timeline } = this.#world;
     const { nowMs } = timeline;
     const isUp = ({ name, process }: SimReplica) =>

@@ -1,17 +1,22 @@
-import { ALONE } from "../../../src/apps/control-plane/contact.ts";
+import { STANDALONE_CONTACT } from "../../../src/apps/control-plane/contact.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import type { InstanceRecord } from "../../../src/core/registry/record.ts";
-import type { Break } from "../breaks.ts";
+import type { PlantedFault } from "../breaks.ts";
 import type { Step } from "../plan.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
-import { knows } from "./known-replicas.ts";
-import { type Life, mayHaveLostDisk, RegistryProgram } from "./registry-program.ts";
-import { openPorts, type Ports, PROTOCOLS, REPORT_MS } from "./registry-protocols.ts";
+import { replicaKnowsPeer } from "./known-replicas.ts";
+import { mayHaveLostDisk, type ProgramProcess, RegistryProgram } from "./registry-program.ts";
+import {
+  openRegistrationApis,
+  PROTOCOLS,
+  REPORT_MS,
+  type RegistrationApis,
+} from "./registry-protocols.ts";
 
 /** Injected bug: a replica treats missing Consul reports as a failure, even when cut off from its peers. */
-const SILENCE_IS_FACT: Break = { plant: () => () => undefined };
+const SILENCE_IS_FACT: PlantedFault = { plant: () => () => undefined };
 
 type Kind = "restart_program" | "crash_program" | "program_partition";
 
@@ -26,7 +31,7 @@ export const REGISTRIES: Feature<Kind> = {
   faults: ["crash_program", "program_partition"],
   breaks: { "silence-is-fact": SILENCE_IS_FACT },
   open(world) {
-    const ports = new Map<string, Ports>();
+    const ports = new Map<string, RegistrationApis>();
     // Two programs use Consul's TTL check, because a service's last instance is never expired.
     const programs = [...PROTOCOLS, ...PROTOCOLS.slice(0, 1)].map(
       (protocol, i) => new RegistryProgram(world, ports, i, protocol),
@@ -45,9 +50,9 @@ export const REGISTRIES: Feature<Kind> = {
         program_partition: chosen((program, step) => cut(world, program, step)),
       },
       started(plane, process, options) {
-        const contact = world.planted === SILENCE_IS_FACT ? ALONE : plane.contact;
-        ports.set(process.name, openPorts(world, plane, process, options, contact));
-        follow(world, programs, plane, process.name);
+        const contact = world.planted === SILENCE_IS_FACT ? STANDALONE_CONTACT : plane.contact;
+        ports.set(process.name, openRegistrationApis(world, plane, process, options, contact));
+        checkHealthyStayPassing(world, programs, plane, process.name);
       },
       whyNotConverged: () => programs.map((program) => whyWrong(world, program)).find(Boolean),
     };
@@ -90,7 +95,7 @@ function cut(world: World, program: RegistryProgram, { what, durationMs }: Step)
   return true;
 }
 
-function isAt({ instance }: InstanceRecord, { host, port }: Life): boolean {
+function isAt({ instance }: InstanceRecord, { host, port }: ProgramProcess): boolean {
   return instance.address.value === host && instance.ports[0]?.port === port;
 }
 
@@ -98,7 +103,7 @@ function isAt({ instance }: InstanceRecord, { host, port }: Life): boolean {
  * Checks that no healthy program is removed or marked critical. Only the first process with an id is checked, because a
  * replica may learn of a predecessor late.
  */
-function follow(
+function checkHealthyStayPassing(
   world: World,
   programs: readonly RegistryProgram[],
   plane: ControlPlane,
@@ -110,7 +115,7 @@ function follow(
     world.say(`${name}: ${record.id} (${record.instance.registrationId}) is ${what}`);
     const life = program.lives.find((one) => isAt(record, one));
     if (life?.state !== "running") return;
-    life.isSteady &&= world.replicas.every((other) => knows(world, name, other.name));
+    life.isSteady &&= world.replicas.every((other) => replicaKnowsPeer(world, name, other.name));
     if (!life.isSteady) return;
     const isReporting = world.timeline.nowMs - life.confirmedAtMs <= 2 * REPORT_MS;
     const isFirst = program.lives.find(({ id }) => id === life.id) === life;
@@ -135,7 +140,7 @@ function whyWrong(world: World, program: RegistryProgram): string | undefined {
   for (const { name, plane } of world.replicas) {
     const records = plane?.registry.records.services.get(key)?.records.values() ?? [];
     const healthy = records.filter(({ endpoint }) => endpoint.state === "healthy");
-    const isListed = (one: Life): boolean => healthy.some((record) => isAt(record, one));
+    const isListed = (one: ProgramProcess): boolean => healthy.some((record) => isAt(record, one));
     if (life !== undefined && !mayBeLost && !isListed(life))
       return `${protocol.service} of ${program.name} is well, and not passing at ${name}`;
     if (lives.some((one) => one.port !== life?.port && isListed(one)))

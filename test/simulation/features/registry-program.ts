@@ -1,10 +1,10 @@
 import type { World } from "../world.ts";
 import {
   type Outcome,
-  type Place,
-  type Ports,
+  type ProgramInstance,
   type Protocol,
   REPORT_MS,
+  type RegistrationApis,
   type Request,
 } from "./registry-protocols.ts";
 
@@ -14,7 +14,7 @@ const REQUEST_TIMEOUT_MS = 2_500;
 const CHOICES = ["fixed", "first", "any"] as const;
 
 /** One process of a program. */
-export interface Life extends Place {
+export interface ProgramProcess extends ProgramInstance {
   state: "starting" | "running" | "leaving" | "deregistered" | "over";
   /** When a replica last confirmed this process's registration or report. */
   confirmedAtMs: number;
@@ -27,14 +27,19 @@ export class RegistryProgram {
   readonly name: string;
   readonly protocol: Protocol;
   readonly host: string;
-  readonly lives: Life[] = [];
+  readonly lives: ProgramProcess[] = [];
   isCutOff = false;
   readonly #world: World;
-  readonly #ports: ReadonlyMap<string, Ports>;
+  readonly #ports: ReadonlyMap<string, RegistrationApis>;
   readonly #choice: (typeof CHOICES)[number];
   readonly #home: number;
 
-  constructor(world: World, ports: ReadonlyMap<string, Ports>, index: number, protocol: Protocol) {
+  constructor(
+    world: World,
+    ports: ReadonlyMap<string, RegistrationApis>,
+    index: number,
+    protocol: Protocol,
+  ) {
     this.#world = world;
     this.#ports = ports;
     this.name = `p${index}`;
@@ -49,7 +54,7 @@ export class RegistryProgram {
   }
 
   /** The currently listening process. */
-  get life(): Life | undefined {
+  get life(): ProgramProcess | undefined {
     return this.lives.findLast(isListening);
   }
 
@@ -57,7 +62,7 @@ export class RegistryProgram {
   start(reuse: "nothing" | "id" | "place"): void {
     const last = this.lives.at(-1);
     const { length } = this.lives;
-    const life: Life = {
+    const life: ProgramProcess = {
       service: this.protocol.service,
       id: last !== undefined && reuse !== "nothing" ? last.id : `${this.name}-${length}`,
       host: this.host,
@@ -71,7 +76,7 @@ export class RegistryProgram {
   }
 
   /** Sends one deregistration request, as a program does on exit, and then calls `ended`. */
-  stop(life: Life, ended: () => void): void {
+  stop(life: ProgramProcess, ended: () => void): void {
     life.state = "leaving";
     const leave = async (): Promise<void> => {
       const outcome = await this.#ask(this.protocol.deregister, life);
@@ -82,7 +87,7 @@ export class RegistryProgram {
     this.#guarded(leave());
   }
 
-  async #keep(life: Life): Promise<void> {
+  async #keep(life: ProgramProcess): Promise<void> {
     const { timeline } = this.#world;
     const { register, report } = this.protocol;
     let isKnown = false;
@@ -97,14 +102,14 @@ export class RegistryProgram {
     }
   }
 
-  #confirmed(life: Life): void {
+  #confirmed(life: ProgramProcess): void {
     const { nowMs } = this.#world.timeline;
     if (life.state === "starting") life.state = "running";
     else if (nowMs - life.confirmedAtMs > 2 * REPORT_MS) life.isSteady = false;
     life.confirmedAtMs = nowMs;
   }
 
-  async #ask(request: Request, life: Life): Promise<Outcome> {
+  async #ask(request: Request, life: ProgramProcess): Promise<Outcome> {
     const { replicas, random } = this.#world;
     const first = this.#choice === "any" ? Math.floor(random() * replicas.length) : this.#home;
     for (let i = 0; i < (this.#choice === "fixed" ? 1 : replicas.length); i++) {
@@ -115,7 +120,7 @@ export class RegistryProgram {
   }
 
   /** Sends a request to one replica. A frozen replica never processes the request. */
-  #send(index: number, request: Request, life: Life): Promise<Outcome> {
+  #send(index: number, request: Request, life: ProgramProcess): Promise<Outcome> {
     const { replicas, network, timeline } = this.#world;
     const { name = "", process } = replicas[index] ?? {};
     const ports = this.#ports.get(name);
@@ -136,7 +141,7 @@ export class RegistryProgram {
   }
 }
 
-function isListening({ state }: Life): boolean {
+function isListening({ state }: ProgramProcess): boolean {
   return state !== "deregistered" && state !== "over";
 }
 

@@ -7,16 +7,16 @@ import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { linearRegExp } from "../../../src/config/linear-regexp.ts";
 import type { InstanceId, RegistrationId } from "../../../src/core/model/names.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
-import { failed } from "../../../src/io/http/http-caller.ts";
+import { errorToHttpAnswer } from "../../../src/io/http/http-caller.ts";
 import type { Principal } from "../../../src/ports/authorizer.ts";
 import type { RegistryApi } from "../../../src/ports/registry-http.ts";
-import { anInput, quietLog } from "../../support/control-plane/control-plane.ts";
+import { aRegisterInput, quietLog } from "../../support/control-plane/control-plane.ts";
 import { simProber } from "../sim-prober.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";
 
 /** The registration APIs of one replica process. */
-export interface Ports {
+export interface RegistrationApis {
   readonly plane: ControlPlane;
   readonly consul: RegistryApi;
   readonly eureka: RegistryApi;
@@ -24,7 +24,7 @@ export interface Ports {
 }
 
 /** The identity and address of one program process. */
-export interface Place {
+export interface ProgramInstance {
   readonly service: string;
   readonly id: string;
   readonly host: string;
@@ -34,7 +34,7 @@ export interface Place {
 /** `unknown`: the program has to register again. */
 export type Outcome = "confirmed" | "unknown" | "refused";
 
-export type Request = (ports: Ports, place: Place) => Promise<Outcome>;
+export type Request = (ports: RegistrationApis, place: ProgramInstance) => Promise<Outcome>;
 
 /** A registration protocol that has no session. */
 export interface Protocol {
@@ -48,13 +48,13 @@ export interface Protocol {
 /** The report interval. The TTL and the leases last five intervals. */
 export const REPORT_MS = 3_000;
 
-export function openPorts(
+export function openRegistrationApis(
   world: World,
   plane: ControlPlane,
   process: SimProcess,
   { cluster }: ControlPlaneOptions,
   contact: Contact,
-): Ports {
+): RegistrationApis {
   const { clock } = process;
   const { registry } = plane.access;
   const tcp = simProber(world.network, world.listeners, process);
@@ -71,11 +71,16 @@ export function openPorts(
   return { plane, consul, eureka: eurekaApi(registry), nacos: nacosHttpApi(registry, clock) };
 }
 
-function callerAt({ host }: Place): Principal {
+function callerAt({ host }: ProgramInstance): Principal {
   return { name: "anonymous", peer: `${host}:40000` };
 }
 
-async function send(api: RegistryApi, place: Place, line: string, body?: object): Promise<Outcome> {
+async function send(
+  api: RegistryApi,
+  place: ProgramInstance,
+  line: string,
+  body?: object,
+): Promise<Outcome> {
   const [method = "", target = ""] = line.split(" ");
   const [path = "", query = ""] = target.split("?");
   const request = {
@@ -83,7 +88,7 @@ async function send(api: RegistryApi, place: Place, line: string, body?: object)
     ...{ accept: "", acceptsGzip: false, caller: callerAt(place), signal: NEVER },
     body: body === undefined ? "" : JSON.stringify(body),
   };
-  const answer = await Promise.resolve(request).then(api).catch(failed);
+  const answer = await Promise.resolve(request).then(api).catch(errorToHttpAnswer);
   if (answer.status === 404 || String(answer.body).includes("20404")) return "unknown";
   if (answer.status === 400 || answer.status === 500) throw new Error(`${line}: ${answer.body}`);
   return answer.status < 300 ? "confirmed" : "refused";
@@ -91,7 +96,7 @@ async function send(api: RegistryApi, place: Place, line: string, body?: object)
 
 const NEVER = new AbortController().signal;
 
-function consul(service: string, check: (place: Place) => object): Protocol {
+function consul(service: string, check: (place: ProgramInstance) => object): Protocol {
   return {
     service,
     register: (ports, place) =>
@@ -125,15 +130,15 @@ function nacos(line: string): Request {
 }
 
 /** Wraps a unary call without a registration id, as the mirror and the Kubernetes controller send them. */
-function unary(call: (plane: ControlPlane, place: Place) => Promise<boolean>): Request {
+function unary(call: (plane: ControlPlane, place: ProgramInstance) => Promise<boolean>): Request {
   return ({ plane }, place) =>
     call(plane, place).then(
       (isKnown) => (isKnown ? "confirmed" : "unknown"),
-      (error: unknown) => (failed(error).status === 404 ? "unknown" : "refused"),
+      (error: unknown) => (errorToHttpAnswer(error).status === 404 ? "unknown" : "refused"),
     );
 }
 
-function leaseAt({ service, id }: Place) {
+function leaseAt({ service, id }: ProgramInstance) {
   const instanceId = id as InstanceId;
   return { service: serviceKey("default", service), instanceId, registrationId: "" } as const;
 }
@@ -144,7 +149,7 @@ const COPIED: Protocol = {
     const { service, id, host, port } = place;
     const ports = [{ name: "http", port, protocol: "http1" }] as const;
     const instance = { service, id, address: { kind: "ip", value: host }, ports } as const;
-    const input = anInput({
+    const input = aRegisterInput({
       ...instance,
       registrationId: "" as RegistrationId,
       generation: 0,

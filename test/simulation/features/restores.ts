@@ -1,11 +1,11 @@
 import { ResourceHistory } from "../../../src/apps/control-plane/resources/core/resource-history.ts";
 import { NatsFollower } from "../../../src/apps/control-plane/resources/io/nats-follower.ts";
 import { HOLD_MS } from "../../../src/data-plane/upstream/older-resources.ts";
-import { replaced } from "../breaks.ts";
+import { patchMember } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
 import type { StreamContent } from "../jetstream/sim-stream.ts";
-import { storeLawsOf } from "../jetstream/store-laws.ts";
-import { call } from "../operator.ts";
+import { storeInvariantsOf } from "../jetstream/store-laws.ts";
+import { runOperatorCall } from "../operator.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
@@ -44,7 +44,7 @@ export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"
           const stream = what % 3 === 0 ? undefined : backup;
           world.say(`JetStream is restored to revision ${stream?.lastRevision ?? "none"}`);
           jetStream.replace(stream, what % 2 === 0);
-          storeLawsOf(world).forgetPromises();
+          storeInvariantsOf(world).clearExpectations();
           return true;
         },
         store_repair: repair,
@@ -66,7 +66,7 @@ export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"
  * @returns the replica's process, if any
  */
 function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined {
-  const laws = storeLawsOf(world);
+  const laws = storeInvariantsOf(world);
   const alarmed = world.replicas.filter(
     ({ plane, process }) =>
       process.isRunning && plane?.admin.policyStore.problemKind === "replaced",
@@ -83,8 +83,8 @@ function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined 
   );
   const [known, order] = [store.history.latest(), laws.count];
   laws.hasRepair = true;
-  laws.forgetPromises();
-  call(replica, async () => {
+  laws.clearExpectations();
+  runOperatorCall(replica, async () => {
     try {
       await store.shared?.repair();
     } catch (error) {
@@ -92,18 +92,18 @@ function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined 
       if (/storage is used up/.test(String(error))) jetStreamOf(world).capacityBytes *= 1.1;
       throw error;
     } finally {
-      laws.forgetPromises();
+      laws.clearExpectations();
       ended();
     }
     world.say(`${replica.name} has repaired`);
-    for (const revision of known) laws.promise(revision, order);
+    for (const revision of known) laws.expectInEffect(revision, order);
   });
   return replica.process;
 }
 
 function plantTrust(): () => void {
   const { check } = NatsFollower.prototype;
-  return replaced(NatsFollower.prototype, "check", async function (this: NatsFollower, bucket) {
+  return patchMember(NatsFollower.prototype, "check", async function (this: NatsFollower, bucket) {
     await check.call(this, bucket);
     if (this.alarm === "") return;
     [this.history, this.isSuspect] = [new ResourceHistory(), true];

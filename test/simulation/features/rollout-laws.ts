@@ -1,13 +1,13 @@
 import {
-  isOver,
+  isRolloutFinished,
   type RolloutSpec,
 } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { readRules } from "../../../src/config/route-documents.ts";
 import type { ServiceKey } from "../../../src/core/model/names.ts";
-import { decide } from "../../../src/core/routing/decide.ts";
+import { decideRoute } from "../../../src/core/routing/decide.ts";
 import { isInSubset } from "../../../src/core/routing/label-subset.ts";
 import type { ServiceRules } from "../../../src/core/routing/service-rules.ts";
-import { isOrdinary } from "../agent-check.ts";
+import { isEligibleForRequests } from "../agent-check.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { World } from "../world.ts";
 
@@ -23,7 +23,7 @@ const versionsIn = ({ retired = [] }: RolloutSpec): string[] =>
  * Checks that all routes honour the traffic split, retired versions stay retired, and the only working version is never
  * retired.
  */
-export class RolloutLaws {
+export class RolloutInvariants {
   readonly #world: World;
   readonly #service: ServiceKey;
   /** Another service, whose rule names a subset that holds all instances. */
@@ -43,7 +43,9 @@ export class RolloutLaws {
   look(): void {
     const { replicas, agents, timeline } = this.#world;
     for (const { plane } of replicas) {
-      const healthy = (plane?.discovery.find(this.#service)?.endpoints() ?? []).filter(isOrdinary);
+      const healthy = (plane?.discovery.find(this.#service)?.endpoints() ?? []).filter(
+        isEligibleForRequests,
+      );
       const versions = new Set(healthy.map(({ metadata }) => metadata.get("version") ?? ""));
       for (const version of new Set([...versions, ...this.#healthyAtMs.keys()]))
         (versions.has(version) ? this.#healthyAtMs : this.#lackingAtMs).set(
@@ -73,7 +75,7 @@ export class RolloutLaws {
     );
     if (spec.state === "promoted" && !lately(this.#healthyAtMs, to))
       world.violate("a version without a healthy instance is promoted");
-    const isWithdrawn = isOver(spec) && retired.includes(to);
+    const isWithdrawn = isRolloutFinished(spec) && retired.includes(to);
     const worked = lately(this.#healthyAtMs, to) && !lately(this.#lackingAtMs, to);
     if (isWithdrawn && worked && !others.some((one) => lately(this.#healthyAtMs, one)))
       world.violate("the only version that works is retired");
@@ -93,7 +95,9 @@ export class RolloutLaws {
     const rules = upstream?.rules;
     if (upstream === undefined || rules?.rollout === undefined) return;
     const { to, percent = 0, retired = [] } = rules.rollout;
-    const healthy = [...upstream.loads].map(({ endpoint }) => endpoint).filter(isOrdinary);
+    const healthy = [...upstream.loads]
+      .map(({ endpoint }) => endpoint)
+      .filter(isEligibleForRequests);
     const isNew = (version: string | undefined): boolean =>
       percent > 0 && version === to["version"];
     for (const [draw, wantsNew] of [
@@ -105,7 +109,7 @@ export class RolloutLaws {
         !retired.some((one) => one["version"] === (metadata.get("version") ?? ""));
       if (draw < 0 || draw > 1 || !healthy.some(isWanted)) continue;
       for (const called of [rules, this.#edge]) {
-        const { backend } = decide(
+        const { backend } = decideRoute(
           called,
           REQUEST,
           { path: "/", strippedPrefix: "" },

@@ -1,22 +1,22 @@
 import {
   DEFAULT_PLAN,
-  isOver,
+  isRolloutFinished,
   type RolloutSpec,
 } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { roleOf } from "../../../src/apps/control-plane/rollouts/core/versions.ts";
 import { FollowedRollout } from "../../../src/apps/control-plane/rollouts/followed-rollout.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import { trafficCodec } from "../../../src/io/wire/traffic.ts";
-import { isOrdinary } from "../agent-check.ts";
-import { replaced } from "../breaks.ts";
+import { isEligibleForRequests } from "../agent-check.ts";
+import { patchMember } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
-import { call } from "../operator.ts";
+import { runOperatorCall } from "../operator.ts";
 import { replicaOf } from "../replica-actions.ts";
 import { NAMESPACE, SERVICES } from "../services.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
-import { RolloutLaws } from "./rollout-laws.ts";
+import { RolloutInvariants } from "./rollout-laws.ts";
 import { OPERATOR } from "./store.ts";
 
 const SERVICE = serviceKey(NAMESPACE, SERVICES[0]);
@@ -41,11 +41,11 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
   open(world) {
     let stored: Stored | undefined;
     let saved: RolloutSpec | undefined;
-    const laws = new RolloutLaws(world, SERVICE);
+    const laws = new RolloutInvariants(world, SERVICE);
     jetStreamOf(world).onStored.add(({ key, value = "" }) => {
       if (!key.endsWith(".Rollout")) return;
       const former = stored;
-      stored = judged(world, former, JSON.parse(value), laws);
+      stored = checkTransition(world, former, JSON.parse(value), laws);
       saved ??= stored.spec;
       if (former !== undefined) laws.stored(former.spec, stored.spec);
     });
@@ -57,7 +57,7 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
       const replica = replicaOf(world, who);
       const { rollouts, resources } = replica.plane?.access ?? {};
       const id = world.newId("rollout");
-      call(replica, async () => {
+      runOperatorCall(replica, async () => {
         const file = {
           kind: "Rollout",
           namespace: NAMESPACE,
@@ -84,7 +84,8 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
       },
       whyNotConverged() {
         const { spec } = stored ?? {};
-        if (spec === undefined || isOver(spec) || spec.state === "paused") return undefined;
+        if (spec === undefined || isRolloutFinished(spec) || spec.state === "paused")
+          return undefined;
         if (spec.to["version"] === ABSENT && !laws.lackedOld(spec))
           return "the rollout of a version without instances goes on";
         // A rollout waits for any agent that rejects an update, and reports that agent.
@@ -104,16 +105,16 @@ interface Stored {
 }
 
 /** Checks the transition from the previous stored rollout state, and returns the new state. */
-function judged(
+function checkTransition(
   world: World,
   former: Stored | undefined,
   { spec, changedBy }: { readonly spec: RolloutSpec; readonly changedBy: string },
-  laws: RolloutLaws,
+  laws: RolloutInvariants,
 ): Stored {
   const { nowMs } = world.timeline;
   world.say(`${changedBy} stores: ${spec.to["version"]} ${spec.state} at step ${spec.step}`);
   const isSame = former?.spec.startedAtMs === spec.startedAtMs;
-  if (!isSame && former !== undefined && !isOver(former.spec))
+  if (!isSame && former !== undefined && !isRolloutFinished(former.spec))
     world.violate("a rollout replaces one that is under way");
   if (former !== undefined && spec.startedAtMs < former.spec.startedAtMs)
     world.violate("an earlier rollout returns");
@@ -132,7 +133,7 @@ function whyWrong(
   nowMs: number,
 ): string | undefined {
   if (former.state === "promoted" && spec.reason?.startsWith("undone")) return undefined;
-  if (isOver(former)) return `that was ${former.state} becomes ${spec.state}`;
+  if (isRolloutFinished(former)) return `that was ${former.state} becomes ${spec.state}`;
   const isSlow = spec.to["version"] === SLOW;
   if (spec.step < former.step) return isSlow && spec.reason ? undefined : "goes back a step";
   if (isByOperator) return undefined;
@@ -166,12 +167,12 @@ function loadOf({ plane }: SimAgent, spec: RolloutSpec, role: (typeof ROLES)[num
   return plane?.table
     .entry(SERVICE)
     ?.upstream.candidates.find(
-      ({ endpoint }) => isOrdinary(endpoint) && roleOf(spec, endpoint.metadata) === role,
+      ({ endpoint }) => isEligibleForRequests(endpoint) && roleOf(spec, endpoint.metadata) === role,
     );
 }
 
 function plantOneClock(): () => void {
-  return replaced(FollowedRollout.prototype, "update", function (this: FollowedRollout, spec) {
+  return patchMember(FollowedRollout.prototype, "update", function (this: FollowedRollout, spec) {
     this.spec = spec;
   });
 }

@@ -1,15 +1,15 @@
 import { RunningTime } from "../../../src/apps/control-plane/identity/core/running-time.ts";
 import { SharedAuthority } from "../../../src/apps/control-plane/identity/io/state/shared-authority.ts";
-import { Unjoined } from "../../../src/apps/control-plane/identity/unjoined.ts";
-import { replaced } from "../breaks.ts";
+import { UnjoinedReplicaGate } from "../../../src/apps/control-plane/identity/unjoined.ts";
+import { patchMember } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
-import { signWith } from "../jetstream/sim-store.ts";
+import { setProcessSigner } from "../jetstream/sim-store.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";
 import type { Feature, FeatureRun } from "./feature.ts";
 import { PROCESS_ORDER } from "./process-order.ts";
 import { whyNotSecure } from "./security/access-laws.ts";
-import { Mishaps } from "./security/mishaps.ts";
+import { MachineFaults } from "./security/mishaps.ts";
 import { SecureMesh } from "./security/secure-mesh.ts";
 import { seedCrypto } from "./security/seeded-crypto.ts";
 import { TrustChanges } from "./security/trust-changes.ts";
@@ -43,14 +43,17 @@ export const SECURITY: Feature<Kind> = {
   excludes: ["clock_step"],
   breaks: {
     /** In a strict cluster, a replica that has lost its CA serves all callers. */
-    "unjoined-serves": { plant: () => replaced(Unjoined.prototype, "follow", () => undefined) },
+    "unjoined-serves": {
+      plant: () => patchMember(UnjoinedReplicaGate.prototype, "follow", () => undefined),
+    },
     /** A restored replica does not recover revocations or the trust version from members. */
     "restore-forgets": {
-      plant: () => replaced(SharedAuthority.prototype, "recall", () => undefined),
+      plant: () => patchMember(SharedAuthority.prototype, "recall", () => undefined),
     },
     /** Tokens and revocations expire by the wall clock instead of by running time. */
     "clock-forgets": {
-      plant: () => replaced(RunningTime.prototype, "passedMs", (_state, _nowMs, wallMs) => wallMs),
+      plant: () =>
+        patchMember(RunningTime.prototype, "passedMs", (_state, _nowMs, wallMs) => wallMs),
     },
   },
   open,
@@ -58,21 +61,21 @@ export const SECURITY: Feature<Kind> = {
 
 function open(world: World): FeatureRun<Kind> {
   const mesh = new SecureMesh(world);
-  const [changes, mishaps] = [new TrustChanges(mesh), new Mishaps(mesh)];
+  const [changes, mishaps] = [new TrustChanges(mesh), new MachineFaults(mesh)];
   const machineOf = ({ name }: SimProcess) =>
     mesh.machines.find(({ replica }) => replica.name === name);
   world.eachSecond(() => mesh.laws.check());
   world.timeline.after(MEND_EVERY_MS, function again() {
-    mishaps.mend();
+    mishaps.recoverReplicas();
     world.timeline.after(MEND_EVERY_MS, again);
   });
   return {
     close: seedCrypto(world.random),
-    prepare: () => mesh.found(),
+    prepare: () => mesh.initCluster(),
     options(options, process) {
       const { ca, unjoined } = machineOf(process)?.open(process) ?? {};
       const authorizer = ca?.staleStateGate ?? unjoined;
-      signWith(process, ca?.valueSigner ?? unjoined);
+      setProcessSigner(process, ca?.valueSigner ?? unjoined);
       return { ...options, ...(authorizer && { authorizer }) };
     },
     started(plane, process) {

@@ -2,12 +2,12 @@ import { StreamUsage } from "../../../src/apps/control-plane/resources/core/stre
 import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
 import { MeshError } from "../../../src/core/model/mesh-error.ts";
 import type { Leadership } from "../../../src/ports/leadership.ts";
-import { replaced } from "../breaks.ts";
+import { patchMember } from "../breaks.ts";
 import { jetStreamOf, type SimJetStream } from "../jetstream/sim-jetstream.ts";
 import { withJetStream } from "../jetstream/sim-store.ts";
 import { bytesOf, lastOf } from "../jetstream/sim-stream.ts";
-import { storeLawsOf } from "../jetstream/store-laws.ts";
-import { call } from "../operator.ts";
+import { storeInvariantsOf } from "../jetstream/store-laws.ts";
+import { runOperatorCall } from "../operator.ts";
 import type { Step } from "../plan.ts";
 import { replicaOf } from "../replica-actions.ts";
 import { NAMESPACE, SERVICES } from "../services.ts";
@@ -43,15 +43,15 @@ export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release"
   faults: FAULTS,
   breaks: {
     /** Only replicas forget old revisions; NATS keeps 20 of each resource. */
-    "old-revisions": { plant: () => replaced(StreamUsage.prototype, "beyond", () => []) },
+    "old-revisions": { plant: () => patchMember(StreamUsage.prototype, "revisionsBeyondDepth", () => []) },
     /** No storage is reserved for deletions in a full store. */
     "store-reserve": {
-      plant: () => replaced(NatsBucket.prototype, "reserve", async () => undefined),
+      plant: () => patchMember(NatsBucket.prototype, "reserve", async () => undefined),
     },
   },
   open(world) {
     const jetStream = jetStreamOf(world);
-    const laws = storeLawsOf(world);
+    const laws = storeInvariantsOf(world);
     const leases = new Map<SimProcess, Leadership>();
     const leaderCount = (): number =>
       [...leases].filter(([{ isAlive }, lease]) => isAlive && lease.term() !== undefined).length;
@@ -123,7 +123,7 @@ function change(
   const request = { etag: "", requestId: world.newId("change"), isValidateOnly: false };
   const { replacedCount } = jetStream;
   const calmFromMs = world.timeline.nowMs - CALM_AFTER_MS;
-  call(replica, async () => {
+  runOperatorCall(replica, async () => {
     try {
       const [changed] =
         bytes === undefined
@@ -135,7 +135,7 @@ function change(
             );
       world.say(`${replica.name} confirms revision ${changed?.revision.revision} of ${name}`);
       if (changed && replacedCount === jetStream.replacedCount)
-        storeLawsOf(world).promise(changed.revision);
+        storeInvariantsOf(world).expectInEffect(changed.revision);
       resolve(true);
     } catch (error) {
       if (!(error instanceof MeshError) || error.code === "INVALID_ARGUMENT")

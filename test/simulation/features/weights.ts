@@ -1,8 +1,8 @@
-import { Delivery } from "../../../src/apps/control-plane/resources/delivery.ts";
+import { ResourceDelivery } from "../../../src/apps/control-plane/resources/delivery.ts";
 import { NO_METADATA } from "../../../src/core/model/instance.ts";
 import { splitServiceKey } from "../../../src/core/model/names.ts";
-import { replaced } from "../breaks.ts";
-import { call, choose } from "../operator.ts";
+import { patchMember } from "../breaks.ts";
+import { chooseInstance, runOperatorCall } from "../operator.ts";
 import type { Step } from "../plan.ts";
 import { SERVICE_KEYS } from "../services.ts";
 import type { World } from "../world.ts";
@@ -32,12 +32,12 @@ export const WEIGHTS: Feature<"set_weight"> = {
 };
 
 function setWeight(world: World, step: Step, weight: number, weights: Map<string, number>): void {
-  const chosen = choose(world, step.who, step.what);
+  const chosen = chooseInstance(world, step.who, step.what);
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
   const { service, instanceId } = lease;
   const change = { ...splitServiceKey(service), instanceId, labels: NO_METADATA, weight };
-  call(replica, async () => {
+  runOperatorCall(replica, async () => {
     await replica.plane?.access.weights.set({ name: "operator", peer: "" }, change);
     world.say(`${service}/${instanceId} has weight ${weight}`);
     weights.set(`${service}/${instanceId}`, weight);
@@ -61,12 +61,16 @@ function whyWeightIsLost(
 }
 
 function plantNoStoredResources(): () => void {
-  const { follow } = Delivery.prototype;
-  return replaced(Delivery.prototype, "follow", function (this: Delivery, kind, listener) {
-    let isStarted = false;
-    follow.call(this, kind, (service, spec) => {
-      if (isStarted) listener(service, spec as never);
-    });
-    isStarted = true;
-  });
+  const { follow } = ResourceDelivery.prototype;
+  return patchMember(
+    ResourceDelivery.prototype,
+    "follow",
+    function (this: ResourceDelivery, kind, listener) {
+      let isStarted = false;
+      follow.call(this, kind, (service, spec) => {
+        if (isStarted) listener(service, spec as never);
+      });
+      isStarted = true;
+    },
+  );
 }

@@ -1,5 +1,5 @@
 import { ReceivedChanges } from "../../../src/core/replication/received-changes.ts";
-import { replaced } from "../breaks.ts";
+import { patchMember } from "../breaks.ts";
 import { replicaOf } from "../replica-actions.ts";
 import { WALL_START_MS } from "../sim-process.ts";
 import type { Feature } from "./feature.ts";
@@ -36,10 +36,10 @@ export const WRONG_CLOCKS: Feature<"wrong_clock_boot"> = {
 };
 
 function ignoreFutureEpochs(): () => void {
-  const { heardOf } = ReceivedChanges.prototype;
-  return replaced(
+  const { recordReportedPosition: heardOf } = ReceivedChanges.prototype;
+  return patchMember(
     ReceivedChanges.prototype,
-    "heardOf",
+    "recordReportedPosition",
     function (this: ReceivedChanges, epoch, seq) {
       return epoch <= WALL_START_MS + DAY_MS && heardOf.call(this, epoch, seq);
     },

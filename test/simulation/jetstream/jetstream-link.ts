@@ -4,11 +4,11 @@ import type {
 } from "../../../src/apps/control-plane/resources/io/stream-link.ts";
 import type { BucketStream } from "../../../src/apps/control-plane/resources/ports/bucket-stream.ts";
 import {
+  disconnectedTrouble,
   isStorageFull,
-  noRoom,
+  natsStorageFullError,
   type PolicyTrouble,
   policyTrouble,
-  withoutConnection,
 } from "../../../src/io/nats/jetstream-trouble.ts";
 import { TimedOutError } from "../../../src/io/nats/within-time.ts";
 import type { Bus } from "../../../src/ports/bus.ts";
@@ -17,13 +17,13 @@ import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";
 import { jetStreamOf, type SimJetStream } from "./sim-jetstream.ts";
 import {
+  appendToStream,
+  applyStreamLimits,
   emptyStream,
   factsOf,
   lastOf,
-  limited,
-  published,
   type StreamContent,
-  without,
+  withoutMessages,
 } from "./sim-stream.ts";
 
 const ANSWER_WITHIN_MS = 1_500;
@@ -53,7 +53,7 @@ export class JetStreamLink {
   readonly link: StreamLink = (events) => {
     const lose = (): void => {
       this.#session++;
-      this.#process.run(() => events.lost(withoutConnection({ message: "NATS is gone" })));
+      this.#process.run(() => events.lost(disconnectedTrouble({ message: "NATS is gone" })));
       this.#connectIn(this.#world.random() * RETRY_MS, events);
     };
     const stop = this.#bus?.onState(({ kind }) => {
@@ -81,7 +81,7 @@ export class JetStreamLink {
       const jetStream = this.#jetStream;
       try {
         const revision = await this.#ask(() => {
-          if (jetStream.isFull) throw noRoom("insufficient resources");
+          if (jetStream.isFull) throw natsStorageFullError("insufficient resources");
           if ((jetStream.cell?.revision ?? 0) !== previous) return undefined;
           jetStream.cell = { revision: previous + 1, value };
           return previous + 1;
@@ -134,7 +134,7 @@ export class JetStreamLink {
       };
       timeline.after(3 * random(), () => {
         if (!isOpen()) return fail(0, new Error("closed"));
-        if (!jetStream.answers(name)) return fail(ANSWER_WITHIN_MS, new TimedOutError(""));
+        if (!jetStream.canRespondTo(name)) return fail(ANSWER_WITHIN_MS, new TimedOutError(""));
         try {
           const result = serve();
           answer(() => resolve(result));
@@ -175,15 +175,15 @@ export class JetStreamLink {
         }));
         await change((stream) => {
           if (Number.isFinite(config.maxBytes) && config.maxBytes > jetStream.capacityBytes)
-            throw noRoom("insufficient storage resources available");
-          return limited({ ...stream, ...config });
+            throw natsStorageFullError("insufficient storage resources available");
+          return applyStreamLimits({ ...stream, ...config });
         });
       },
       last: (key) => use((stream) => lastOf(stream, key)),
       publish: (key, value, options) =>
         use((stream) => {
-          if (jetStream.isFull) throw noRoom("insufficient resources");
-          const next = published(stream, { key, value }, options);
+          if (jetStream.isFull) throw natsStorageFullError("insufficient resources");
+          const next = appendToStream(stream, { key, value }, options);
           const message = next?.messages.at(-1);
           if (message === undefined) return undefined;
           jetStream.stream = next;
@@ -191,10 +191,11 @@ export class JetStreamLink {
           return message.revision;
         }),
       follow: (listener) => use(() => this.#follow(session, listener)),
-      remove: (revision) => change((all) => without(all, (one) => one.revision === revision)),
+      remove: (revision) =>
+        change((all) => withoutMessages(all, (one) => one.revision === revision)),
       purge: (which) =>
         change((all) =>
-          without(all, (one) =>
+          withoutMessages(all, (one) =>
             "key" in which ? one.key === which.key : one.revision < which.below,
           ),
         ),
@@ -214,7 +215,7 @@ export class JetStreamLink {
     };
     const deliver = (): void => {
       if (session !== this.#session || replacedCount !== jetStream.replacedCount) stop();
-      else if (!jetStream.answers(name)) cancel = clock.after(RETRY_MS, deliver);
+      else if (!jetStream.canRespondTo(name)) cancel = clock.after(RETRY_MS, deliver);
       else {
         const due = jetStream.stream?.messages.filter((one) => one.revision > revision) ?? [];
         cancel = due.length > MESSAGES_AT_ONCE ? clock.after(3, deliver) : undefined;

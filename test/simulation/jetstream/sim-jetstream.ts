@@ -50,7 +50,7 @@ export class SimJetStream {
   }
 
   /** Whether the replica's local NATS server can respond, which needs a majority. The first server breaks ties. */
-  answers(name: string): boolean {
+  canRespondTo(name: string): boolean {
     const { replicas, bus } = this.#world;
     const reached = replicas.filter(
       (other) =>

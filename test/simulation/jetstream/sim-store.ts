@@ -18,17 +18,17 @@ const COPIES = new WeakMap<ReplicaDisk, { machine: number; saved: SavedResources
 const SIGNERS = new WeakMap<SimProcess, ValueSigner | undefined>();
 
 /** Sets the signer for a process's stored values. Must be called before `withJetStream`. */
-export function signWith(process: SimProcess, signer: ValueSigner | undefined): void {
+export function setProcessSigner(process: SimProcess, signer: ValueSigner | undefined): void {
   SIGNERS.set(process, signer);
 }
 
 /** Returns the last good copy of the resources on a disk. */
-export function copyOn(disk: ReplicaDisk): SavedResources | undefined {
+export function savedResourcesOn(disk: ReplicaDisk): SavedResources | undefined {
   const copy = COPIES.get(disk);
   return copy?.machine === disk.machine ? copy.saved : undefined;
 }
 
-export function keepCopyOn(disk: ReplicaDisk, saved: SavedResources): void {
+export function saveResourcesOn(disk: ReplicaDisk, saved: SavedResources): void {
   COPIES.set(disk, { machine: disk.machine, saved });
 }
 
@@ -58,12 +58,12 @@ export function withJetStream(
 
 function lastGoodOn(disk: ReplicaDisk, { clock }: SimProcess): LastGoodCopy {
   return {
-    load: () => copyOn(disk),
+    load: () => savedResourcesOn(disk),
     save: (content) =>
       new Promise((resolve, reject) => {
         clock.after(disk.latencyMs[1], () => {
           if (disk.isFull) return reject(new Error("the disk is full"));
-          keepCopyOn(disk, content());
+          saveResourcesOn(disk, content());
           resolve();
         });
       }),

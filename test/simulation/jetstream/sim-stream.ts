@@ -34,19 +34,19 @@ export function lastOf({ messages }: StreamContent, key: string): StreamMessage 
 }
 
 /** @returns `undefined` when `previous` is not the key's latest revision */
-export function published(
+export function appendToStream(
   stream: StreamContent,
   { key, value }: Pick<StreamMessage, "key" | "value">,
   { previous, isAlone }: PublishOptions,
 ): StreamContent | undefined {
   if (previous !== undefined && previous !== (lastOf(stream, key)?.revision ?? 0)) return undefined;
   const revision = stream.lastRevision + 1;
-  const { messages } = without(stream, (one) => isAlone && one.key === key);
+  const { messages } = withoutMessages(stream, (one) => isAlone && one.key === key);
   const message = { key, value, revision, createdMs: 0 };
-  return limited({ ...stream, lastRevision: revision, messages: [...messages, message] });
+  return applyStreamLimits({ ...stream, lastRevision: revision, messages: [...messages, message] });
 }
 
-export function without(
+export function withoutMessages(
   stream: StreamContent,
   isRemoved: (message: StreamMessage) => boolean,
 ): StreamContent {
@@ -54,7 +54,7 @@ export function without(
 }
 
 /** Applies the limits as NATS does: `max_bytes` removes the oldest messages, even a key's only message. */
-export function limited(stream: StreamContent): StreamContent {
+export function applyStreamLimits(stream: StreamContent): StreamContent {
   const counts = new Map<string, number>();
   let bytes = 0;
   const kept = stream.messages.toReversed().filter((one) => {

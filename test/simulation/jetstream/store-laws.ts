@@ -6,10 +6,10 @@ import { SERVICE_KEYS } from "../services.ts";
 import type { World } from "../world.ts";
 import { jetStreamOf } from "./sim-jetstream.ts";
 
-const OF_WORLD = new WeakMap<World, StoreLaws>();
+const OF_WORLD = new WeakMap<World, StoreInvariants>();
 
-export function storeLawsOf(world: World): StoreLaws {
-  const laws = OF_WORLD.get(world) ?? new StoreLaws(world);
+export function storeInvariantsOf(world: World): StoreInvariants {
+  const laws = OF_WORLD.get(world) ?? new StoreInvariants(world);
   OF_WORLD.set(world, laws);
   return laws;
 }
@@ -18,7 +18,7 @@ export function storeLawsOf(world: World): StoreLaws {
 const FOR_AGENTS = ["Route", "Rollout", "Limits"];
 
 /** Records the true order of all resource changes, and checks the store's invariants against it. */
-export class StoreLaws {
+export class StoreInvariants {
   /** Set by the first repair. After a repair, a replica may adopt resources from a diverged history. */
   hasRepair = false;
   readonly #world: World;
@@ -52,13 +52,13 @@ export class StoreLaws {
   }
 
   /** Expects the revision to stay in effect. @param order only changes after this position may replace it */
-  promise(revision: Revision, order = this.#orderOf(revision)): void {
+  expectInEffect(revision: Revision, order = this.#orderOf(revision)): void {
     const { key, spec } = revision;
     if (order >= (this.#promised.get(key)?.order ?? 0)) this.#promised.set(key, { order, spec });
   }
 
   /** Drops all expectations, because an operator has replaced the store's content. */
-  forgetPromises(): void {
+  clearExpectations(): void {
     this.#promised.clear();
   }
 

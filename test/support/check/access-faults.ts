@@ -1,7 +1,7 @@
 import type { ServiceCallers } from "../../../src/api/callers.ts";
-import { type Change, type Fault, orders as instances } from "./changes.ts";
+import { type FactsChange, type Fault, withOrders as instances } from "./changes.ts";
 
-function orders(of: Partial<ServiceCallers>): Change {
+function orders(of: Partial<ServiceCallers>): FactsChange {
   const none = { callers: [], openPorts: [], plaintextInstances: [], plaintextCount: 0 };
   const service = {
     namespace: "default",

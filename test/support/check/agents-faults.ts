@@ -1,8 +1,15 @@
-import { ALONE } from "../../../src/api/cluster.ts";
+import { STANDALONE_CLUSTER_SUMMARY } from "../../../src/api/cluster.ts";
 import type { Port, Protocol } from "../../../src/core/model/instance.ts";
 import type { AgentSummary } from "../../../src/ports/control-plane-api.ts";
 import type { anInstance } from "../registry/builders.ts";
-import { agent, agents, type Change, type Fault, localInstance, orders } from "./changes.ts";
+import {
+  type FactsChange,
+  type Fault,
+  withAgentPages,
+  withAgents,
+  withLocalInstance,
+  withOrders,
+} from "./changes.ts";
 import { WALL_MS } from "./facts.ts";
 
 const GRPC = { id: "py", softwareVersion: "gRPC Go 1" };
@@ -18,10 +25,10 @@ const port = (number: number, protocol: Protocol): Port => ({
 
 /** Gives `orders` this instance and a second one, and adds a gRPC client that calls `orders`. */
 const called =
-  (instance: Parameters<typeof anInstance>[0]): Change =>
+  (instance: Parameters<typeof anInstance>[0]): FactsChange =>
   (well) => {
     const other = { id: "b", ports: [port(81, "grpc")] };
-    const listed = orders({ id: "a", ...instance }, other)(well);
+    const listed = withOrders({ id: "a", ...instance }, other)(well);
     return balanced(FOLLOWED, { ...GRPC, xdsClusters: ["default/orders"] })(listed);
   };
 
@@ -29,41 +36,41 @@ const ENVOY = { id: "edge", softwareVersion: "envoy 1.36.4", xdsClusters: [] };
 
 /** Sets the operator's balancing policy on every service, and makes `client` the only agent. */
 const balanced =
-  (operatorPolicy: string, client: Partial<AgentSummary>): Change =>
+  (operatorPolicy: string, client: Partial<AgentSummary>): FactsChange =>
   (well) => ({
-    ...agents(client)(well),
+    ...withAgents(client)(well),
     services: well.services?.map((service) => ({ ...service, operatorPolicy })),
   });
 
 export const AGENTS_FAULTS: readonly Fault[] = [
   {
     id: "agent-rejects",
-    change: agents({ state: "nacked", lastRejection: "a: bad port" }),
+    change: withAgents({ state: "nacked", lastRejection: "a: bad port" }),
     says: /a: bad port/,
     mends: /weir evict/,
   },
   {
     id: "agent-stale",
-    change: agents({ state: "stale", lagMs: 6_000 }),
+    change: withAgents({ state: "stale", lagMs: 6_000 }),
     says: /6s behind/,
     mends: /restart/,
   },
-  { id: "agent-holds", change: agents({ state: "held" }), says: /holds/, mends: /endpoints/ },
+  { id: "agent-holds", change: withAgents({ state: "held" }), says: /holds/, mends: /endpoints/ },
   {
     id: "agent-disconnected",
-    change: agents({ state: "disconnected", lagMs: 7_000 }),
+    change: withAgents({ state: "disconnected", lagMs: 7_000 }),
     says: /7s ago/,
     mends: /--agent/,
   },
   {
     id: "agent-id-twice",
-    change: agents({ peer: "127.0.0.1:1" }, { peer: "127.0.0.1:2" }),
+    change: withAgents({ peer: "127.0.0.1:1" }, { peer: "127.0.0.1:2" }),
     says: /2 agents use the id web-1/,
     mends: /--id web-1-2/,
   },
   {
     id: "version-skew",
-    change: agents({ id: "old", softwareVersion: "0.9.0" }),
+    change: withAgents({ id: "old", softwareVersion: "0.9.0" }),
     says: /0\.9\.0.*1\.0\.0/,
     mends: /weir-mesh-1\.0\.0\.tgz/,
   },
@@ -75,13 +82,16 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "no-agents",
-    change: (well) => ({ ...agents({ isDataPlane: false })(well), cluster: ALONE }),
+    change: (well) => ({
+      ...withAgents({ isDataPlane: false })(well),
+      cluster: STANDALONE_CLUSTER_SUMMARY,
+    }),
     says: /No agent/,
     mends: /weir agent/,
   },
   {
     id: "xds-bad-name",
-    change: agents({ ...GRPC, xdsClusters: ["'Orders' names no service"] }),
+    change: withAgents({ ...GRPC, xdsClusters: ["'Orders' names no service"] }),
     says: /Orders.*names no service/,
     mends: /xds:\/\/\/SERVICE/,
   },
@@ -132,7 +142,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "xds-without-id",
-    change: agents({ ...GRPC, id: "", xdsClusters: [] }),
+    change: withAgents({ ...GRPC, id: "", xdsClusters: [] }),
     says: /gRPC Go 1.* no node\.id/,
     mends: /weir xds bootstrap --id/,
   },
@@ -168,13 +178,16 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "agent-not-ready",
-    change: agent({ isReady: false, whyNotReady: "nothing is known of default/orders yet" }),
+    change: withAgentPages({
+      isReady: false,
+      whyNotReady: "nothing is known of default/orders yet",
+    }),
     says: /default\/orders/,
     mends: /weir register/,
   },
   {
     id: "agent-control-plane-lost",
-    change: agent({
+    change: withAgentPages({
       controlPlane: { isConnected: false, address: "127.0.0.1:7400", problem: "refused" },
     }),
     says: /127\.0\.0\.1:7400: refused/,
@@ -182,7 +195,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "agent-serves-saved",
-    change: agent({
+    change: withAgentPages({
       services: [
         {
           service: "default/orders",
@@ -198,19 +211,19 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "agent-overloaded",
-    change: agent({ isOverloaded: true }),
+    change: withAgentPages({ isOverloaded: true }),
     says: /arrived faster/,
     mends: /--workers/,
   },
   {
     id: "agent-open-files",
-    change: agent({ openFiles: { count: 900, limit: 1_024 } }),
+    change: withAgentPages({ openFiles: { count: 900, limit: 1_024 } }),
     says: /900 of at most 1024/,
     mends: /LimitNOFILE/,
   },
   {
     id: "agent-listener-unreachable",
-    change: agent({
+    change: withAgentPages({
       listener: { address: "127.0.0.1:15001", port: { kind: "closed", detail: "refused" } },
     }),
     says: /127\.0\.0\.1:15001/,
@@ -218,19 +231,19 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "agent-instance-not-registered",
-    change: localInstance("superseded", "healthy"),
+    change: withLocalInstance("superseded", "healthy"),
     says: /superseded: why so/,
     mends: /another id/,
   },
   {
     id: "agent-instance-unhealthy",
-    change: localInstance("registered", "unhealthy"),
+    change: withLocalInstance("registered", "unhealthy"),
     says: /why so/,
     mends: /probe:/,
   },
   {
     id: "agent-unknown-policy",
-    change: agent({
+    change: withAgentPages({
       services: [
         { service: "default/orders", origin: "", ageMs: 1, unknownPolicy: "magic", problem: "" },
       ],
@@ -240,13 +253,15 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "agent-certificate-expires",
-    change: agent({ certificates: [{ file: "shop.crt", expiresAtMs: WALL_MS + 86_400_000 }] }),
+    change: withAgentPages({
+      certificates: [{ file: "shop.crt", expiresAtMs: WALL_MS + 86_400_000 }],
+    }),
     says: /The certificate expires at/,
     mends: /replace the certificate and key files/,
   },
   {
     id: "retries-refused",
-    change: agent({ retries: [{ service: "default/orders", made: 80, refused: 20 }] }),
+    change: withAgentPages({ retries: [{ service: "default/orders", made: 80, refused: 20 }] }),
     says: /20 of 100/,
     mends: /budgetPercent/,
   },

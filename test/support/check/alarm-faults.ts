@@ -1,5 +1,5 @@
 import type { AlarmReport, ReportedAlarm } from "../../../src/api/alarms.ts";
-import type { Change, Fault } from "./changes.ts";
+import type { FactsChange, Fault } from "./changes.ts";
 
 export function anAlarm(of: Partial<ReportedAlarm> = {}): ReportedAlarm {
   const text = { subject: "orders", what: "40 % failed.", why: "", fix: "weir endpoints orders" };
@@ -13,20 +13,20 @@ export function anAlarm(of: Partial<ReportedAlarm> = {}): ReportedAlarm {
   };
 }
 
-export function alarms(of: Partial<AlarmReport>): Change {
+export function withAlarms(of: Partial<AlarmReport>): FactsChange {
   return (well) => ({ ...well, alarms: { alarms: [], channels: [], isSending: true, ...of } });
 }
 
 export const ALARM_FAULTS: readonly Fault[] = [
   {
     id: "service-errors",
-    change: alarms({ alarms: [anAlarm()] }),
+    change: withAlarms({ alarms: [anAlarm()] }),
     says: /40 %/,
     mends: /weir endpoints/,
   },
   {
     id: "service-slow",
-    change: alarms({
+    change: withAlarms({
       alarms: [
         anAlarm({ rule: "service-slow", severity: "warning", what: "3 s.", isFiring: true }),
       ],
@@ -50,7 +50,7 @@ export const ALARM_FAULTS: readonly Fault[] = [
     "route-guard-bypassed",
   ].map((id) => ({
     id,
-    change: alarms({
+    change: withAlarms({
       alarms: [anAlarm({ rule: id, what: "As reported.", fix: "weir ca status" })],
     }),
     says: /As reported/,
@@ -58,7 +58,7 @@ export const ALARM_FAULTS: readonly Fault[] = [
   })),
   {
     id: "alarms-not-delivered",
-    change: alarms({
+    change: withAlarms({
       channels: [{ name: "sms", sentCount: 0, failedCount: 1, problem: "wrong key" }],
     }),
     says: /wrong key/,

@@ -18,32 +18,33 @@ import {
 } from "./facts.ts";
 
 /** The change that a fault makes to the facts of a healthy mesh. */
-export type Change = (well: CheckFacts) => CheckFacts;
+export type FactsChange = (well: CheckFacts) => CheckFacts;
 
-export const target =
-  (of: Partial<TargetFacts>): Change =>
+export const withTarget =
+  (of: Partial<TargetFacts>): FactsChange =>
   (well) => ({ ...well, target: { ...well.target, ...of } });
 
-export const failed = (
+export const withFailedCall = (
   code: MeshErrorCode,
   kind: PortAnswer["kind"],
   of: Partial<TargetFacts> = {},
-): Change => target({ failure: { code, message: "no" }, port: { kind, detail: "so" }, ...of });
+): FactsChange =>
+  withTarget({ failure: { code, message: "no" }, port: { kind, detail: "so" }, ...of });
 
-export const certificate = (of: Parameters<typeof aCertificate>[0]): Change =>
-  target({ certificate: aCertificate(of) });
+export const withCertificate = (of: Parameters<typeof aCertificate>[0]): FactsChange =>
+  withTarget({ certificate: aCertificate(of) });
 
-export const server =
-  (of: Parameters<typeof aServerState>[0]): Change =>
+export const withServer =
+  (of: Parameters<typeof aServerState>[0]): FactsChange =>
   (well) => ({ ...well, server: aServerState(of) });
 
-export const directory = (of: Partial<StateDirectoryState>): Change =>
-  server({
+export const withStateDirectory = (of: Partial<StateDirectoryState>): FactsChange =>
+  withServer({
     stateDirectory: { path: "/state", freeBytes: 5e10, totalBytes: 1e11, problem: "", ...of },
   });
 
-export const process = (of: Partial<ProcessState>): Change =>
-  server({
+export const withProcess = (of: Partial<ProcessState>): FactsChange =>
+  withServer({
     process: {
       eventLoopLagMs: 1,
       isOverloaded: false,
@@ -55,48 +56,48 @@ export const process = (of: Partial<ProcessState>): Change =>
     },
   });
 
-export const policies = (of: Partial<PolicyStoreState>): Change =>
-  server({ policyStore: policiesInNats(of) });
+export const withPolicyStore = (of: Partial<PolicyStoreState>): FactsChange =>
+  withServer({ policyStore: policiesInNats(of) });
 
-export const natsServers =
-  (of: Partial<NatsServerFacts>): Change =>
+export const withNatsServer =
+  (of: Partial<NatsServerFacts>): FactsChange =>
   (well) => ({ ...well, natsServers: [aNatsServer(of)] });
 
-export const cluster =
-  (of: Partial<ClusterSummary>): Change =>
+export const withCluster =
+  (of: Partial<ClusterSummary>): FactsChange =>
   (well) => ({ ...well, cluster: aCluster(of) });
 
-export const bus = (of: Partial<BusSummary>): Change => cluster({ bus: aBus(of) });
+export const withBus = (of: Partial<BusSummary>): FactsChange => withCluster({ bus: aBus(of) });
 
 /** Changes the second of two replicas. */
-export const member = (of: Partial<ClusterMember>): Change =>
-  cluster({ members: [...aCluster().members.slice(0, 1), aMember(of)] });
+export const withMember = (of: Partial<ClusterMember>): FactsChange =>
+  withCluster({ members: [...aCluster().members.slice(0, 1), aMember(of)] });
 
-export const agents =
-  (...list: readonly Parameters<typeof anAgent>[0][]): Change =>
+export const withAgents =
+  (...list: readonly Parameters<typeof anAgent>[0][]): FactsChange =>
   (well) => ({ ...well, agents: list.map((of) => anAgent(of)) });
 
-export const services =
-  (...list: NonNullable<CheckFacts["services"]>): Change =>
+export const withServices =
+  (...list: NonNullable<CheckFacts["services"]>): FactsChange =>
   (well) => ({ ...well, services: list });
 
-export const orders = (...list: readonly Parameters<typeof aListing>[0][]): Change =>
-  services(aService(list.map((of) => aListing(of))));
+export const withOrders = (...list: readonly Parameters<typeof aListing>[0][]): FactsChange =>
+  withServices(aService(list.map((of) => aListing(of))));
 
-export const agent =
-  (of: Partial<AgentPages>): Change =>
+export const withAgentPages =
+  (of: Partial<AgentPages>): FactsChange =>
   (well) => ({
     ...well,
     agent: well.agent && { ...well.agent, pages: agentPages(of) },
   });
 
-export const localInstance = (status: string, health: string): Change =>
-  agent({ instances: [{ key: "default/orders/a", status, health, detail: "why so" }] });
+export const withLocalInstance = (status: string, health: string): FactsChange =>
+  withAgentPages({ instances: [{ key: "default/orders/a", status, health, detail: "why so" }] });
 
 /** A fault, and the finding that it must produce. */
 export interface Fault {
   readonly id: string;
-  readonly change: Change;
+  readonly change: FactsChange;
   readonly says: RegExp;
   readonly mends: RegExp;
   readonly severity?: string;

@@ -1,9 +1,9 @@
-import { agents, type Change, cluster, type Fault, member } from "./changes.ts";
+import { type FactsChange, type Fault, withAgents, withCluster, withMember } from "./changes.ts";
 import { aCluster, aMember } from "./cluster.ts";
 
 /** A replica on this machine, and an agent on another machine. */
-const onLoopback: Change = (well) => ({
-  ...agents({ id: "far", peer: "10.0.0.7:40000" })(well),
+const onLoopback: FactsChange = (well) => ({
+  ...withAgents({ id: "far", peer: "10.0.0.7:40000" })(well),
   cluster: aCluster({
     members: aCluster().members.map((one) => ({
       ...one,
@@ -17,13 +17,13 @@ const onLoopback: Change = (well) => ({
 export const CLUSTER_FAULTS: readonly Fault[] = [
   {
     id: "replica-id-twice",
-    change: cluster({ identity: "duplicate" }),
+    change: withCluster({ identity: "duplicate" }),
     says: /uses the replica id one and is older/,
     mends: /--replica-id one-2/,
   },
   {
     id: "replica-id-twice",
-    change: cluster({ identity: "fenced" }),
+    change: withCluster({ identity: "fenced" }),
     says: /newer/,
     mends: /--replica-id one-2/,
   },
@@ -41,19 +41,19 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   },
   {
     id: "cluster-isolated",
-    change: member({ isIsolated: true }),
+    change: withMember({ isIsolated: true }),
     says: /isolated/,
     mends: /weir members --server 10\.0\.0\.2:7400/,
   },
   {
     id: "cluster-alone",
-    change: cluster({ members: aCluster().members.slice(0, 1) }),
+    change: withCluster({ members: aCluster().members.slice(0, 1) }),
     says: /No other replica/,
     mends: /weir server --cluster weir --nats nats:\/\/10\.0\.0\.9:4222/,
   },
   {
     id: "cluster-alone",
-    change: cluster({
+    change: withCluster({
       members: aCluster().members.slice(0, 1),
       redundancy: {
         survivesLoss: false,
@@ -67,7 +67,7 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   },
   {
     id: "replica-check-failed",
-    change: cluster({
+    change: withCluster({
       redundancy: {
         survivesLoss: true,
         reason: "",
@@ -86,7 +86,7 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   },
   {
     id: "cluster-not-redundant",
-    change: cluster({
+    change: withCluster({
       redundancy: {
         survivesLoss: false,
         reason: "it has 2 of 3 replicas",
@@ -99,7 +99,7 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   },
   {
     id: "member-dead",
-    change: cluster({
+    change: withCluster({
       members: [...aCluster().members, aMember({ id: "x", state: "dead", silentMs: 60_000 })],
     }),
     says: /1m ago/,
@@ -107,45 +107,45 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   },
   {
     id: "member-suspect",
-    change: member({ state: "suspect", silentMs: 7_000 }),
+    change: withMember({ state: "suspect", silentMs: 7_000 }),
     says: /7s ago/,
     mends: /check --wait 60s/,
   },
-  { id: "member-behind", change: member({ lag: 2_000 }), says: /2000/, mends: /weir members/ },
+  { id: "member-behind", change: withMember({ lag: 2_000 }), says: /2000/, mends: /weir members/ },
   {
     id: "member-clock",
-    change: member({ clockOffsetMs: -1_500 }),
+    change: withMember({ clockOffsetMs: -1_500 }),
     says: /1\.5s behind/,
     mends: /set-ntp/,
   },
   {
     id: "member-clock",
     severity: "error",
-    change: member({ clockOffsetMs: 9_000 }),
+    change: withMember({ clockOffsetMs: 9_000 }),
     says: /9s ahead/,
     mends: /set-ntp/,
   },
   {
     id: "member-refused",
-    change: member({ quarantinedCount: 3 }),
+    change: withMember({ quarantinedCount: 3 }),
     says: /rejected 3 records/,
     mends: /set-ntp.*10\.0\.0\.2/,
   },
   {
     id: "member-version-skew",
-    change: member({ softwareVersion: "1.10.0" }),
+    change: withMember({ softwareVersion: "1.10.0" }),
     says: /runs 1\.10\.0, .* runs 1\.0\.0/,
     mends: /weir-mesh-1\.10\.0\.tgz/,
   },
   {
     id: "advertise-missing",
-    change: member({ address: "" }),
+    change: withMember({ address: "" }),
     says: /without --advertise/,
     mends: /weir server --advertise/,
   },
   {
     id: "advertise-loopback",
-    change: member({ address: "localhost:7400" }),
+    change: withMember({ address: "localhost:7400" }),
     says: /localhost:7400, but replica one is at 10\.0\.0\.1:7400/,
     mends: /--advertise ADDRESS/,
   },
@@ -157,7 +157,7 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   },
   {
     id: "advertise-twice",
-    change: member({ address: "10.0.0.1:7400" }),
+    change: withMember({ address: "10.0.0.1:7400" }),
     says: /one, two/,
     mends: /a different address for each/,
   },

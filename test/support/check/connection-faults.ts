@@ -1,4 +1,4 @@
-import { certificate, type Fault, failed } from "./changes.ts";
+import { type Fault, withCertificate, withFailedCall } from "./changes.ts";
 import { WALL_MS } from "./facts.ts";
 
 const DAY_MS = 86_400_000;
@@ -6,19 +6,19 @@ const DAY_MS = 86_400_000;
 export const CONNECTION_FAULTS: readonly Fault[] = [
   {
     id: "control-plane-unreachable",
-    change: failed("UNREACHABLE", "closed"),
+    change: withFailedCall("UNREACHABLE", "closed"),
     says: /127\.0\.0\.1:7400/,
     mends: /^weir server/,
   },
   {
     id: "control-plane-unreachable",
-    change: failed("UNREACHABLE", "no-host", { address: "cp.local:7400" }),
+    change: withFailedCall("UNREACHABLE", "no-host", { address: "cp.local:7400" }),
     says: /cp\.local/,
     mends: /^getent hosts cp\.local/,
   },
   {
     id: "control-plane-not-grpc",
-    change: failed("UNREACHABLE", "http1", {
+    change: withFailedCall("UNREACHABLE", "http1", {
       address: "127.0.0.1:7401",
       httpVersionPage: '{"version":"1"}',
     }),
@@ -27,55 +27,55 @@ export const CONNECTION_FAULTS: readonly Fault[] = [
   },
   {
     id: "control-plane-tls-expected",
-    change: failed("UNREACHABLE", "tls", { usesTls: false }),
+    change: withFailedCall("UNREACHABLE", "tls", { usesTls: false }),
     says: /uses TLS/,
     mends: /--ca ca/,
   },
   {
     id: "control-plane-tls-absent",
-    change: failed("UNREACHABLE", "http2"),
+    change: withFailedCall("UNREACHABLE", "http2"),
     says: /uses plaintext/,
     mends: /--tls-cert/,
   },
   {
     id: "control-plane-hangs",
-    change: failed("TIMEOUT", "silent"),
+    change: withFailedCall("TIMEOUT", "silent"),
     says: /timed out/,
     mends: /^ss -ltnp/,
   },
   {
     id: "control-plane-not-weir",
-    change: failed("UNIMPLEMENTED", "http2", { usesTls: false }),
+    change: withFailedCall("UNIMPLEMENTED", "http2", { usesTls: false }),
     says: /does not implement weir\.v1/,
     mends: /^ss -ltnp/,
   },
   {
     id: "control-plane-failed",
-    change: failed("INTERNAL", "http2", { usesTls: false }),
+    change: withFailedCall("INTERNAL", "http2", { usesTls: false }),
     says: /INTERNAL/,
     mends: /^weir health/,
   },
   {
     id: "token-missing",
-    change: failed("UNAUTHENTICATED", "tls", { hasToken: false }),
+    change: withFailedCall("UNAUTHENTICATED", "tls", { hasToken: false }),
     says: /without credentials/,
     mends: /--token-file/,
   },
   {
     id: "token-rejected",
-    change: failed("UNAUTHENTICATED", "tls"),
+    change: withFailedCall("UNAUTHENTICATED", "tls"),
     says: /did not accept/,
     mends: /--token-file/,
   },
   {
     id: "permission-denied",
-    change: failed("PERMISSION_DENIED", "tls"),
+    change: withFailedCall("PERMISSION_DENIED", "tls"),
     says: /denied the call/,
     mends: /--token-file/,
   },
   {
     id: "client-certificate-refused",
-    change: failed("UNREACHABLE", "tls", {
+    change: withFailedCall("UNREACHABLE", "tls", {
       failure: {
         code: "UNREACHABLE",
         message: "it asks for a client certificate",
@@ -87,7 +87,7 @@ export const CONNECTION_FAULTS: readonly Fault[] = [
   },
   {
     id: "credentials-unusable",
-    change: failed("INVALID_ARGUMENT", "tls"),
+    change: withFailedCall("INVALID_ARGUMENT", "tls"),
     says: /no/,
     mends: /openssl x509/,
   },
@@ -115,31 +115,31 @@ export const CONNECTION_FAULTS: readonly Fault[] = [
   },
   {
     id: "certificate-expired",
-    change: certificate({ validUntilMs: WALL_MS - DAY_MS }),
+    change: withCertificate({ validUntilMs: WALL_MS - DAY_MS }),
     says: /1d ago/,
     mends: /systemctl reload/,
   },
   {
     id: "certificate-expires-soon",
-    change: certificate({ validUntilMs: WALL_MS + 13 * DAY_MS }),
+    change: withCertificate({ validUntilMs: WALL_MS + 13 * DAY_MS }),
     says: /in 13d/,
     mends: /systemctl reload/,
   },
   {
     id: "certificate-not-yet-valid",
-    change: certificate({ validFromMs: WALL_MS + DAY_MS }),
+    change: withCertificate({ validFromMs: WALL_MS + DAY_MS }),
     says: /valid from/,
     mends: /timedatectl/,
   },
   {
     id: "certificate-wrong-host",
-    change: certificate({ hostProblem: "no match", names: "DNS:other" }),
+    change: withCertificate({ hostProblem: "no match", names: "DNS:other" }),
     says: /DNS:other, not for 127\.0\.0\.1/,
     mends: /subjectAltName/,
   },
   {
     id: "certificate-unknown-ca",
-    change: certificate({ trustProblem: "SELF_SIGNED_CERT_IN_CHAIN" }),
+    change: withCertificate({ trustProblem: "SELF_SIGNED_CERT_IN_CHAIN" }),
     says: /our CA.*SELF_SIGNED/,
     mends: /--ca ca/,
   },

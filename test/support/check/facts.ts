@@ -17,7 +17,7 @@ export const WALL_MS = 1_700_000_000_000;
 const DAY_MS = 86_400_000;
 
 /** Returns the `weir check` facts of a healthy mesh. */
-export function wellFacts(): CheckFacts {
+export function healthyFacts(): CheckFacts {
   return {
     cliVersion: "1.0.0",
     wallMs: WALL_MS,

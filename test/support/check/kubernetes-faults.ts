@@ -1,7 +1,7 @@
 import type { KubernetesFacts } from "../../../src/apps/cli/check/facts.ts";
-import type { Change, Fault } from "./changes.ts";
+import type { FactsChange, Fault } from "./changes.ts";
 
-function kubernetes(of: Partial<KubernetesFacts>): Change {
+function kubernetes(of: Partial<KubernetesFacts>): FactsChange {
   return (well) => ({ ...well, kubernetes: well.kubernetes && { ...well.kubernetes, ...of } });
 }
 

@@ -1,53 +1,53 @@
-import { agents, type Fault, orders, services } from "./changes.ts";
+import { type Fault, withAgents, withOrders, withServices } from "./changes.ts";
 import { aListing, aService } from "./facts.ts";
 
 export const SERVICES_FAULTS: readonly Fault[] = [
   {
     id: "loopback-address",
-    change: agents({ peer: "10.0.0.9:1234" }),
+    change: withAgents({ peer: "10.0.0.9:1234" }),
     says: /a, b at 127\.0\.0\.1, but agent web-1 connects from 10\.0\.0\.9/,
     mends: /register orders/,
   },
-  { id: "nothing-registered", change: services(), says: /No instance/, mends: /weir register/ },
+  { id: "nothing-registered", change: withServices(), says: /No instance/, mends: /weir register/ },
   {
     id: "service-without-endpoints",
-    change: orders({ id: "a", state: "unhealthy" }, { id: "b", state: "unhealthy" }),
+    change: withOrders({ id: "a", state: "unhealthy" }, { id: "b", state: "unhealthy" }),
     says: /2 instances and none is healthy: a, b/,
     mends: /weir endpoints orders/,
   },
   {
     id: "instance-unhealthy",
-    change: orders({ id: "a", state: "unhealthy" }, { id: "b" }),
+    change: withOrders({ id: "a", state: "unhealthy" }, { id: "b" }),
     says: /unhealthy instances \(1 of 2\): a/,
     mends: /weir endpoints orders/,
   },
   {
     id: "service-empty",
-    change: services(aService([])),
+    change: withServices(aService([])),
     says: /deregistered or expired/,
     mends: /register orders/,
   },
   {
     id: "all-suspect",
-    change: orders({ id: "a", state: "suspect" }, { id: "b", state: "suspect" }),
+    change: withOrders({ id: "a", state: "suspect" }, { id: "b", state: "suspect" }),
     says: /none is sending heartbeats: a, b/,
     mends: /evict orders a/,
   },
   {
     id: "last-endpoint-draining",
-    change: orders({ id: "a", isDraining: true }, { id: "b", state: "unhealthy" }),
+    change: withOrders({ id: "a", isDraining: true }, { id: "b", state: "unhealthy" }),
     says: /is draining: a/,
     mends: /undrain orders a/,
   },
   {
     id: "lease-overdue",
-    change: orders({ id: "a", leaseRemainingMs: 4_000 }, { id: "b" }),
+    change: withOrders({ id: "a", leaseRemainingMs: 4_000 }, { id: "b" }),
     says: /overdue for 1 of 2 instances: a/,
     mends: /evict orders a/,
   },
   {
     id: "conflicting-defaults",
-    change: services(
+    change: withServices(
       aService(
         [
           aListing({ id: "a", defaults: { protocol: "http1", policy: "least_request" } }),
@@ -61,20 +61,25 @@ export const SERVICES_FAULTS: readonly Fault[] = [
   },
   {
     id: "unknown-policy",
-    change: services(aService([aListing(), aListing({ id: "b" })], { policy: "round_robbin" })),
+    change: withServices(aService([aListing(), aListing({ id: "b" })], { policy: "round_robbin" })),
     says: /round_robbin/,
     mends: /policy: round_robin/,
   },
-  { id: "single-instance", change: orders({ id: "a" }), says: /only/, mends: /register orders/ },
+  {
+    id: "single-instance",
+    change: withOrders({ id: "a" }),
+    says: /only/,
+    mends: /register orders/,
+  },
   {
     id: "backups-only",
-    change: orders({ id: "a", priority: 1 }, { id: "b", priority: 2 }),
+    change: withOrders({ id: "a", priority: 1 }, { id: "b", priority: 2 }),
     says: /is 1/,
     mends: /--priority 0/,
   },
   {
     id: "no-weight",
-    change: orders({ id: "a", weight: 0 }, { id: "b", weight: 0 }),
+    change: withOrders({ id: "a", weight: 0 }, { id: "b", weight: 0 }),
     says: /weight 0/,
     mends: /weir weight orders \S+ 100/,
   },

@@ -2,7 +2,11 @@ import type { CallEnd, MethodCall } from "../../../src/apps/cli/call/ports/metho
 import type { CliContext } from "../../../src/apps/cli/context.ts";
 import type { LocalIdentity } from "../../../src/apps/cli/identity/ports/local-identity.ts";
 import { runCli } from "../../../src/apps/cli/programs/program.ts";
-import type { Configured, Flags, Programs } from "../../../src/apps/cli/programs/programs.ts";
+import type {
+  ConfiguredProgram,
+  Flags,
+  Programs,
+} from "../../../src/apps/cli/programs/programs.ts";
 import { VERBS } from "../../../src/apps/cli/verbs.ts";
 import type { SendResult } from "../../../src/apps/control-plane/alarms/ports/alarm-channel.ts";
 import type { MigrationConfig, MirrorConfig } from "../../../src/apps/mirror/config.ts";
@@ -59,7 +63,9 @@ export class FakeCli {
   migrated: MigrationConfig | undefined;
   migrationPlan: MigrationPlan = { services: [], left: new Map(), isWeirKnown: true };
   /** The result of configuring any program, or the error to throw instead. */
-  configured: Configured | Error = new Error("a test that starts a program must set `configured`");
+  configured: ConfiguredProgram | Error = new Error(
+    "a test that starts a program must set `configured`",
+  );
   agentIsReady = true;
   /** The size of standard output's terminal; `undefined` for a file or a pipe. */
   terminalSize: { rows: number; columns: number } | undefined;

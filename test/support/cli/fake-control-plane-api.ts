@@ -1,5 +1,5 @@
 import type { AlarmReport } from "../../../src/api/alarms.ts";
-import { ALONE, type ClusterSummary } from "../../../src/api/cluster.ts";
+import { type ClusterSummary, STANDALONE_CLUSTER_SUMMARY } from "../../../src/api/cluster.ts";
 import type { TrafficDetail } from "../../../src/api/traffic.ts";
 import { MeshError } from "../../../src/core/model/mesh-error.ts";
 import type { Registration } from "../../../src/ports/attach-source.ts";
@@ -49,7 +49,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   agents: AgentSummary[] = [];
   alarms: AlarmReport = { alarms: [], channels: [], isSending: true };
   explanation: ResponseOf<"discovery", "explain"> | undefined;
-  cluster: ClusterSummary = ALONE;
+  cluster: ClusterSummary = STANDALONE_CLUSTER_SUMMARY;
   measured: TrafficDetail[] = [];
   report: DrainReport = { outcome: "safe", pending: [], waitedMs: 12, agentCount: 2 };
   state: ServerState = {

@@ -6,7 +6,7 @@ import { FakeClock } from "../determinism/fake-clock.ts";
 import { FakeLog } from "./fake-streams.ts";
 
 /** Makes full jitter choose its longest wait, so that tests see every bound. */
-export const longest: Random = () => 0.999_999;
+export const maxJitter: Random = () => 0.999_999;
 
 class Opened {
   readonly address: string;
@@ -26,7 +26,7 @@ class Opened {
 /** Starts a connection loop on a fake clock. The test acts as the servers. */
 export function startedLoop(
   addresses: readonly string[] = ["one:1"],
-  random: Random = longest,
+  random: Random = maxJitter,
   resolver?: NameResolver,
 ) {
   const clock = new FakeClock();

@@ -61,7 +61,7 @@ export function digestOf(endpoints: readonly Endpoint[]): Digest {
   return endpoints.reduce((digest, { hash }) => digestAdd(digest, hash), EMPTY_DIGEST);
 }
 
-export const BASE: EndpointsUpdate = {
+export const EMPTY_SNAPSHOT: EndpointsUpdate = {
   type: "endpoints",
   kind: "snapshot",
   namespace: "default",
@@ -81,13 +81,13 @@ export function snapshot(
   upserts: Endpoint[],
   more: Partial<EndpointsUpdate> = {},
 ): EndpointsUpdate {
-  return { ...BASE, upserts, digest: digestOf(upserts), ...more };
+  return { ...EMPTY_SNAPSHOT, upserts, digest: digestOf(upserts), ...more };
 }
 
 export function delta(fromVersion: number, after: Endpoint[], more: Partial<EndpointsUpdate>) {
   const digest = digestOf(after);
   return {
-    ...BASE,
+    ...EMPTY_SNAPSHOT,
     kind: "delta" as const,
     fromVersion,
     version: fromVersion + 1,
@@ -97,14 +97,14 @@ export function delta(fromVersion: number, after: Endpoint[], more: Partial<Endp
 }
 
 /** Returns the sorted endpoint ids, with `:state` appended unless the endpoint is healthy. */
-export function ids(set: EndpointSet): string[] {
+export function endpointIds(set: EndpointSet): string[] {
   return set
     .endpoints()
     .map(({ id, state }) => (state === "healthy" ? id : `${id}:${state}`))
     .sort();
 }
 
-export function setWith(...endpoints: Endpoint[]): EndpointSet {
+export function endpointSetOf(...endpoints: Endpoint[]): EndpointSet {
   const set = new EndpointSet();
   set.apply(snapshot(endpoints), EPOCH);
   return set;

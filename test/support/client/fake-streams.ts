@@ -204,12 +204,12 @@ export class FakeLog implements Log {
     this.lines.push(`error: ${message}`);
   }
 
-  saying(text: string): string[] {
+  linesWith(text: string): string[] {
     return this.lines.filter((line) => line.includes(text));
   }
 }
 
 /** Returns a destination that needs no name resolution. */
-export function at(address: string): Destination {
+export function destinationAt(address: string): Destination {
   return { name: address, address };
 }

@@ -6,7 +6,7 @@ import { anInstance } from "../registry/builders.ts";
 import { FakeAttachSource, FakeLog } from "./fake-streams.ts";
 
 /** Builds a local instance of the `orders` service. */
-export function local(id: string, isProbed = false): LocalInstance {
+export function aLocalInstance(id: string, isProbed = false): LocalInstance {
   return {
     key: `default/orders/${id}`,
     instance: anInstance({ id, ports: [{ name: "http", port: 8081, protocol: "http1" }] }),
@@ -23,7 +23,7 @@ export function local(id: string, isProbed = false): LocalInstance {
 }
 
 /** Creates a registration client for the instances, connected to a fake server. */
-export function aRegistrationClient(instances: LocalInstance[] = [local("orders-1")]) {
+export function aRegistrationClient(instances: LocalInstance[] = [aLocalInstance("orders-1")]) {
   const clock = new FakeClock();
   const log = new FakeLog();
   const source = new FakeAttachSource();
@@ -45,7 +45,7 @@ export function aRegistrationClient(instances: LocalInstance[] = [local("orders-
 }
 
 /** Returns the registrations sent on the latest session. */
-export function registered(source: FakeAttachSource) {
+export function sentRegistrations(source: FakeAttachSource) {
   return source.last.batches.flatMap(({ registrations }) =>
     registrations.map(({ instance, leaseToken }) => ({
       id: instance.id,

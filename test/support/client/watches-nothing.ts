@@ -1,4 +1,4 @@
 import { EndpointCache } from "../../../src/client/endpoint-cache.ts";
 
 /** No subscriptions, for tests of the connection alone. */
-export const WATCHES_NOTHING = new EndpointCache([], () => undefined);
+export const EMPTY_ENDPOINT_CACHE = new EndpointCache([], () => undefined);

@@ -19,7 +19,7 @@ const SETTINGS: ServiceSettings = {
 };
 
 /** Starts a watch of `orders` on a fake server, and returns it with the service table that it fills. */
-export function watching(options: { wantsAll?: boolean; services?: string[] } = {}) {
+export function startOrdersWatch(options: { wantsAll?: boolean; services?: string[] } = {}) {
   const clock = new FakeClock();
   const log = new FakeLog();
   const source = new FakeWatchSource();

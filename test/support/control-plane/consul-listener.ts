@@ -5,11 +5,11 @@ import {
 } from "../../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { linearRegExp } from "../../../src/config/linear-regexp.ts";
-import { failed } from "../../../src/io/http/http-caller.ts";
+import { errorToHttpAnswer } from "../../../src/io/http/http-caller.ts";
 import type { Principal } from "../../../src/ports/authorizer.ts";
 import type { HttpAnswer } from "../../../src/ports/http-answer.ts";
 import type { ProbeResult } from "../../../src/ports/prober.ts";
-import type { SavedBody } from "../../../src/ports/saved-body.ts";
+import type { PersistedDocument } from "../../../src/ports/saved-body.ts";
 import type { FakeClock } from "../determinism/fake-clock.ts";
 import { quietLog } from "./control-plane.ts";
 
@@ -34,7 +34,7 @@ export class TestConsul {
   constructor(
     plane: ControlPlane,
     clock: FakeClock,
-    memory?: SavedBody,
+    memory?: PersistedDocument,
     peers?: ConsulListenerOptions["peers"],
   ) {
     this.listener = openConsulListener({
@@ -67,7 +67,7 @@ export class TestConsul {
       query: url.searchParams,
       body: typeof body === "string" ? body : JSON.stringify(body),
     };
-    const answer = await Promise.resolve(request).then(this.listener.api).catch(failed);
+    const answer = await Promise.resolve(request).then(this.listener.api).catch(errorToHttpAnswer);
     const text = String(answer.body);
     const isJson = answer.contentType === "application/json";
     return {

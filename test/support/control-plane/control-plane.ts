@@ -73,7 +73,7 @@ export function aControlPlane(
   });
 }
 
-export function anInput(of: Parameters<typeof anInstance>[0] = {}): RegisterInput {
+export function aRegisterInput(of: Parameters<typeof anInstance>[0] = {}): RegisterInput {
   return { instance: anInstance(of), defaults: undefined };
 }
 
@@ -118,7 +118,7 @@ export class TestAgent implements WatchSink {
   }
 
   /** The received updates, one line each: kind, versions, `+id` and `-id`. */
-  get told(): string[] {
+  get updateLines(): string[] {
     return this.updates.map((update) => {
       const head = `${update.kind}${update.kind === "delta" ? ` ${update.fromVersion}` : ""}>${update.version}`;
       const upserts = update.upserts.map(({ id, state }) => ` +${id}:${state}`);

@@ -1,5 +1,7 @@
 /** Loads the dashboard and all that its page names, and the modules that they import. @returns the status of each */
-export async function loadedFiles(origin: string): Promise<Readonly<Record<string, number>>> {
+export async function fetchDashboardFiles(
+  origin: string,
+): Promise<Readonly<Record<string, number>>> {
   const page = await fetch(`${origin}/`);
   const html = await page.text();
   const named = html.matchAll(/(?:src|href)="\.(\/[^"]+)"|": "\.(\/[^"]+)"/g);

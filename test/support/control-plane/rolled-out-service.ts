@@ -6,7 +6,7 @@ import type { RegistrationId, ServiceKey } from "../../../src/core/model/names.t
 import { ROLLOUT_RULES } from "../../../src/diagnosis/rollout-rules.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { aReport, latenciesOf } from "../telemetry/traffic-reports.ts";
-import { aControlPlane, anInput } from "./control-plane.ts";
+import { aControlPlane, aRegisterInput } from "./control-plane.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
 export const ANN = { name: "ann", peer: "" };
@@ -21,7 +21,7 @@ type Second = readonly [
 ];
 
 /** Starts a control plane on a fake clock, with one `orders` instance per version, for rollout tests. */
-export function aService(...versions: string[]) {
+export function aRolloutService(...versions: string[]) {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { settleAfterMs: 0 });
   const starts = new Map<string, number>();
@@ -29,7 +29,7 @@ export function aService(...versions: string[]) {
     const metadata = new Map([["version", id]]);
     const registrationId = `${id}-${starts.get(id) ?? 0}` as RegistrationId;
     const more = { registrationId, leaseMs: 300_000, metadata };
-    plane.replica.register(anInput({ id, ...more }));
+    plane.replica.register(aRegisterInput({ id, ...more }));
   };
   const { rollouts } = plane.access;
   const service = {
@@ -110,4 +110,4 @@ export function aService(...versions: string[]) {
   return service;
 }
 
-export const EQUAL = { v1: [100], v2: [100] } as const;
+export const EQUAL_TRAFFIC = { v1: [100], v2: [100] } as const;

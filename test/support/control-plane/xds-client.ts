@@ -22,7 +22,7 @@ import {
   DeltaDiscoveryResponse,
   DiscoveryResponse,
 } from "../../../src/gen/envoy/service/discovery/v3/discovery.ts";
-import { anInput } from "./control-plane.ts";
+import { aRegisterInput } from "./control-plane.ts";
 
 export interface ReceivedAnswer {
   readonly type: XdsType;
@@ -186,13 +186,15 @@ function readDelta(frame: Uint8Array): ReceivedAnswer {
 export function registerOrders(
   plane: ControlPlane,
   id: number,
-  more: Parameters<typeof anInput>[0] = {},
+  more: Parameters<typeof aRegisterInput>[0] = {},
 ): void {
   const address = { kind: "ip" as const, value: `10.0.0.${id}` };
   const registrationId = `r-${id}` as RegistrationId;
   // The lease outlasts the test, because nothing renews it.
   const leaseMs = 300_000;
-  plane.replica.register(anInput({ id: `i${id}`, registrationId, address, leaseMs, ...more }));
+  plane.replica.register(
+    aRegisterInput({ id: `i${id}`, registrationId, address, leaseMs, ...more }),
+  );
 }
 
 /** Creates an Envoy client that subscribes to individual endpoints of `orders` over delta xDS. */

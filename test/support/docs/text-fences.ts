@@ -16,7 +16,7 @@ export function shellCommandsIn(path: string): string[] {
  * The code block after each `<!-- KIND: NAME -->` of a Markdown file, by name, so that tests run exactly what
  * readers see.
  */
-export function fencesIn(path: string, kind: string): ReadonlyMap<string, string> {
+export function markedCodeBlocksIn(path: string, kind: string): ReadonlyMap<string, string> {
   const text = readFileSync(repositoryFile(path), "utf8");
   const pattern = new RegExp(
     `^<!-- ${kind}: (\\S+) -->\\n+\`\`\`\\w*\\n([\\s\\S]*?)^\`\`\`$`,

@@ -24,7 +24,7 @@ export const CLASS: GatewayClass = {
 export const HTTP: ListenerSpec = { name: "http", port: 80, protocol: "HTTP" };
 
 /** @param secret `NAME` or `NAMESPACE/NAME` */
-export function https(secret: string, more: Partial<ListenerSpec> = {}): ListenerSpec {
+export function httpsListener(secret: string, more: Partial<ListenerSpec> = {}): ListenerSpec {
   return {
     name: "https",
     port: 443,
@@ -44,7 +44,7 @@ export function aGateway(listeners: readonly ListenerSpec[] = [HTTP], more: obje
 }
 
 /** @param services `NAME` or `NAMESPACE/NAME` */
-export function to(...services: string[]): RouteRule {
+export function ruleToServices(...services: string[]): RouteRule {
   return { backendRefs: services.map((key) => ({ ...named(key), port: 80 })) };
 }
 
@@ -78,7 +78,7 @@ export function aGrant(from: string, kind: string, name?: string): ReferenceGran
   return { metadata: named("other/grant"), spec };
 }
 
-export interface Objects
+export interface ClusterObjects
   extends Partial<Pick<Cluster, "classes" | "gateways" | "routes" | "grants">> {
   readonly services?: readonly Service[];
   readonly foreign?: readonly string[];
@@ -88,7 +88,7 @@ export interface Objects
  * Translates a cluster that by default has a class, a Gateway, the Services `a`, `b` and `other/a`, and the Secrets
  * `good`, `bad` and `other/good`.
  */
-export function translated({ services = [], foreign = [], ...objects }: Objects) {
+export function translateObjects({ services = [], foreign = [], ...objects }: ClusterObjects) {
   const byKey = <T extends Secret | Service>(all: T[]) =>
     new Map(all.map((one) => [keyOf(one), one]));
   const cluster: Cluster = {

@@ -46,7 +46,7 @@ export interface LoadFailure {
 }
 
 /** The responses from one instance through one target. Times are wall-clock milliseconds. */
-export interface Served {
+export interface InstanceResponses {
   readonly target: string;
   readonly instance: string;
   readonly count: number;
@@ -67,7 +67,7 @@ export interface LoadReport {
   readonly latencyMs: { readonly p50: number; readonly p99: number; readonly max: number };
   /** The first failures only. */
   readonly failures: readonly LoadFailure[];
-  readonly served: readonly Served[];
+  readonly served: readonly InstanceResponses[];
 }
 
 export interface LoadAnswer {

@@ -2,12 +2,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Pool } from "undici";
 import type {
+  InstanceResponses,
   LoadCommand,
   LoadFailure,
   LoadOptions,
   LoadReport,
   LoadTarget,
-  Served,
   TargetMode,
 } from "./load-protocol.ts";
 
@@ -50,7 +50,7 @@ class Generator {
   readonly #startedAtMs = Date.now();
   readonly #latencies = new Uint32Array(ANSWER_TIMEOUT_MS * LATENCY_STEPS_PER_MS + 1);
   readonly #failures: LoadFailure[] = [];
-  readonly #served = new Map<string, Mutable<Served>>();
+  readonly #served = new Map<string, Mutable<InstanceResponses>>();
   readonly #timer: NodeJS.Timeout;
   #stoppedAtMs: number | undefined;
   #scheduled = 0;

@@ -8,7 +8,7 @@ import { ChannelMesh, endpointOf } from "./channel-mesh.ts";
  * program should end by itself.
  */
 const mesh = new ChannelMesh();
-mesh.has([endpointOf({ name: "a", port: Number(process.argv[2]) })]);
+mesh.setEndpoints([endpointOf({ name: "a", port: Number(process.argv[2]) })]);
 const close = registerGrpcMesh("default", mesh.services);
 const client = new Client("weir:orders", credentials.createInsecure());
 const { path, requestSerialize, responseDeserialize } = ECHO_METHODS.unary;

@@ -12,7 +12,7 @@ import type { UpstreamService } from "../../../src/data-plane/upstream/upstream-
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
 import {
-  BASE,
+  EMPTY_SNAPSHOT,
   type EndpointOverrides,
   EPOCH,
   endpoint,
@@ -72,12 +72,12 @@ export class ChannelMesh {
   }
 
   /** Sets the endpoints of a service, as the control plane would. */
-  has(endpoints: readonly Endpoint[], service = "orders"): void {
+  setEndpoints(endpoints: readonly Endpoint[], service = "orders"): void {
     this.table.subscribe("default", service);
     const version = ++this.#version;
     const update =
       endpoints.length === 0
-        ? { ...BASE, kind: "absent" as const, exists: false }
+        ? { ...EMPTY_SNAPSHOT, kind: "absent" as const, exists: false }
         : snapshot([...endpoints]);
     this.table.apply({ ...update, service, version }, EPOCH);
   }

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { readRules } from "../../../src/config/route-documents.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
-import { type Decision, decide } from "../../../src/core/routing/decide.ts";
+import { type Decision, decideRoute } from "../../../src/core/routing/decide.ts";
 import type { LocationSpec, MatchSpec, RouteSpec } from "../../../src/core/routing/route-spec.ts";
 import type { ServiceRules } from "../../../src/core/routing/service-rules.ts";
 
@@ -72,7 +72,7 @@ export const SAMPLE_REQUESTS: readonly SampleRequest[] = [
 );
 
 /** Validates and compiles a Route as an agent does. */
-export function compiled(route: RouteSpec): ServiceRules {
+export function compileRouteSpec(route: RouteSpec): ServiceRules {
   const rules = readRules(serviceKey("default", "edge"), [
     { kind: "Route", spec: JSON.stringify(route) },
   ]);
@@ -87,7 +87,7 @@ export function decisionFor(
   appliesFilters = true,
 ): Decision {
   const request = { host, method, header: (name: string): string => (name === "v" ? v : "") };
-  return decide(
+  return decideRoute(
     rules,
     request,
     { path: `${path}?v=${v}`, strippedPrefix: "", isPublic: true },

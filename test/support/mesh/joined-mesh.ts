@@ -17,7 +17,7 @@ import { aControlPlane } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { waitUntil } from "../harness/wait-until.ts";
-import { type Asked, ask } from "../proxy/http-client.ts";
+import { ask, type TestRequestOptions } from "../proxy/http-client.ts";
 
 export const WITHIN_MS = 20_000;
 
@@ -68,7 +68,7 @@ export async function aJoinedMesh() {
       address: running.listenAddress,
       stateDir,
       stop: once(() => running.stop()),
-      ask: (asked?: Asked) => ask({ port }, asked),
+      ask: (asked?: TestRequestOptions) => ask({ port }, asked),
       /** Waits until the agent has `count` endpoints of `orders`. @returns the first port of each */
       async sees(count = 1) {
         await waitUntil("the endpoints", async () => (await endpoints()).length === count);
@@ -117,7 +117,7 @@ export function clientSocket<One extends Socket>(socket: One): One {
   return socket.on("error", () => {});
 }
 
-export const closed = (socket: { once(event: "close", listener: () => void): unknown }) =>
+export const waitForClose = (socket: { once(event: "close", listener: () => void): unknown }) =>
   new Promise<void>((resolve) => socket.once("close", resolve));
 
 export const TCP_LISTENER_SPEC = "tcp: [{ listen: '127.0.0.1:0', service: orders }]";

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, RequestListener } from "node:http";
 import type { ConnectOptions, Mesh } from "../../../src/apps/library/main.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "./mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "./mesh.ts";
 
 /** A request as its service received it, with the whole body. */
 export interface SeenRequest {
@@ -18,7 +18,7 @@ export async function aMeshOf(
   const { address } = await aControlPlaneServer();
   for (const [service, listener] of Object.entries(services)) {
     const { port } = await aServer(listener);
-    await registered(address, `${service}-1`, port, { service });
+    await registerEndpoint(address, `${service}-1`, port, { service });
   }
   return await aMesh(address, options);
 }

@@ -56,7 +56,7 @@ export async function aServer(
 }
 
 /** Registers an endpoint on this machine for 5 minutes, as an independent program would. */
-export async function registered(
+export async function registerEndpoint(
   controlPlane: string,
   id: string,
   port: number,

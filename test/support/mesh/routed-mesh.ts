@@ -8,7 +8,7 @@ import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { anInstance } from "../registry/builders.ts";
 import { aControlPlaneServer } from "./mesh.ts";
 
-export interface Seen {
+export interface ReceivedRequest {
   readonly id: string;
   readonly method: string;
   readonly path: string;
@@ -16,14 +16,14 @@ export interface Seen {
   readonly body: string;
 }
 
-export interface Asked {
+export interface RoutedRequestOptions {
   readonly host?: string;
   readonly method?: string;
   readonly headers?: Record<string, string>;
   readonly body?: string;
 }
 
-export interface Answer {
+export interface RoutedResponse {
   readonly status: number;
   readonly headers: Record<string, unknown>;
   readonly body: string;
@@ -34,7 +34,7 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
   const server = await aControlPlaneServer();
   const api = connectApi(server.address);
   onTestFinished(() => api.close());
-  const seen: Seen[] = [];
+  const seen: ReceivedRequest[] = [];
   const mesh = {
     ...server,
     api,
@@ -104,7 +104,11 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
   return mesh;
 }
 
-export function askHttp1(address: string, path: string, asked: Asked = {}): Promise<Answer> {
+export function askHttp1(
+  address: string,
+  path: string,
+  asked: RoutedRequestOptions = {},
+): Promise<RoutedResponse> {
   const { host = "orders.weir", method = "GET", headers, body } = asked;
   return new Promise((resolve, reject) => {
     request(
@@ -122,7 +126,11 @@ export function askHttp1(address: string, path: string, asked: Asked = {}): Prom
   });
 }
 
-export async function askHttp2(address: string, path: string, asked: Asked = {}): Promise<Answer> {
+export async function askHttp2(
+  address: string,
+  path: string,
+  asked: RoutedRequestOptions = {},
+): Promise<RoutedResponse> {
   const { host = "orders.weir", method = "GET", body } = asked;
   const session = connect(`http://${address}`);
   const stream = session.request({
@@ -133,7 +141,7 @@ export async function askHttp2(address: string, path: string, asked: Asked = {})
   });
   if (method !== "GET") stream.end(body);
   try {
-    const headers: Answer["headers"] = await new Promise((resolve, reject) =>
+    const headers: RoutedResponse["headers"] = await new Promise((resolve, reject) =>
       stream.once("response", resolve).once("error", reject),
     );
     return { status: Number(headers[":status"]), headers, body: await text(stream) };

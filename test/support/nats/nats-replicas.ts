@@ -10,7 +10,12 @@ import { systemClock } from "../../../src/io/system-clock.ts";
 import { ReplicationWire } from "../../../src/io/wire/replication.ts";
 import { updateEncoder } from "../../../src/io/wire/update.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
-import { anInput, quietHost, quietLog, testResolver } from "../control-plane/control-plane.ts";
+import {
+  aRegisterInput,
+  quietHost,
+  quietLog,
+  testResolver,
+} from "../control-plane/control-plane.ts";
 import { waitUntil } from "../harness/wait-until.ts";
 
 /** The timeout for replicas to agree. It only catches hangs. */
@@ -82,7 +87,7 @@ export function natsReplica(
     register(id, registrationId = `r-${id}`, generation = 1) {
       const session = plane.replica.attach(id, { notice() {}, drain() {}, end() {} });
       session.register(
-        anInput({ id, registrationId: registrationId as RegistrationId, generation }),
+        aRegisterInput({ id, registrationId: registrationId as RegistrationId, generation }),
       );
       session.flush();
       beats.push(beating(session, clock));
@@ -100,7 +105,10 @@ export function natsReplica(
 }
 
 /** Waits until all replicas serve the same instances, which must equal `wanted` if it is given. */
-export async function agreed(replicas: readonly NatsReplica[], wanted?: readonly string[]) {
+export async function waitForAgreement(
+  replicas: readonly NatsReplica[],
+  wanted?: readonly string[],
+) {
   const views = () => replicas.map((replica) => `${replica.view()}`);
   const isAgreed = () => {
     const [first, ...others] = views();

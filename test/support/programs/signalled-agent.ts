@@ -6,7 +6,7 @@ import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { RunningProcess } from "../harness/running-process.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { waitUntil } from "../harness/wait-until.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../mesh/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../mesh/mesh.ts";
 import { MAIN } from "./weir-process.ts";
 
 export const PORTS = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
@@ -31,7 +31,7 @@ os.write(1, b"up\\n")
 while True: time.sleep(0.05)`;
 
 /** Starts an agent that runs a program, with another client's request in flight. The test serves the instance's port. */
-export async function underLoad(flags: readonly string[], program: readonly string[]) {
+export async function startAgentUnderLoad(flags: readonly string[], program: readonly string[]) {
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer(() => undefined);
   const joins = ["--control-plane", address, "--service", "orders", "--port", `${port}`];
@@ -59,7 +59,7 @@ export async function underLoad(flags: readonly string[], program: readonly stri
   const lost = answered.then((end) => Promise.reject(new Error(`${end}\n${agent.stderr}`)));
   const [, response] = await Promise.race([once(server, "request"), lost]);
   // Register a second instance, because draining a service's last instance does not wait.
-  await registered(address, "other", port);
+  await registerEndpoint(address, "other", port);
   const answer = () => {
     response.end();
     return answered;
@@ -68,10 +68,10 @@ export async function underLoad(flags: readonly string[], program: readonly stri
 }
 
 const REACTIONS = ["handles", "ignores", "dies"] as const;
-export const diedOf = (signal: NodeJS.Signals) => 128 + constants.signals[signal];
-export const deliveries = ({ stdout }: RunningProcess) => stdout.match(/^got .*/gm) ?? [];
+export const exitCodeOfSignal = (signal: NodeJS.Signals) => 128 + constants.signals[signal];
+export const receivedSignals = ({ stdout }: RunningProcess) => stdout.match(/^got .*/gm) ?? [];
 
-export function table(rows: readonly (readonly [NodeJS.Signals, ...string[]])[]) {
+export function signalCases(rows: readonly (readonly [NodeJS.Signals, ...string[]])[]) {
   return rows.flatMap(([signal, ...flags]) =>
     REACTIONS.map((reaction) => ({ signal, flags, reaction })),
   );

@@ -6,7 +6,7 @@ import type {
   StreamCarrier,
   StreamUser,
 } from "../../../src/io/proxy/http2/http2-stream.ts";
-import { Link } from "../../../src/io/proxy/http2/receive-window.ts";
+import { Http2LinkStats } from "../../../src/io/proxy/http2/receive-window.ts";
 
 /** Records a stream's frames instead of sending them. */
 class WrittenOutput extends FrameOutput {
@@ -43,7 +43,7 @@ class WrittenOutput extends FrameOutput {
 /** A fake HTTP/2 connection for one stream, which records frames instead of sending them. */
 export class FakeCarrier implements StreamCarrier {
   readonly output = new WrittenOutput(new Socket());
-  readonly link = new Link();
+  readonly link = new Http2LinkStats();
   sendWindow: number;
   readonly answers: boolean;
   readonly blocked = new Set<Http2Stream>();
@@ -79,7 +79,7 @@ export class FakeCarrier implements StreamCarrier {
 }
 
 /** A `StreamUser` that only counts the bytes sent. */
-export class FakeUser implements StreamUser {
+export class FakeStreamUser implements StreamUser {
   sentBytes = 0;
 
   data(): void {}

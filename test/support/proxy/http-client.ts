@@ -1,13 +1,13 @@
 import { request as httpRequest, type IncomingMessage, type ServerResponse } from "node:http";
 
 /** A response as a client received it. */
-export interface Answer {
+export interface TestResponse {
   readonly status: number;
   readonly headers: IncomingMessage["headers"];
   readonly body: string;
 }
 
-export interface Asked {
+export interface TestRequestOptions {
   readonly method?: string;
   readonly path?: string;
   readonly headers?: Record<string, string>;
@@ -17,9 +17,9 @@ export interface Asked {
 /** Sends one request to a proxy, on a new connection. */
 export function ask(
   proxy: { readonly port: number },
-  { method = "GET", path = "/", headers, body }: Asked = {},
+  { method = "GET", path = "/", headers, body }: TestRequestOptions = {},
 ) {
-  return new Promise<Answer>((resolve, reject) => {
+  return new Promise<TestResponse>((resolve, reject) => {
     const request = httpRequest({
       port: proxy.port,
       host: "127.0.0.1",

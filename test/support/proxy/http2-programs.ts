@@ -13,7 +13,7 @@ import {
 } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
-import type { Answer, Asked } from "./http-client.ts";
+import type { TestRequestOptions, TestResponse } from "./http-client.ts";
 
 /** The session memory limit. High, because Node refuses streams on a connection that buffers long responses. */
 const SESSION_MEGABYTES = 1_000;
@@ -55,7 +55,7 @@ export function echoHttp2(request: Http2ServerRequest, response: Http2ServerResp
 }
 
 /** A response as an HTTP/2 client received it. */
-export interface Http2Answer extends Answer {
+export interface Http2Answer extends TestResponse {
   readonly headers: IncomingHttpHeaders;
   readonly trailers: IncomingHttpHeaders;
 }
@@ -70,7 +70,7 @@ export class Http2Client {
     onTestFinished(() => this.session.destroy());
   }
 
-  start({ method = "GET", path = "/", headers }: Asked = {}): ClientHttp2Stream {
+  start({ method = "GET", path = "/", headers }: TestRequestOptions = {}): ClientHttp2Stream {
     const head: OutgoingHttpHeaders = {
       ":method": method,
       ":path": path,
@@ -81,7 +81,7 @@ export class Http2Client {
   }
 
   /** Sends a request. Rejects if the response is incomplete. */
-  async ask(asked: Asked = {}): Promise<Http2Answer> {
+  async ask(asked: TestRequestOptions = {}): Promise<Http2Answer> {
     const stream = this.start(asked);
     let trailers: IncomingHttpHeaders = {};
     stream.on("trailers", (received) => {

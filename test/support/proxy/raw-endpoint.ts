@@ -37,7 +37,7 @@ export async function rawEndpoint(
 }
 
 /** Returns a `rawEndpoint` handler that responds to each request with the same bytes. */
-export function always(bytes: string): (socket: Socket, text: string) => void {
+export function alwaysRespondWith(bytes: string): (socket: Socket, text: string) => void {
   return (socket, text) => {
     if (text.endsWith("\r\n\r\n")) socket.write(bytes, "latin1");
   };

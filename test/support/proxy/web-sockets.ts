@@ -10,10 +10,10 @@ import type { TestProxy } from "./proxy.ts";
  * An instance's protocols: HTTP/1.1 (`http1`), HTTP/2 with WebSocket streams (`streams`), HTTP/2 without them (`none`),
  * or HTTP/1.1 plus HTTP/2 without them (`both`).
  */
-export type Upgrades = "http1" | "streams" | "both" | "none";
+export type WebSocketSupport = "http1" | "streams" | "both" | "none";
 
 /** Runs an instance that echoes WebSocket messages until the test ends. @returns its port. */
-export async function webSocketInstance(upgrades: Upgrades): Promise<number> {
+export async function webSocketInstance(upgrades: WebSocketSupport): Promise<number> {
   const http1 = createHttp1Server();
   const echoing = new WebSocketServer({ server: http1 });
   echoing.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));

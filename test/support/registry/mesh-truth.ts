@@ -14,14 +14,14 @@ export interface TrueRegistration {
   readonly registrationId: string;
 }
 
-interface Known extends TrueRegistration {
+interface TrackedRegistration extends TrueRegistration {
   phase: Phase;
 }
 
 /** One id of a service, with the registrations that claim it. */
 interface Claim {
   /** Registrations that are not gone, the newest last. */
-  holders: Known[];
+  holders: TrackedRegistration[];
   changedAtMs: number;
 }
 
@@ -31,7 +31,7 @@ export type Verdict = "right" | "lost" | "zombie";
 /** The ground truth about all registrations, against which every endpoint list in the mesh is checked. */
 export class MeshTruth {
   readonly #nowMs: () => number;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, TrackedRegistration>();
   readonly #claims = new Map<string, Claim>();
   readonly #keysOfService = new Map<string, Set<string>>();
 
@@ -42,7 +42,7 @@ export class MeshTruth {
 
   /** Call before a registration is sent. It will supersede the current holder of the id. */
   starting(registration: TrueRegistration): void {
-    const known: Known = { ...registration, phase: "starting" };
+    const known: TrackedRegistration = { ...registration, phase: "starting" };
     const key = keyOf(registration);
     const claim = this.#claims.get(key) ?? { holders: [], changedAtMs: 0 };
     for (const holder of claim.holders) holder.phase = "leaving";

@@ -61,7 +61,10 @@ export function aProcess(
 }
 
 /** Merges another replica's state for an instance of `default/orders`. @returns the instance's record */
-export function merged(registry: Registry, ...state: readonly ProcessState[]): InstanceRecord {
+export function mergeInstanceState(
+  registry: Registry,
+  ...state: readonly ProcessState[]
+): InstanceRecord {
   const { id = "a" } = state[0]?.attachment?.instance ?? {};
   const lease = aLease(id);
   const time = { nowMs: 0, wallMs: 1_700_000_000_000 };

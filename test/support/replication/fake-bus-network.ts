@@ -17,7 +17,7 @@ export interface LinkFaults {
 }
 
 /** The link settings of a fault-free local network. */
-export const CALM: Readonly<LinkFaults> = {
+export const NO_LINK_FAULTS: Readonly<LinkFaults> = {
   dropShare: 0,
   duplicateShare: 0,
   reorderShare: 0,
@@ -81,7 +81,7 @@ export class FakeBusNetwork implements FakeNetwork {
     string,
     { readonly sinceMs: number; readonly waiting: (() => void)[] }
   >();
-  #default: LinkFaults = { ...CALM };
+  #default: LinkFaults = { ...NO_LINK_FAULTS };
   #isDown = false;
 
   constructor({ clock, random, maxPayloadBytes, reconnectMs }: FakeBusNetworkOptions) {
@@ -128,7 +128,7 @@ export class FakeBusNetwork implements FakeNetwork {
 
   /** Clears all link faults. Disconnected and frozen nodes stay as they are. */
   calm(): void {
-    this.everyLink(CALM);
+    this.everyLink(NO_LINK_FAULTS);
   }
 
   /** Simulates stopping the NATS servers. Messages in flight are lost. */
@@ -189,7 +189,7 @@ export class FakeBusNetwork implements FakeNetwork {
   broadcast(from: FakeBus, packet: Packet): number {
     let count = 0;
     for (const node of this.#nodes.values()) {
-      if (node === from || !node.hears(packet.subject)) continue;
+      if (node === from || !node.isSubscribedTo(packet.subject)) continue;
       count++;
       this.send(from, node, () => node.receive(packet));
     }

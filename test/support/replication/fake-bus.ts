@@ -149,7 +149,7 @@ export class FakeBus implements Bus {
   }
 
   /** Whether this node is connected and subscribed to the subject. */
-  hears(subject: string): boolean {
+  isSubscribedTo(subject: string): boolean {
     return this.#isConnected && this.#entriesOf(subject).length > 0;
   }
 

@@ -4,7 +4,7 @@ import type { ReplicaPair } from "./replica-pair.ts";
 import { aHeartbeat } from "./replication.ts";
 
 /** Sends heartbeats as a replica of a different release. @returns a function that stops them */
-export function otherRelease(
+export function sendOtherReleaseHeartbeats(
   pair: ReplicaPair,
   id: string,
   { protocolVersion = 2, capabilities = [] as string[] } = {},

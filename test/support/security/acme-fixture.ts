@@ -1,15 +1,15 @@
 import { setImmediate } from "node:timers/promises";
 import { CertificateManager } from "../../../src/apps/agent/gateway/certificates/certificate-manager.ts";
 import type {
-  Answer,
   Authority,
   AuthorityFailure,
+  AuthorityResult,
+  CertificateKeyOperations,
   HostStore,
-  Keys,
   OrderState,
   SavedHost,
 } from "../../../src/apps/agent/gateway/certificates/ports/acme.ts";
-import { startRounds } from "../../../src/apps/agent/gateway/certificates/rounds.ts";
+import { startCertificateReports } from "../../../src/apps/agent/gateway/certificates/rounds.ts";
 import {
   checkedReport,
   GatewayReports,
@@ -107,7 +107,7 @@ export class AcmeFixture {
       hasFileFor: (host) => files.includes(host),
       serve: ignore,
     });
-    const stop = startRounds({
+    const stop = startCertificateReports({
       ...{ manager, clock, log, states: () => manager.states() },
       report: async (certificates, note) => {
         const report = { runId, namespace: "default", route: "edge", certificates, note };
@@ -128,7 +128,7 @@ export class AcmeFixture {
     };
   }
 
-  #keys(runId: string): Keys {
+  #keys(runId: string): CertificateKeyOperations {
     return {
       publicKey: runId,
       newKey: () => `key-${++this.#count}`,
@@ -143,7 +143,7 @@ export class AcmeFixture {
   }
 
   #authority(directory: string, hasEgress: boolean): Authority {
-    const answer = async <Value>(work: () => Value): Answer<Value> =>
+    const answer = async <Value>(work: () => Value): AuthorityResult<Value> =>
       hasEgress ? (this.outage ?? { value: work() }) : { kind: "away", problem: "no route" };
     return {
       wallMs: () => answer(() => this.clock.wallMs()),
@@ -156,7 +156,7 @@ export class AcmeFixture {
     };
   }
 
-  #stateOf(url: string, answer: (work: () => unknown) => Answer<unknown>): OrderState {
+  #stateOf(url: string, answer: (work: () => unknown) => AuthorityResult<unknown>): OrderState {
     const order = this.orders[Number(url)];
     if (order === undefined || order.state === "invalid")
       return { status: "invalid", problem: "the validation failed" };

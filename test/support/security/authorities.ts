@@ -9,13 +9,13 @@ import {
 } from "../../../src/apps/control-plane/identity/core/tokens.ts";
 
 /** Builds an active root that uses `name` as its certificate, anchor and pin. */
-export const root = (name: string): Root => ({
+export const anActiveRoot = (name: string): Root => ({
   ...{ cert: name, anchor: name, pin: name, chain: "", cross: `${name}-cross`, succession: "" },
   ...{ isOwn: false, expiresAtMs: Infinity, state: "active", untilMs: 0 },
 });
 
 /** Builds a replica entry with the holder `ID.k`. */
-export const replica = (id: string) => ({
+export const anAuthorityReplica = (id: string) => ({
   replicaId: id,
   holder: `${id}.k`,
   publicKey: id,
@@ -23,11 +23,11 @@ export const replica = (id: string) => ({
 });
 
 /** The CA state of a strict cluster with one replica. */
-export const BASE: Authority = {
+export const BASE_AUTHORITY: Authority = {
   ...{ id: "a", trustDomain: "weir", version: 1, trustVersion: 1, generation: 1, mode: "strict" },
   ...{ leafLifeMs: DAY_MS, longLeavesUntilMs: 0, tokens: [], revoked: [] },
-  roots: [root("A")],
-  replicas: [replica("one")],
+  roots: [anActiveRoot("A")],
+  replicas: [anAuthorityReplica("one")],
 };
 
 /** Builds a token created at time 0. */

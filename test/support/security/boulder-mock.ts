@@ -45,7 +45,11 @@ interface Payload {
 }
 
 /** An ACME error response. */
-export function problem(status: number, type: string, headers: Record<string, string> = {}): Reply {
+export function acmeProblem(
+  status: number,
+  type: string,
+  headers: Record<string, string> = {},
+): Reply {
   return [status, { type: `urn:ietf:params:acme:error:${type}`, detail: type }, headers];
 }
 
@@ -75,7 +79,7 @@ export class BoulderMock {
   readonly #replicated = new Set<string>();
   readonly #server = createServer(async (request, response) => {
     const [status, body, headers] = await this.#reply(request).catch(
-      (): Reply => problem(400, "malformed"),
+      (): Reply => acmeProblem(400, "malformed"),
     );
     const nonce = randomUUID();
     this.nonces.add(nonce);
@@ -131,7 +135,7 @@ export class BoulderMock {
     if (id !== undefined && step !== "account") {
       const isVisible = this.#replicated.has(`${step} ${id}`);
       this.#replicated.add(`${step} ${id}`);
-      if (!isVisible || order?.account !== signed.account) return problem(404, "malformed");
+      if (!isVisible || order?.account !== signed.account) return acmeProblem(404, "malformed");
     }
     this.#events.push(step);
     const { account, jwk, payload } = signed;
@@ -147,13 +151,13 @@ export class BoulderMock {
   ): Promise<Reply | { account: string; jwk: JWK; payload: Payload }> {
     const header = decodeProtectedHeader(JSON.parse(body));
     const jwk = url === "/register" ? header.jwk : this.accounts.get(header.kid ?? "")?.jwk;
-    if (jwk === undefined) return problem(400, "accountDoesNotExist");
+    if (jwk === undefined) return acmeProblem(400, "accountDoesNotExist");
     const isWellFormed =
       headers["content-type"] === "application/jose+json" &&
       headers["user-agent"] &&
       header["url"] === this.#base + url;
-    if (!isWellFormed) return problem(400, "malformed");
-    if (!this.nonces.delete(String(header["nonce"]))) return problem(400, "badNonce");
+    if (!isWellFormed) return acmeProblem(400, "malformed");
+    if (!this.nonces.delete(String(header["nonce"]))) return acmeProblem(400, "badNonce");
     const { payload } = await flattenedVerify(JSON.parse(body), jwk);
     const account = `${this.#base}/account/${await calculateJwkThumbprint(jwk)}`;
     return { account, jwk, payload: JSON.parse(Buffer.from(payload).toString() || "{}") };
@@ -189,7 +193,7 @@ export class BoulderMock {
     if (step === "certificate") return [200, order.chain ?? ""];
     if (step === "finalize") return this.#finalize(order, csr);
     if (step === "order") return this.#poll(order);
-    if (order.isValidating) return problem(409, "conflict");
+    if (order.isValidating) return acmeProblem(409, "conflict");
     [order.isValidating, order.stale] = [true, ["pending", "pending"]];
     return [200, { status: "pending" }];
   }
@@ -207,7 +211,7 @@ export class BoulderMock {
   #finalize(order: Order, csr: string): Reply {
     if (order.status !== "ready") {
       if (order.chain !== undefined) order.status = "invalid";
-      return problem(403, "orderNotReady");
+      return acmeProblem(403, "orderNotReady");
     }
     const signer = ["-CA", this.ca.path, "-CAkey", this.ca.path.replace(/crt$/, "key")];
     const flags = ["x509", "-req", "-inform", "DER", "-days", "20", "-copy_extensions", "copy"];

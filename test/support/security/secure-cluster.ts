@@ -18,17 +18,17 @@ import { freePort } from "../harness/free-port.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 
 const nothing = () => undefined;
-export const QUIET = { debug: nothing, info: nothing, warn: nothing, error: nothing } as Log;
+export const SILENT_LOG = { debug: nothing, info: nothing, warn: nothing, error: nothing } as Log;
 
 /** Connects to the control plane API at `address`, until the test ends. */
 export function apiAt(address: string, access: ControlPlaneAccessSettings = {}) {
-  const api = connectApi(address, controlPlaneAccess(access, clock, QUIET));
+  const api = connectApi(address, controlPlaneAccess(access, clock, SILENT_LOG));
   onTestFinished(() => api.close());
   return api;
 }
 
 /** A replica in this process, until the test ends. @param flags as for `weir server`, in camel case */
-export async function replicaIn(stateDir: string, flags: Record<string, unknown> = {}) {
+export async function startReplicaIn(stateDir: string, flags: Record<string, unknown> = {}) {
   const listen = `127.0.0.1:${await freePort()}`;
   const all = { listen, advertise: listen, admin: "127.0.0.1:0", settleAfter: "0s", ...flags };
   const { settings } = serverConfigFrom({ flags: { ...all, stateDir }, env: {} }, isInitialised);
@@ -57,8 +57,8 @@ export async function secureCluster(
   await local.initialise({ ...(defaults as Initialisation), ...params });
   const operatorFolder = join(folder, "operator");
   await local.certifyOperator("admin", operatorFolder);
-  const replica = await replicaIn(join(folder, "replica"), flags);
-  const deps = { addresses: [replica.address], clock, log: QUIET };
+  const replica = await startReplicaIn(join(folder, "replica"), flags);
+  const deps = { addresses: [replica.address], clock, log: SILENT_LOG };
   const operator = await loadIdentity({ ...deps, folder: operatorFolder });
   /** Opens a new API connection with the operator's current certificate. */
   const api = () => apiAt(replica.address, { member: operator });

@@ -11,13 +11,13 @@ export async function aSigningKey(kid: string, alg = "ES256") {
   return {
     jwk: { ...(await exportJWK(publicKey)), kid, alg, use: "sig" },
     sign: (claims: JWTPayload = {}, header: object = { kid }) =>
-      new SignJWT({ ...goodClaims(), ...claims })
+      new SignJWT({ ...validClaims(), ...claims })
         .setProtectedHeader({ alg, ...header })
         .sign(privateKey),
   };
 }
 
-export function goodClaims(): JWTPayload {
+export function validClaims(): JWTPayload {
   return { iss: ISSUER, aud: AUDIENCE, sub: "ann", exp: Math.floor(Date.now() / 1_000) + 3_600 };
 }
 

@@ -15,7 +15,7 @@ const SINGLE_BYTES = { first: 256, last: 16 };
  *
  * @returns the port to connect to
  */
-export async function byteByByte(targetPort: number): Promise<number> {
+export async function startByteByByteRelay(targetPort: number): Promise<number> {
   const sockets = new Set<Socket>();
   const server = createServer((client) => {
     const target = connect({ port: targetPort, host: "127.0.0.1" });

@@ -36,7 +36,7 @@ export function echo(socket: Socket): void {
 }
 
 /** Resolves with all data received until the peer ends the stream. Rejects if the connection breaks. */
-export function allOf(socket: Socket): Promise<Buffer> {
+export function readUntilEnd(socket: Socket): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const pieces: Buffer[] = [];
     socket.on("data", (piece: Buffer) => pieces.push(piece));
@@ -47,7 +47,7 @@ export function allOf(socket: Socket): Promise<Buffer> {
 }
 
 /** Resolves with the received text once it contains `wanted`. */
-export function textOf(socket: Socket, wanted: string): Promise<string> {
+export function readUntilText(socket: Socket, wanted: string): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = "";
     socket.on("data", (piece: Buffer) => {

@@ -15,7 +15,7 @@ export interface ReceivedSpan {
 }
 
 /** Numbers of span kinds. Source: trace.proto of OTLP. */
-export const KIND = { server: 2, client: 3 };
+export const OTLP_SPAN_KIND = { server: 2, client: 3 };
 
 type Fields = readonly {
   readonly key: string;

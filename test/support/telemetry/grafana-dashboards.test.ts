@@ -38,66 +38,72 @@ test.each([
   expect(steps.findLast(({ value }) => figure >= (value ?? figure))?.color).toBe(colour);
 });
 
-describe.each(dashboardsIn())("the Grafana dashboard $title", ({ id, uid, editable, templating, panels }) => {
-  const variable = (name: string): Variable | undefined =>
-    templating.list.find((one) => one.name === name);
+describe.each(dashboardsIn())(
+  "the Grafana dashboard $title",
+  ({ id, uid, editable, templating, panels }) => {
+    const variable = (name: string): Variable | undefined =>
+      templating.list.find((one) => one.name === name);
 
-  test("the dashboard can be imported, and is not editable", () => {
-    expect({ id, editable }).toEqual({ id: null, editable: false });
-    expect(uid).toMatch(/^[a-z-]{8,40}$/);
-  });
+    test("the dashboard can be imported, and is not editable", () => {
+      expect({ id, editable }).toEqual({ id: null, editable: false });
+      expect(uid).toMatch(/^[a-z-]{8,40}$/);
+    });
 
-  test("the dashboard lets the user choose the data source, the jobs and the instances", () => {
-    const sources = templating.list.filter(({ type }) => type === "datasource");
-    expect(sources).toMatchObject([
-      { name: "datasource", label: "Data source", query: "prometheus" },
-    ]);
-    const choice = { type: "query", multi: true, allValue: ".+" };
-    expect(variable("job")).toMatchObject({ ...choice, label: "Job" });
-    expect(variable("instance")).toMatchObject({ ...choice, label: "Instance" });
-    for (const { type, refresh, datasource } of templating.list) {
-      if (type !== "query") continue;
-      expect(refresh).toBe(2);
-      expect(datasource?.uid).toBe(DATASOURCE);
-    }
-  });
+    test("the dashboard lets the user choose the data source, the jobs and the instances", () => {
+      const sources = templating.list.filter(({ type }) => type === "datasource");
+      expect(sources).toMatchObject([
+        { name: "datasource", label: "Data source", query: "prometheus" },
+      ]);
+      const choice = { type: "query", multi: true, allValue: ".+" };
+      expect(variable("job")).toMatchObject({ ...choice, label: "Job" });
+      expect(variable("instance")).toMatchObject({ ...choice, label: "Instance" });
+      for (const { type, refresh, datasource } of templating.list) {
+        if (type !== "query") continue;
+        expect(refresh).toBe(2);
+        expect(datasource?.uid).toBe(DATASOURCE);
+      }
+    });
 
-  test.each(panels)("the panel $title has a title, a description, a unit and a data source", (panel) => {
-    expect(panel.title).not.toBe("");
-    expect(panel.description).not.toBe("");
-    expect(UNITS).toContain(panel.fieldConfig.defaults.unit);
-    expect(panel.targets).not.toEqual([]);
-    for (const { datasource } of [panel, ...panel.targets]) {
-      expect(datasource.uid).toBe(DATASOURCE);
-    }
-  });
-
-  test.each(panels.flatMap(({ title, targets }) => targets.map(({ expr }) => ({ title, expr }))))(
-    "the panel $title filters every metric and applies rate() to counters in $expr",
-    ({ expr }) => {
-      const metrics = expr.match(METRIC) ?? [];
-      const filtered = expr.match(
-        /\b(?:weir_agent_\w+\{agent=~"\$agent"|(?!weir_agent_)\w+\{job=~"\$job", instance=~"\$instance")/g,
-      );
-      expect(metrics).not.toEqual([]);
-      expect(filtered).toHaveLength(metrics.length);
-      const counters = metrics.filter((name) => /_(?:total|bucket|sum)$/.test(name));
-      const rates = expr.match(/rate\(\w+\{[^}]*\}\[\$__rate_interval\]\)/g) ?? [];
-      expect(rates).toHaveLength(counters.length);
-    },
-  );
-
-  test("every stat panel has its own threshold colours, and uses an instant query", () => {
-    for (const { title, fieldConfig, targets } of panels.filter(({ type }) => type === "stat")) {
-      expect(fieldConfig.defaults.thresholds?.steps[0]?.value, title).toBeNull();
-      expect(targets, title).toMatchObject([{ instant: true }]);
-    }
-  });
-
-  test("the dashboard's panels do not overlap", () => {
-    const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
-      Array.from({ length: w * h }, (_, i) => `${x + (i % w)} ${y + Math.floor(i / w)}`),
+    test.each(panels)(
+      "the panel $title has a title, a description, a unit and a data source",
+      (panel) => {
+        expect(panel.title).not.toBe("");
+        expect(panel.description).not.toBe("");
+        expect(UNITS).toContain(panel.fieldConfig.defaults.unit);
+        expect(panel.targets).not.toEqual([]);
+        for (const { datasource } of [panel, ...panel.targets]) {
+          expect(datasource.uid).toBe(DATASOURCE);
+        }
+      },
     );
-    expect(new Set(cells).size).toBe(cells.length);
-  });
-});
+
+    test.each(panels.flatMap(({ title, targets }) => targets.map(({ expr }) => ({ title, expr }))))(
+      "the panel $title filters every metric and applies rate() to counters in $expr",
+      ({ expr }) => {
+        const metrics = expr.match(METRIC) ?? [];
+        const filtered = expr.match(
+          /\b(?:weir_agent_\w+\{agent=~"\$agent"|(?!weir_agent_)\w+\{job=~"\$job", instance=~"\$instance")/g,
+        );
+        expect(metrics).not.toEqual([]);
+        expect(filtered).toHaveLength(metrics.length);
+        const counters = metrics.filter((name) => /_(?:total|bucket|sum)$/.test(name));
+        const rates = expr.match(/rate\(\w+\{[^}]*\}\[\$__rate_interval\]\)/g) ?? [];
+        expect(rates).toHaveLength(counters.length);
+      },
+    );
+
+    test("every stat panel has its own threshold colours, and uses an instant query", () => {
+      for (const { title, fieldConfig, targets } of panels.filter(({ type }) => type === "stat")) {
+        expect(fieldConfig.defaults.thresholds?.steps[0]?.value, title).toBeNull();
+        expect(targets, title).toMatchObject([{ instant: true }]);
+      }
+    });
+
+    test("the dashboard's panels do not overlap", () => {
+      const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
+        Array.from({ length: w * h }, (_, i) => `${x + (i % w)} ${y + Math.floor(i / w)}`),
+      );
+      expect(new Set(cells).size).toBe(cells.length);
+    });
+  },
+);

@@ -58,7 +58,7 @@ export function dashboardsIn(folder = repositoryFile("packaging/grafana")): Dash
 }
 
 /** Substitutes Grafana's variables in a query: the service is `default/orders`, and other filters match everything. */
-export function filledIn(expression: string, interval = "6s"): string {
+export function substituteGrafanaVariables(expression: string, interval = "6s"): string {
   return expression
     .replaceAll(/\$(?:job|instance)\b/g, ".+")
     .replaceAll("$agent", ".*")
@@ -70,7 +70,9 @@ export function filledIn(expression: string, interval = "6s"): string {
 export async function emptyPanels(prometheus: Prometheus): Promise<string[]> {
   const empty: string[] = [];
   for (const { title, targets } of dashboardsIn().flatMap(({ panels }) => panels)) {
-    const answers = await Promise.all(targets.map(({ expr }) => prometheus.query(filledIn(expr))));
+    const answers = await Promise.all(
+      targets.map(({ expr }) => prometheus.query(substituteGrafanaVariables(expr))),
+    );
     if (answers.flat().length === 0) empty.push(title);
   }
   return empty;

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { A, B, EPOCH, snapshot } from "../../../../test/support/client/endpoint-updates.ts";
-import { upstreamOf, watching } from "../../../../test/support/client/watching.ts";
+import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
 import { formatMetrics } from "../../../core/model/metrics-text.ts";
 import { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
 import { agentMetrics } from "./metrics.ts";
 import { adminPages } from "./pages.ts";
 
 test("the admin port shows which endpoints this agent cannot connect to, and why", () => {
-  const { table, clock, watch } = watching();
+  const { table, clock, watch } = startOrdersWatch();
   table.apply(snapshot([A, B]), EPOCH);
   const upstream = upstreamOf(table);
   const load = [...upstream.loads].find(({ endpoint }) => endpoint.id === "b");

@@ -1,6 +1,12 @@
 import { expect, test } from "vitest";
-import { A, B, BASE, EPOCH, snapshot } from "../../../../test/support/client/endpoint-updates.ts";
-import { upstreamOf, watching } from "../../../../test/support/client/watching.ts";
+import {
+  A,
+  B,
+  EMPTY_SNAPSHOT,
+  EPOCH,
+  snapshot,
+} from "../../../../test/support/client/endpoint-updates.ts";
+import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
 import { EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
 import { explainPage } from "./explain-page.ts";
 import { knownService } from "./known-service.ts";
@@ -9,7 +15,7 @@ import { trafficPage } from "./traffic-page.ts";
 const NAME = "default/orders";
 
 test("the explain page shows the agent's own measurements and their age", () => {
-  const { table, clock, watch } = watching();
+  const { table, clock, watch } = startOrdersWatch();
   table.apply(snapshot([A, B]), EPOCH);
   const upstream = upstreamOf(table);
   const [first] = upstream.loads;
@@ -35,7 +41,7 @@ test("the explain page shows the agent's own measurements and their age", () => 
 });
 
 test("the explain page names a unix socket that the settings forbid", () => {
-  const { table, clock, watch } = watching();
+  const { table, clock, watch } = startOrdersWatch();
   const address = { kind: "unix", value: "/run/engine.sock" } as const;
   table.apply(snapshot([A, { ...B, address }]), EPOCH);
   const entry = knownService(table.entries(), NAME);
@@ -48,7 +54,7 @@ test("the explain page names a unix socket that the settings forbid", () => {
 });
 
 test("the traffic page counts attempts per endpoint and per service", () => {
-  const { table, clock } = watching();
+  const { table, clock } = startOrdersWatch();
   table.apply(snapshot([A, B]), EPOCH);
   const upstream = upstreamOf(table);
   const [first] = upstream.loads;
@@ -72,14 +78,14 @@ test("the traffic page counts attempts per endpoint and per service", () => {
 });
 
 test("the explain page fails with a specific error for an invalid query or unknown service", () => {
-  const { table, clock, watch } = watching();
+  const { table, clock, watch } = startOrdersWatch();
   const ask = (name: string | undefined, key?: string) => () =>
     explainPage(knownService(table.entries(), name), key, watch.state, clock.nowMs());
   expect(ask(undefined)).toThrow("service: write NAMESPACE/NAME");
   expect(ask("orders")).toThrow("service: write NAMESPACE/NAME");
   expect(ask("default/films")).toThrow(/knows no service default\/films: .*first request/);
   expect(ask(NAME)).toThrow("no control plane has told it yet");
-  table.apply({ ...BASE, kind: "absent", exists: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
   expect(ask(NAME)).toThrow("no instance of it was ever registered");
   table.apply(snapshot([A], { version: 2 }), EPOCH);
   expect(ask(NAME, "")).toThrow("key: is empty");
@@ -87,7 +93,7 @@ test("the explain page fails with a specific error for an invalid query or unkno
 });
 
 test("a service's sole endpoint gets no requests while it is ejected and a Route has a fallback", () => {
-  const { table, clock, watch } = watching();
+  const { table, clock, watch } = startOrdersWatch();
   table.apply(snapshot([A]), EPOCH);
   const upstream = upstreamOf(table);
   for (const load of upstream.loads) upstream.eject(load, { why: "refused", sinceMs: 0 });

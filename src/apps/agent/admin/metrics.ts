@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
 import type { AdmissionStats } from "../../../core/resilience/admission-queue.ts";
 import { connectionMetrics } from "../../../core/telemetry/connection-metrics.ts";
-import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../core/telemetry/latency-histogram.ts";
 import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
 import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
@@ -185,7 +185,7 @@ function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
       const { latency, latencySumMs } = upstream.stats;
       return {
         labels: { service: key },
-        counts: bucketsOf(latency).latency,
+        counts: toWholeBuckets(latency).latency,
         sum: latencySumMs / 1_000,
       };
     }),

@@ -1,13 +1,13 @@
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { countedBetween } from "../../../core/tap/counter-sums.ts";
-import { limited } from "../../../core/tap/merge-batches.ts";
+import { truncateTappedTraffic } from "../../../core/tap/merge-batches.ts";
 import {
-  COUNT_MS,
   NOTHING_TAPPED,
+  TAP_COUNT_INTERVAL_MS,
   TAP_ENDS_AFTER_MS,
   type TapAnswer,
-  type Tapped,
+  type TappedTraffic,
   type TapQuery,
   type TapQuestion,
 } from "../../../core/tap/tap.ts";
@@ -29,7 +29,7 @@ export interface TappedWorkers {
   counters(own: () => TrafficCounters): Promise<TrafficCounters>;
 }
 
-export interface TapAnswersOptions {
+export interface TapResponderOptions {
   readonly clock: Clock;
   readonly tap: RequestTap;
   readonly services: () => Iterable<ServiceEntry>;
@@ -43,11 +43,11 @@ interface OpenTap {
 }
 
 /** Answers the control plane's tap queries. The agent stores each tap's position, so a tap survives a replica switch. */
-export class TapAnswers {
-  readonly #options: TapAnswersOptions;
+export class TapResponder {
+  readonly #options: TapResponderOptions;
   readonly #open = new Map<string, OpenTap>();
 
-  constructor(options: TapAnswersOptions) {
+  constructor(options: TapResponderOptions) {
     this.#options = options;
   }
 
@@ -56,7 +56,7 @@ export class TapAnswers {
     try {
       const open = this.#renew(query);
       const tapped = query.counts ? await this.#count(query) : this.#poll(query, open);
-      return { ...limited(tapped, limit), number, problem: "" };
+      return { ...truncateTappedTraffic(tapped, limit), number, problem: "" };
     } catch (error) {
       return { ...NOTHING_TAPPED, number, problem: errorMessage(error) };
     }
@@ -78,7 +78,7 @@ export class TapAnswers {
     return open;
   }
 
-  #poll({ namespace, service: name, onlyFailed }: TapQuery, open: OpenTap): Tapped {
+  #poll({ namespace, service: name, onlyFailed }: TapQuery, open: OpenTap): TappedTraffic {
     const { tap, workers } = this.#options;
     const service = serviceKey(namespace, name);
     const { sequence, requests, leftOut } = tap.poll({ service, onlyFailed }, open.sequence);
@@ -87,7 +87,7 @@ export class TapAnswers {
     return { requests, services: [], leftOut };
   }
 
-  async #count({ namespace, service }: TapQuery): Promise<Tapped> {
+  async #count({ namespace, service }: TapQuery): Promise<TappedTraffic> {
     const { clock, services, workers } = this.#options;
     const isWanted = ({ key }: ServiceEntry): boolean =>
       service === ""
@@ -96,7 +96,7 @@ export class TapAnswers {
     const own = () => trafficPage([...services()].filter(isWanted), clock.nowMs());
     const read = async () => (await workers?.counters(own)) ?? own();
     const before = await read();
-    await pause(clock, COUNT_MS);
+    await pause(clock, TAP_COUNT_INTERVAL_MS);
     return { ...NOTHING_TAPPED, services: countedBetween(before, await read()) };
   }
 }

@@ -4,7 +4,7 @@ import type {
   EndpointCounters,
   TrafficCounters,
 } from "../../../core/tap/traffic-counters.ts";
-import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../core/telemetry/latency-histogram.ts";
 import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
 import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
@@ -31,7 +31,7 @@ function endpointCounters(load: EndpointLoad, { stats }: UpstreamService): Endpo
 
 function countersOf(stats: AttemptStats): AttemptCounters {
   const { inFlight, begun, succeeded, failed, latency } = stats;
-  const { latency: latencyCounts, latencyLower: latencyLowerCounts } = bucketsOf(latency);
+  const { latency: latencyCounts, latencyLower: latencyLowerCounts } = toWholeBuckets(latency);
   const connections = stats.connections?.read();
   return { inFlight, begun, succeeded, failed, latencyCounts, latencyLowerCounts, connections };
 }

@@ -13,18 +13,18 @@ import type { PathRoute } from "../../../core/routing/match.ts";
 import type { Upstream } from "../../../core/routing/upstream.ts";
 import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
 import {
-  advertised,
   behindInbound,
   type InboundInstanceSettings,
   inboundViolations,
+  withAdvertisedAddress,
 } from "../../../data-plane/inbound-settings.ts";
 import { localInstances } from "../../../data-plane/local-instances.ts";
 import { splitServiceName, watchPlan } from "../../../data-plane/settings.ts";
-import { type AgentConfigInput, exposedToken } from "../config/input.ts";
+import { type AgentConfigInput, exposedTokenViolations } from "../config/input.ts";
 import { type AgentSettings, commandShape } from "../config/schema.ts";
-import { exposedTcpPorts, type TcpPort, tcpPorts } from "../config/tcp.ts";
+import { exposedTcpPortViolations, type TcpPort, tcpPorts } from "../config/tcp.ts";
 import { type SpansTarget, spansTarget } from "../config/traces.ts";
-import { behindCapture, upstreamsOf } from "../config/upstreams.ts";
+import { upstreamsOf, withCaptureInbound } from "../config/upstreams.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 
 /** The settings of a proxy for local applications. `listen` is `""` if the applications send no requests to it. */
@@ -41,7 +41,7 @@ export interface ApplicationConfig
 }
 
 /** The source of each setting, for error messages and the effective configuration. */
-export interface Origin
+export interface SettingsOrigin
   extends Pick<ParsedSettings<unknown>, "placeOf" | "sources">,
     Pick<AgentConfigInput, "env"> {
   /** Builds the error for settings that are nested in the file, such as those of an entry of `programs`. */
@@ -55,21 +55,21 @@ export interface Origin
  */
 export function applicationConfig(
   settings: ApplicationSettings,
-  { placeOf, sources, env, errorOf }: Origin,
+  { placeOf, sources, env, errorOf }: SettingsOrigin,
   joined?: InboundInstanceSettings,
 ): ApplicationConfig {
   const { namespace, listen, admin } = settings;
   const exposed = [
     ...securityViolations(settings, { ...(listen !== "" && { listen }), admin }),
-    ...exposedTcpPorts(settings),
+    ...exposedTcpPortViolations(settings),
     ...repeatedPorts(settings),
-    ...exposedToken(settings),
+    ...exposedTokenViolations(settings),
   ];
   if (exposed.length > 0) throw errorOf?.(exposed) ?? settingsError(exposed, placeOf);
   const listed = joined === undefined ? settings.instances : [...settings.instances, joined];
-  const entries = settings.capture ? listed.map(behindCapture) : listed;
+  const entries = settings.capture ? listed.map(withCaptureInbound) : listed;
   const { upstreams, violations: ofUpstreams } = upstreamsOf(settings, entries);
-  const of = localInstances(entries.map(advertised), namespace, settings.locality);
+  const of = localInstances(entries.map(withAdvertisedAddress), namespace, settings.locality);
   const violations = [...inboundViolations(entries), ...of.violations, ...ofUpstreams];
   if (violations.length > 0) {
     if (errorOf) throw errorOf(violations);

@@ -1,5 +1,5 @@
 /** The proxy for local applications, which the standalone agent, the sidecar and each entry of `programs` run. */
-import type { Reloaded } from "../../../config/reload.ts";
+import type { SettingsReloadResult } from "../../../config/reload.ts";
 import { isPortMoved, withoutPort } from "../../../core/model/host-port.ts";
 import { ANY_HOST } from "../../../core/routing/match.ts";
 import { systemClock } from "../../../io/system-clock.ts";
@@ -47,7 +47,7 @@ export interface Application {
   /** Adds the initial configuration to `change`. */
   start(change: Change): Promise<void>;
   /** Adds to `change` the new settings that can be applied without a restart. */
-  reload(wanted: ApplicationConfig, change: Change): Promise<Reloaded>;
+  reload(wanted: ApplicationConfig, change: Change): Promise<SettingsReloadResult>;
 }
 
 /** @throws MeshError */

@@ -1,4 +1,4 @@
-import type { Reloaded } from "../../../config/reload.ts";
+import type { SettingsReloadResult } from "../../../config/reload.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -28,7 +28,7 @@ export interface RunningAgent {
    * Rereads certificates and tokens, and applies new settings. Resolves when removed instances have drained.
    * @throws MeshError if the settings cannot be applied; the previous ones then stay in effect
    */
-  reload(wanted: ApplicationConfig & { readonly role: string }): Promise<Reloaded>;
+  reload(wanted: ApplicationConfig & { readonly role: string }): Promise<SettingsReloadResult>;
   /**
    * Drains and deregisters the local instances, but keeps serving requests. Only the first call has an effect.
    * @param drainMs defaults to `drainDeadline`; 0 for instances that have already exited
@@ -76,7 +76,7 @@ export async function startApplication(
     },
     reload: (wanted) =>
       changes.apply((change) => {
-        refuseOtherRole(role, wanted.role);
+        rejectRoleChange(role, wanted.role);
         security.reload();
         return application.reload(wanted, change);
       }),
@@ -89,7 +89,7 @@ export async function startApplication(
  * Rejects a reload that changes the role, which would remove all instances and start none. @throws MeshError
  * INVALID_ARGUMENT
  */
-export function refuseOtherRole(running: string, wanted: string): void {
+export function rejectRoleChange(running: string, wanted: string): void {
   if (running === wanted) return;
   const message = [running, wanted].includes("machine")
     ? "adding or removing the setting programs needs a restart; `programs: []` stops all of them"

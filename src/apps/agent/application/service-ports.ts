@@ -6,7 +6,7 @@ import { NO_INSTANCE } from "../../../core/model/request-outcome.ts";
 import type { Destination } from "../../../core/routing/port-choice.ts";
 import {
   canReach,
-  portReached,
+  portForNewConnection,
   whyNoDestination,
 } from "../../../data-plane/upstream/destination.ts";
 import type { ServiceTable } from "../../../data-plane/upstream/service-table.ts";
@@ -85,7 +85,7 @@ export class ServicePorts {
     const entry = this.#table.entry(port.service);
     const upstream = entry?.origin === "waiting" ? undefined : entry?.upstream;
     if (upstream === undefined && port.waitsForEndpoints) return;
-    const reached = upstream && portReached(upstream, port.destination);
+    const reached = upstream && portForNewConnection(upstream, port.destination);
     if (reached !== undefined) this.#notePort(port, state, reached);
     // A port that the OS assigned (port 0) stays open, because the OS could reassign a closed port.
     const isAccepting =

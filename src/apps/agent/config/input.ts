@@ -28,7 +28,7 @@ export function parseInput<Settings>(
 }
 
 /** Reports a violation if the token would be sent to a remote control plane in plaintext. */
-export function exposedToken(settings: ProxySettings): SettingViolation[] {
+export function exposedTokenViolations(settings: ProxySettings): SettingViolation[] {
   const { controlPlaneTokenFile, controlPlaneTls, controlPlane, insecure } = settings;
   const isTls = controlPlaneTls.ca !== undefined || controlPlaneTls.cert !== undefined;
   const far = controlPlane.find((address) => !isLoopback(address));

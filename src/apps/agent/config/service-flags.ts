@@ -8,7 +8,7 @@ import { statusesField } from "../../../data-plane/settings-schema.ts";
 import { type AgentSettings, agentInstanceSchema, defaultId } from "./schema.ts";
 
 /** The flags that describe one entry of `instances`. */
-export const joinSchema = z.strictObject({
+export const serviceFlagsSchema = z.strictObject({
   service: setting(
     serviceField.optional(),
     "<name> register the application as an instance of this service; requires --port",
@@ -83,10 +83,10 @@ function labelsOf(pairs: readonly string[], context: z.RefinementCtx): Record<st
  * @returns `undefined` when none of these flags is set.
  * @throws MeshError INVALID_ARGUMENT that names the flag.
  */
-export function joinedInstance(
+export function instanceFromServiceFlags(
   flags: Readonly<Record<string, unknown>>,
 ): InboundInstanceSettings | undefined {
-  const { settings, placeOf } = parseSettings(joinSchema, { flags, env: {} });
+  const { settings, placeOf } = parseSettings(serviceFlagsSchema, { flags, env: {} });
   const { service, port, protocol, health, address, inbound, sourceAddress, instance, metadata } =
     settings;
   const { healthStatuses: statuses, priority, weight } = settings;
@@ -121,7 +121,7 @@ export function joinedInstance(
  * Derives the default id and state folder from the application's port, so that several agents on one machine do not
  * collide, and each finds its state after a restart.
  */
-export function settingsBeside(
+export function withPortDerivedDefaults(
   { ports, port = ports?.[0]?.port ?? 0 }: InboundInstanceSettings,
   settings: AgentSettings,
   isDefault: (name: keyof AgentSettings) => boolean,

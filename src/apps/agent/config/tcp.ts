@@ -24,7 +24,7 @@ export function tcpPorts({ tcp, namespace: own }: AgentSettings): TcpPort[] {
 }
 
 /** Reports TCP ports that other machines can reach. TCP ports support neither TLS nor tokens. */
-export function exposedTcpPorts({ tcp, insecure }: AgentSettings): SettingViolation[] {
+export function exposedTcpPortViolations({ tcp, insecure }: AgentSettings): SettingViolation[] {
   if (insecure) return [];
   return tcp.flatMap(({ listen }, index) => {
     const description =

@@ -25,7 +25,7 @@ export function upstreamsOf(
 }
 
 /** Defaults `inbound` to `auto`, because capture blocks direct access to the application's port. */
-export function behindCapture(entry: InboundInstanceSettings): InboundInstanceSettings {
+export function withCaptureInbound(entry: InboundInstanceSettings): InboundInstanceSettings {
   const hasPort = entry.port !== undefined || entry.ports !== undefined;
   return hasPort ? { ...entry, inbound: entry.inbound ?? "auto" } : entry;
 }

@@ -10,7 +10,7 @@ import { isLoopback } from "../../../core/model/loopback.ts";
 import { splitServiceName, watchPlan } from "../../../data-plane/settings.ts";
 import { timeoutsSetting } from "../../../data-plane/settings-schema.ts";
 import type { GatewaySettings } from "../../../ports/gateway.ts";
-import { type AgentConfigInput, exposedToken, parseInput } from "../config/input.ts";
+import { type AgentConfigInput, exposedTokenViolations, parseInput } from "../config/input.ts";
 import { agentSchema, proxyShape } from "../config/schema.ts";
 import { spansTarget } from "../config/traces.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
@@ -158,7 +158,7 @@ export function gatewayConfigFrom(input: AgentConfigInput): GatewayConfig {
   const violations = [
     ...gatewayViolations(settings),
     ...securityViolations(settings, { admin: settings.admin }),
-    ...exposedToken(settings),
+    ...exposedTokenViolations(settings),
   ];
   if (violations.length > 0) throw settingsError(violations, placeOf);
   return {

@@ -1,22 +1,22 @@
 /** The gateway: a proxy whose request ports are public, and expose the rules of a Route. */
 
-import type { Reloaded } from "../../../config/reload.ts";
+import type { SettingsReloadResult } from "../../../config/reload.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { NO_ROUTE } from "../../../core/model/problem-phrases.ts";
 import { TrustedProxies } from "../../../data-plane/request/client-address.ts";
-import { edgeOf } from "../../../data-plane/request/edge-path.ts";
+import { createEdge } from "../../../data-plane/request/edge-path.ts";
 import { startAdmin } from "../../../io/http/admin-listener.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import { type CleanupStack, startWithCleanup } from "../../../lifecycle/cleanup-stack.ts";
 import type { AdminRoutes } from "../../../ports/admin-http.ts";
 import type { GatewaySettings } from "../../../ports/gateway.ts";
 import type { ListenerSpec } from "../../../ports/listener.ts";
-import { finishStart } from "../runtime/io/process-limits.ts";
+import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import { openProxy, openRuntime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { Change } from "../runtime/ports/change.ts";
-import { isDefault, sharersOf } from "../runtime/settings.ts";
-import { keepCertificates } from "./certificates/main.ts";
+import { isDefault, processesSharingLimit } from "../runtime/settings.ts";
+import { openGatewayCertificates } from "./certificates/main.ts";
 import { type GatewayConfig, gatewaySettings } from "./config.ts";
 import { PublicListeners, type PublicListenersOptions } from "./io/public-listeners.ts";
 import { planGatewayReload } from "./reload-plan.ts";
@@ -30,7 +30,7 @@ export interface RunningGateway {
   /** Why `/ready` fails; empty when the gateway is ready. */
   whyNotReady(): string[];
   /** Applies new settings and certificates. @throws MeshError if it cannot; the previous ones then stay in effect */
-  reload(wanted: GatewayConfig): Promise<Reloaded>;
+  reload(wanted: GatewayConfig): Promise<SettingsReloadResult>;
   /** Closes the public ports, and completes requests in flight. */
   stop(): Promise<void>;
 }
@@ -73,7 +73,7 @@ async function startGateway(
   cleanup.defer(() => listeners.certificates.stop());
   const kept = await cleanup.open(
     () =>
-      keepCertificates({
+      openGatewayCertificates({
         gateway: first,
         stateDir: current.stateDir,
         softwareVersion,
@@ -113,7 +113,7 @@ async function startGateway(
     () => changes.apply((change) => prepare(current, change), start),
     () => changes.close(),
   );
-  finishStart(runtime);
+  applyProcessLimits(runtime);
   return {
     get publicUrls() {
       const addresses = [...proxy.listeners.addresses.values()];
@@ -143,8 +143,8 @@ export function publicListenersOf(
 ): PublicListeners {
   const balancers = new TrustedProxies(config.proxyProtocol);
   const isBalancer = (address: string): boolean => address !== "" && balancers.trusts(address);
-  const edge = { ...edgeOf(proxy.plane.path), isBalancer };
-  const workers = sharersOf(config, "maxConnections");
+  const edge = { ...createEdge(proxy.plane.path), isBalancer };
+  const workers = processesSharingLimit(config, "maxConnections");
   const addressOf = (key: string): string | undefined => proxy.listeners.preparedAddress(key);
   return new PublicListeners({ ...deps, edge, clock, workers, addressOf });
 }

@@ -26,12 +26,15 @@ test.each([
     ["proxyProtocol", "listeners"],
     "b a",
   ],
-])("a gateway reload changes the certificates of open ports: %j", (text, applied, needRestart, files) => {
-  const ports = "route: edge\nhttp: 127.0.0.1:80\nhttps: 127.0.0.1:443\n";
-  const of = (more: string) => gatewayConfigFrom({ flags: {}, env: {}, fileText: ports + more });
-  const running = of(`certificates: ${PAIR}\n${listener("127.0.0.1:1", PAIR)}`);
-  const plan = planGatewayReload(running, of(text));
-  const inUse = gatewaySettings(plan.settings).ports.flatMap((port) => port.certificates);
-  expect([plan.applied, plan.needRestart.toSorted()]).toEqual([applied, needRestart.toSorted()]);
-  expect(inUse.map(({ cert }) => cert[0]).join(" ")).toBe(files);
-});
+])(
+  "a gateway reload changes the certificates of open ports: %j",
+  (text, applied, needRestart, files) => {
+    const ports = "route: edge\nhttp: 127.0.0.1:80\nhttps: 127.0.0.1:443\n";
+    const of = (more: string) => gatewayConfigFrom({ flags: {}, env: {}, fileText: ports + more });
+    const running = of(`certificates: ${PAIR}\n${listener("127.0.0.1:1", PAIR)}`);
+    const plan = planGatewayReload(running, of(text));
+    const inUse = gatewaySettings(plan.settings).ports.flatMap((port) => port.certificates);
+    expect([plan.applied, plan.needRestart.toSorted()]).toEqual([applied, needRestart.toSorted()]);
+    expect(inUse.map(({ cert }) => cert[0]).join(" ")).toBe(files);
+  },
+);

@@ -16,15 +16,19 @@ import {
 } from "../../../core/model/names.ts";
 import { splitServiceName } from "../../../data-plane/settings.ts";
 import { instanceSchema } from "../../../data-plane/settings-schema.ts";
-import { type ApplicationConfig, applicationConfig, type Origin } from "../application/config.ts";
+import {
+  type ApplicationConfig,
+  applicationConfig,
+  type SettingsOrigin,
+} from "../application/config.ts";
 import { type AgentSettings, agentSchema, defaultId } from "../config/schema.ts";
-import { joinedInstance, joinSchema } from "../config/service-flags.ts";
+import { instanceFromServiceFlags, serviceFlagsSchema } from "../config/service-flags.ts";
 
 /** Each program uses two streams to the control plane, and about ten sockets. */
 const MAX_PROGRAMS = 64;
 
 const { upstream, tcp, routes, instances, metrics } = agentSchema.shape;
-const SHORTHAND = joinSchema.omit({ service: true, instance: true, metadata: true }).shape;
+const SHORTHAND = serviceFlagsSchema.omit({ service: true, instance: true, metadata: true }).shape;
 
 const entrySchema = z.strictObject({
   service: serviceField,
@@ -82,7 +86,7 @@ const OF_ONE_PROGRAM = ["listen", "instances", "upstream", "tcp", "routes"] as c
 export function machineConfig(
   settings: AgentSettings,
   entries: readonly ProgramEntry[],
-  origin: Origin,
+  origin: SettingsOrigin,
   hasJoinedInstance: boolean,
 ): MachineConfig {
   const isDefault = (name: string): boolean => origin.placeOf([name]) === "default";
@@ -106,7 +110,7 @@ function programConfig(
   entry: ProgramEntry,
   index: number,
   machine: AgentSettings,
-  origin: Origin,
+  origin: SettingsOrigin,
 ): ProgramConfig {
   const { program, own } = programSettings(entry, machine);
   const inFile = (path: readonly PropertyKey[]): readonly PropertyKey[] => {
@@ -114,8 +118,8 @@ function programConfig(
       return ["programs", index, ...path.slice(2)];
     return String(path[0]) in own ? ["programs", index, ...path] : path;
   };
-  const placeOf: Origin["placeOf"] = (path) => origin.placeOf(inFile(path));
-  const errorOf: Origin["errorOf"] = (violations) =>
+  const placeOf: SettingsOrigin["placeOf"] = (path) => origin.placeOf(inFile(path));
+  const errorOf: SettingsOrigin["errorOf"] = (violations) =>
     settingsError(
       violations.map((one) => ({ ...one, path: inFile(one.path) })),
       origin.placeOf,
@@ -172,7 +176,7 @@ function programSettings(entry: ProgramEntry, machine: AgentSettings) {
   const short =
     entry.port === undefined
       ? undefined
-      : joinedInstance({ ...Object.fromEntries(flags), service });
+      : instanceFromServiceFlags({ ...Object.fromEntries(flags), service });
   const program = serviceKey(namespace, service);
   const idWithoutMachine = listen === "" ? idOfProgram(program) : "";
   const all = [...entry.instances, ...(short === undefined ? [] : [short])];

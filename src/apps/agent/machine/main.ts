@@ -1,18 +1,18 @@
 /** The agent of a machine: one proxy for each entry of `programs`, all in this process. See docs/internals/adr/0016-programs-in-one-process.md. */
 import { join } from "node:path";
-import type { Reloaded } from "../../../config/reload.ts";
+import type { SettingsReloadResult } from "../../../config/reload.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
-import { joinedIdentity } from "../../../io/joined-identity.ts";
+import { openJoinedIdentity } from "../../../io/joined-identity.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import { type CleanupStack, startWithCleanup } from "../../../lifecycle/cleanup-stack.ts";
 import type { Log } from "../../../ports/log.ts";
 import { settingsForCommand } from "../application/config.ts";
 import { openApplication } from "../application/main.ts";
 import { planApplicationReload } from "../application/reload-plan.ts";
-import { refuseOtherRole } from "../application/running-agent.ts";
+import { rejectRoleChange } from "../application/running-agent.ts";
 import type { AgentConfig } from "../config.ts";
 import { adminListener } from "../runtime/io/admin-listeners.ts";
-import { finishStart } from "../runtime/io/process-limits.ts";
+import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import { ListenerSet } from "../runtime/listener-set.ts";
 import {
   openRuntime,
@@ -48,7 +48,7 @@ export interface RunningMachine {
    * @param read reads the settings; a callback, so that the metrics also report an invalid file
    * @throws MeshError if an entry cannot apply its settings; all entries then stay unchanged
    */
-  reload(read: () => AgentConfig): Promise<Reloaded>;
+  reload(read: () => AgentConfig): Promise<SettingsReloadResult>;
   stop(): Promise<void>;
 }
 
@@ -94,8 +94,8 @@ async function startMachine(
       current = config;
     });
   };
-  const prepare = async (wanted: AgentConfig, change: Change): Promise<Reloaded> => {
-    refuseOtherRole(first.role, wanted.role);
+  const prepare = async (wanted: AgentConfig, change: Change): Promise<SettingsReloadResult> => {
+    rejectRoleChange(first.role, wanted.role);
     security.reload();
     const { programs: entries, sources } = wanted as MachineConfig;
     const plan = planApplicationReload(current, {
@@ -122,7 +122,7 @@ async function startMachine(
   );
   cleanup.defer(() => programs.stop());
   await programs.start(signal);
-  finishStart(runtime);
+  applyProcessLimits(runtime);
   return {
     get adminAddress() {
       return admin.addresses.get("admin") ?? "";
@@ -154,7 +154,7 @@ async function openProgram(
 ): Promise<OpenProgram> {
   const { program } = given;
   const log = logOf(program, machine.log);
-  let own = await joinedIdentity(given, log, 0, cleanup.signal);
+  let own = await openJoinedIdentity(given, log, 0, cleanup.signal);
   let token = given.join;
   cleanup.defer(() => own?.stop());
   const joined = own ?? machine.joined;
@@ -178,7 +178,7 @@ async function openProgram(
     identity: ServiceIdentity,
     change: Change,
   ): Promise<void> => {
-    const [former, next] = [own, await joinedIdentity(wanted, log, 0)];
+    const [former, next] = [own, await openJoinedIdentity(wanted, log, 0)];
     if (next === undefined) return;
     change.onRollback(() => next.stop());
     requireSvid(next.identity, program);

@@ -1,4 +1,4 @@
-import type { Reloaded } from "../../../config/reload.ts";
+import type { SettingsReloadResult } from "../../../config/reload.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Random } from "../../../core/model/random.ts";
@@ -31,7 +31,7 @@ export interface Program {
 export interface OpenProgram {
   readonly application: Application;
   /** Prepares new settings, including a new join token. */
-  reload(wanted: ProgramConfig, change: Change): Promise<Reloaded>;
+  reload(wanted: ProgramConfig, change: Change): Promise<SettingsReloadResult>;
 }
 
 interface RunningProgram extends OpenProgram {
@@ -83,7 +83,9 @@ export class Programs {
   }
 
   /** Tries to start the entries that are not running, each in its own change. Schedules a retry for those that fail. */
-  async startWaiting(signal?: AbortSignal): Promise<Required<Omit<Reloaded, "needRestart">>> {
+  async startWaiting(
+    signal?: AbortSignal,
+  ): Promise<Required<Omit<SettingsReloadResult, "needRestart">>> {
     const waiting = this.#programs.filter(({ running }) => running === undefined);
     const attempts = waiting.map((program) => {
       program.attempt = program.attempt.then(() => this.#tryStart(program, signal));
@@ -109,7 +111,7 @@ export class Programs {
   }
 
   /** Prepares added, changed and removed entries. @throws MeshError that names the entry */
-  async prepare(wanted: readonly ProgramConfig[], change: Change): Promise<Reloaded> {
+  async prepare(wanted: readonly ProgramConfig[], change: Change): Promise<SettingsReloadResult> {
     const known = new Map(this.#programs.map((one) => [one.config.program, one]));
     const [applied, needRestart]: [string[], string[]] = [[], []];
     const next: Program[] = [];
@@ -156,7 +158,7 @@ export class Programs {
     config: ProgramConfig,
     isNew: boolean,
     change: Change,
-  ): Promise<Reloaded> {
+  ): Promise<SettingsReloadResult> {
     change.onCommit(() => {
       program.config = config;
     });

@@ -6,7 +6,7 @@ import { SerialQueue } from "../../../timing/serial-queue.ts";
 import type { Change, PortOffer } from "./ports/change.ts";
 
 /** Options for a change that starts a proxy. */
-export interface StartingChange {
+export interface StartChangeOptions {
   /** Whether to share the ports with the running process that has bound them. */
   readonly takeOver: boolean;
   /** Interrupts the change before its commit. */
@@ -27,7 +27,7 @@ export class ChangeQueue {
    */
   apply<Result>(
     plan: (change: Change) => Result | Promise<Result>,
-    start?: StartingChange,
+    start?: StartChangeOptions,
   ): Promise<Result> {
     return this.#changes.run(async () => {
       const committed = this.#commit(plan, start);
@@ -46,7 +46,7 @@ export class ChangeQueue {
 
   async #commit<Result>(
     plan: (change: Change) => Result | Promise<Result>,
-    start: StartingChange | undefined,
+    start: StartChangeOptions | undefined,
   ): Promise<{ result: Result; retirements: readonly (() => unknown)[] }> {
     const preparations: (() => unknown)[] = [];
     const commits: (() => void)[] = [];

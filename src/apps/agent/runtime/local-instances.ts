@@ -6,7 +6,7 @@ import { withAgentLabels } from "../../../core/model/agent-labels.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../../../core/model/mesh-tls.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import {
-  noOutcomes,
+  emptyOutcomeCounts,
   type OutcomeCounts,
   REQUEST_OUTCOMES,
 } from "../../../core/model/request-outcome.ts";
@@ -129,7 +129,7 @@ export class LocalInstances {
       for (const served of added) {
         const { ports, listeners, configured } = served;
         this.#plane.security?.forget(configured.key);
-        const registered = ports.registered([...listeners.addresses.values()]);
+        const registered = ports.instanceToRegister([...listeners.addresses.values()]);
         this.#plane.add(registered, (located) => this.#located(served, located));
       }
       for (const local of updated) this.#update(local);
@@ -231,7 +231,7 @@ export class LocalInstances {
   #located(served: ServedInstance, located: LocalInstance): void {
     const { ports, review } = served;
     const former = review.labels;
-    ports.located(located);
+    ports.setProgramHost(located);
     review.located = located;
     if (!isDeepStrictEqual(review.labels, former)) this.#relabel(served);
   }
@@ -284,7 +284,7 @@ export class LocalInstances {
     await served.listeners.close();
     if (!this.#served.delete(served)) return;
     for (const [service, counts] of totalsOf(served)) {
-      const totals = this.#formerTotals.get(service) ?? noOutcomes();
+      const totals = this.#formerTotals.get(service) ?? emptyOutcomeCounts();
       for (const outcome of REQUEST_OUTCOMES) totals[outcome] += counts[outcome];
       this.#formerTotals.set(service, totals);
     }

@@ -1,11 +1,11 @@
 /** Connects the runtime to the operating system and the network. Every role starts with `openRuntime` and `openProxy`. */
-import { ownAddress } from "../../../client/own-address.ts";
+import { chooseOwnAddress } from "../../../client/own-address.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { withInboundAddress } from "../../../data-plane/inbound-address.ts";
 import { clientDependencies } from "../../../io/client-dependencies.ts";
-import { lastKnownGoodIn } from "../../../io/file/last-known-good.ts";
-import { type JoinedIdentity, joinedIdentity } from "../../../io/joined-identity.ts";
+import { openLastKnownGood } from "../../../io/file/last-known-good.ts";
+import { type JoinedIdentity, openJoinedIdentity } from "../../../io/joined-identity.ts";
 import { Admission } from "../../../io/listener/admission.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../../io/listener-security.ts";
 import { systemNetwork } from "../../../io/local-network.ts";
@@ -67,7 +67,7 @@ export async function openRuntime(
     (open) => open.stop(),
   );
   const joined = await cleanup.open(
-    () => joinedIdentity(config, log, JOIN_PATIENCE_MS, cleanup.signal),
+    () => openJoinedIdentity(config, log, JOIN_PATIENCE_MS, cleanup.signal),
     (open) => open?.stop(),
   );
   const cache = await cleanup.open(
@@ -176,7 +176,7 @@ export async function openProxy(
   cleanup.defer(() => proxy.leave());
   proxy.addStatus({ certificates: () => ownCertificate(config, security) });
   const pages = workers?.pages(proxy) ?? proxy.pages();
-  const ownHost = () => ownAddress("auto", controlPlane, systemNetwork);
+  const ownHost = () => chooseOwnAddress("auto", controlPlane, systemNetwork);
   return {
     proxy,
     pools,
@@ -212,7 +212,7 @@ function logStart({ id, listeners, adminListeners, instances }: MeshProxy, log: 
 }
 
 function endpointCache({ cache, log }: Runtime, member: MeshIdentity | undefined): LastKnownGood {
-  const file = lastKnownGoodIn(cache.path, "--state-dir", clock, log, member);
+  const file = openLastKnownGood(cache.path, "--state-dir", clock, log, member);
   return {
     load: file.load,
     save: async (known) => (cache.mayWrite() ? file.save(known) : undefined),

@@ -12,13 +12,18 @@ import type { ListenerSpec } from "../../../ports/listener.ts";
 import { agentMetrics, type ProcessStats } from "../admin/metrics.ts";
 import { adminPages } from "../admin/pages.ts";
 import { whyNotServing } from "../admin/readiness.ts";
-import { TapAnswers, type TappedWorkers } from "../admin/tap-answers.ts";
+import { type TappedWorkers, TapResponder } from "../admin/tap-answers.ts";
 import { trafficPage } from "../admin/traffic-page.ts";
 import { defaultId } from "../config/schema.ts";
 import { IDLE_GRACE_MS, ListenerSet } from "./listener-set.ts";
 import { type InstanceDependencies, LocalInstances } from "./local-instances.ts";
 import type { Change } from "./ports/change.ts";
-import { type ProxyConfig, type ProxyPlan, type ProxyTraits, perProcess } from "./settings.ts";
+import {
+  type ProxyConfig,
+  type ProxyPlan,
+  type ProxyTraits,
+  perProcessConfig,
+} from "./settings.ts";
 import { type TraceDependencies, TraceExport } from "./trace-export.ts";
 
 export interface ProxyDependencies
@@ -70,12 +75,12 @@ export class MeshProxy {
     const tracing = new TraceExport(deps);
     this.traces = tracing;
     const services = () => this.plane.table.entries();
-    const taps = new TapAnswers({ clock, tap: this.tap, services, workers });
+    const taps = new TapResponder({ clock, tap: this.tap, services, workers });
     this.plane = new DataPlane(
       {
         ...traits,
         id: () => this.#id,
-        config: perProcess(config),
+        config: perProcessConfig(config),
         routes: [],
         accessLog,
         tracing,
@@ -126,7 +131,7 @@ export class MeshProxy {
       this.#accessLog.mode = config.accessLog;
       const { trustForwardedFor } = config;
       this.plane.reconfigure({
-        config: perProcess(config),
+        config: perProcessConfig(config),
         routes,
         routeHosts,
         trustForwardedFor,

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
-import { planReload, type Reloaded } from "../../../config/reload.ts";
+import { planReload, type SettingsReloadResult } from "../../../config/reload.ts";
 import type { ProxyConfig } from "./settings.ts";
 
 /** The configuration after a reload, and which settings were applied or need a restart. */
-export interface ReloadPlan<Config> extends Reloaded {
+export interface ReloadPlan<Config> extends SettingsReloadResult {
   readonly settings: Config;
 }
 

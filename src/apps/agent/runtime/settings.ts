@@ -42,16 +42,16 @@ export interface ProxyTraits {
  * Returns the data plane settings of one process. Default limits apply per process; configured connection limits are
  * shared.
  */
-export function perProcess(config: ProxyConfig): DataPlaneConfig {
+export function perProcessConfig(config: ProxyConfig): DataPlaneConfig {
   return {
     ...config,
     limitsPoolWait: isSet(config, "timeouts.connect"),
-    poolSharers: sharersOf(config, "pool.maxConnectionsPerEndpoint"),
+    poolSharers: processesSharingLimit(config, "pool.maxConnectionsPerEndpoint"),
   };
 }
 
 /** Returns how many processes share a limit: all workers if the setting is explicit, otherwise 1. */
-export function sharersOf(config: ProxyConfig, name: string): number {
+export function processesSharingLimit(config: ProxyConfig, name: string): number {
   return isSet(config, name) ? config.workers : 1;
 }
 

@@ -5,7 +5,7 @@ import { proberByKind } from "../../../client/prober-by-kind.ts";
 import { AGENT_LABEL } from "../../../core/kubernetes/pod-readiness.ts";
 import { joinHostPort } from "../../../core/model/host-port.ts";
 import { startAdmin } from "../../../io/http/admin-listener.ts";
-import type { KeptIdentity } from "../../../io/member/kept-identity.ts";
+import type { ManagedIdentity } from "../../../io/member/kept-identity.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -17,7 +17,7 @@ import { type Runtime, withKnownReplicas } from "../runtime/main.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import { openWorkloads } from "../workload/main.ts";
 import { isDebugCopy, type SidecarConfig } from "./config.ts";
-import { followPod } from "./io/follow-pod.ts";
+import { watchPodReadiness } from "./io/follow-pod.ts";
 import { PodHealth } from "./pod-health.ts";
 import type { SidecarSettings } from "./pod-probes.ts";
 import { followSelection } from "./selection.ts";
@@ -62,7 +62,7 @@ export async function startPodAgent(
 
 function followPodHealth(
   { sidecar, controlPlane, instances }: SidecarConfig,
-  identity: KeptIdentity | undefined,
+  identity: ManagedIdentity | undefined,
   log: Log,
   cleanup: CleanupStack,
 ): PodHealth {
@@ -80,12 +80,20 @@ function followPodHealth(
     );
   const isFollowed = sidecar.probes !== undefined && instances.length > 0;
   if (identity !== undefined && isFollowed)
-    cleanup.defer(followPod(identity, controlPlane, clock, (readiness) => health.hear(readiness)));
+    cleanup.defer(
+      watchPodReadiness(identity, controlPlane, clock, (readiness) =>
+        health.updateReadiness(readiness),
+      ),
+    );
   else if (isFollowed)
-    health.hear({ state: "unavailable", detail: "the agent has no identity", current: false });
+    health.updateReadiness({
+      state: "unavailable",
+      detail: "the agent has no identity",
+      current: false,
+    });
   const lacksName = ({ instance: { namespace, service } }: LocalInstance): boolean =>
     !identity?.svids().some(({ id }) => id.endsWith(`/ns/${namespace}/svc/${service}`));
-  const rejoin = (): void => void (instances.some(lacksName) && identity?.refused());
+  const rejoin = (): void => void (instances.some(lacksName) && identity?.markRefusedByReplica());
   if (isFollowed) cleanup.defer(repeat(clock, REJOIN_MS, rejoin));
   return health;
 }

@@ -33,7 +33,8 @@ function aPod(probes: object[], needsKubelet = false) {
   };
   const deps = { clock, random: () => 0.5, prober: { probe }, log: new FakeLog() };
   const health = new PodHealth(settings, deps);
-  const hear = (state: string, current = true) => health.hear({ state, detail: state, current });
+  const hear = (state: string, current = true) =>
+    health.updateReadiness({ state, detail: state, current });
   const isHealthyAfter = async (seconds: number): Promise<boolean> => {
     for (let i = 0; i <= seconds; i++) {
       await settled();
@@ -80,15 +81,18 @@ it.each([
   [{}, "orders.weir", 15_000],
   [{ timeouts: { request: "15s" } }, "orders:8080", 15_000],
   [{ services: [{ name: "orders", timeout: "2s" }] }, "orders:8080", 2_000],
-])("with the sidecar settings %j, a request to %s has a timeout of %d ms", (settings, host, timeoutMs) => {
-  const sidecar = { host: "10.0.0.2", port: 15_003, leaveFile: "/leave" };
-  const fileText = JSON.stringify({ ...settings, sidecar });
-  const config = agentConfigFrom({ flags: {}, env: {}, fileText });
-  const route = matchVia(routeTable("default", []), host, host, "/");
-  expect(requestTimeoutOf(settingsFor(config, serviceKey("default", "orders")), route)).toBe(
-    timeoutMs,
-  );
-});
+])(
+  "with the sidecar settings %j, a request to %s has a timeout of %d ms",
+  (settings, host, timeoutMs) => {
+    const sidecar = { host: "10.0.0.2", port: 15_003, leaveFile: "/leave" };
+    const fileText = JSON.stringify({ ...settings, sidecar });
+    const config = agentConfigFrom({ flags: {}, env: {}, fileText });
+    const route = matchVia(routeTable("default", []), host, host, "/");
+    expect(requestTimeoutOf(settingsFor(config, serviceKey("default", "orders")), route)).toBe(
+      timeoutMs,
+    );
+  },
+);
 
 it("the sidecar of a debug copy without the agent label registers no instances", () => {
   const instancesWith = (label: string, uid = "1") => {

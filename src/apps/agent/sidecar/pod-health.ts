@@ -60,7 +60,7 @@ export class PodHealth implements Prober {
     return hasProbe && nowMs - (this.#closedSinceMs ?? nowMs) >= CLOSED_MS;
   }
 
-  hear(readiness: PodReadiness): void {
+  updateReadiness(readiness: PodReadiness): void {
     const { state, current, detail } = readiness;
     if (state === "unavailable" && this.#heard?.state !== state && this.#settings.needsKubelet)
       this.#deps.log.warn({ problem: detail }, ONLY_PORT);

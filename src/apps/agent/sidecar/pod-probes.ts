@@ -1,6 +1,6 @@
 import { HealthMonitor } from "../../../client/health-monitor.ts";
-import { MAX_REDIRECTS, redirected } from "../../../client/probe-redirect.ts";
-import { PROVEN, UNPROVEN } from "../../../core/health/probe-state.ts";
+import { MAX_REDIRECTS, probeRedirectTarget } from "../../../client/probe-redirect.ts";
+import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../core/health/probe-state.ts";
 import { withoutBrackets } from "../../../core/model/host-port.ts";
 import type { Random } from "../../../core/model/random.ts";
 import { probePlan } from "../../../data-plane/local-instances.ts";
@@ -47,9 +47,9 @@ export class PodProbes {
       const hostOf = probe.container === undefined ? programHost : () => host;
       const prober = this.#proberOf(wasReady ? 0 : probe.delay, hostOf);
       // As in the kubelet, the full success threshold also applies to the first transition to ready.
-      const unready = { ...UNPROVEN, isProven: probe.rise > 1 };
+      const unready = { ...UNPROVEN_PROBE_STATE, isProven: probe.rise > 1 };
       const plan = { ...probePlan(probe, host, probe.port), prober };
-      this.#monitor.add(String(i), plan, wasReady ? PROVEN : unready);
+      this.#monitor.add(String(i), plan, wasReady ? HEALTHY_PROBE_STATE : unready);
     }
   }
 
@@ -103,7 +103,7 @@ async function asKubelet(
     const result = await prober.probe(target, timeoutMs, signal);
     const { status = 0, location = "" } = result;
     const named = withoutBrackets(URL.parse(location)?.hostname ?? first.host);
-    const next = target.kind === "http" && redirected(target, status, result.location);
+    const next = target.kind === "http" && probeRedirectTarget(target, status, result.location);
     if (!next || named !== first.host || next.host !== first.host) return result;
     target = next.tls ? { ...next, tls: { ...next.tls, isTrusted: true } } : next;
   }

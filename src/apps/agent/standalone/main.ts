@@ -9,7 +9,7 @@ import { openWorkloads } from "../workload/main.ts";
 import type { StandaloneConfig } from "./config.ts";
 import { hasYieldedDefaultPort, recordDefaultPort } from "./io/default-port-record.ts";
 import { choosePorts } from "./port-choice.ts";
-import { takenPorts } from "./taken-ports.ts";
+import { takenPortWarnings } from "./taken-ports.ts";
 
 /** Options of `weir agent`. */
 export interface AgentStartOptions extends StartOptions {
@@ -38,7 +38,7 @@ export async function startStandalone(
   const hasYielded = hasYieldedDefaultPort(cache);
   const circumstances = { hasCommand, hasIdentity: identity !== undefined, hasYielded };
   if (hasCommand)
-    for (const warning of await takenPorts(config, systemNetwork)) log.warn({}, warning);
+    for (const warning of await takenPortWarnings(config, systemNetwork)) log.warn({}, warning);
   await openWorkloads(config, identity, log, cleanup);
   const options: ApplicationOptions = {
     traits: { passesOutside: hasCommand },

@@ -2,7 +2,7 @@ import type { ApplicationConfig } from "../application/config.ts";
 import type { PortChoice } from "../application/main.ts";
 
 /** The inputs to `choosePorts` other than the settings. */
-export interface Circumstances {
+export interface PortChoiceContext {
   readonly hasCommand: boolean;
   readonly hasIdentity: boolean;
   /** Whether the agent left the default request port to another process at its first start. */
@@ -21,7 +21,7 @@ export interface Circumstances {
  */
 export function choosePorts(
   config: ApplicationConfig,
-  { hasCommand, hasIdentity, hasYielded = false }: Circumstances,
+  { hasCommand, hasIdentity, hasYielded = false }: PortChoiceContext,
 ): PortChoice {
   const sourceOf = (name: string): string =>
     config.sources.find((one) => one.name === name)?.source ?? "";

@@ -6,7 +6,7 @@ import type { ApplicationConfig } from "../application/config.ts";
  * Warns about application ports that another agent has bound for an upstream; the application's bind error would not
  * say so.
  */
-export async function takenPorts(
+export async function takenPortWarnings(
   { instances }: ApplicationConfig,
   network: LocalNetwork,
 ): Promise<string[]> {

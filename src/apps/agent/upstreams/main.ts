@@ -5,8 +5,8 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import {
   hostsOf,
   type PlacedUpstream,
-  type Placing,
   placeUpstreams,
+  type UpstreamPlacementOptions,
 } from "../../../core/routing/upstream-places.ts";
 import { errorParts } from "../../../io/error-text.ts";
 import { makeFolder } from "../../../io/file/make-folder.ts";
@@ -17,9 +17,20 @@ import type { Log } from "../../../ports/log.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import { type CacheDirectory, hasHostsFile, hostsPathIn } from "../runtime/io/state-directory.ts";
 import type { Change } from "../runtime/ports/change.ts";
-import { type CaptureOptions, captureRules, tableOf } from "./core/capture-rules.ts";
-import { accepts, capture, defaultGateways, KeptCapture } from "./io/capture.ts";
-import { type OwnHosts, ownHosts, restorerOf, systemHosts, writeHosts } from "./io/hosts-file.ts";
+import { type CaptureOptions, captureRules, captureTableName } from "./core/capture-rules.ts";
+import {
+  acceptsTcpConnections,
+  applyCaptureRules,
+  CaptureRuleManager,
+  defaultGateways,
+} from "./io/capture.ts";
+import {
+  createPrivateHostsFile,
+  type PrivateHostsFile,
+  restorerOf,
+  systemHosts,
+  writeHosts,
+} from "./io/hosts-file.ts";
 
 /** The upstream options that the agent's role sets. */
 export interface UpstreamOptions {
@@ -41,18 +52,18 @@ const OWN_NAME =
 export class Upstreams {
   placed: readonly PlacedUpstream[] = [];
   /** Set when the command needs a hosts file of its own, and can have one. */
-  hosts: OwnHosts | undefined;
+  hosts: PrivateHostsFile | undefined;
   /** The host names that resolve to one of the agent's listeners for the command. */
   direct: readonly string[] = [];
   readonly #options: UpstreamOptions;
   /** The address salt. It is fixed at startup, because running applications keep the addresses they have resolved. */
   readonly #salt: string;
-  readonly #capture: KeptCapture;
+  readonly #capture: CaptureRuleManager;
 
   constructor(first: ApplicationConfig, options: UpstreamOptions) {
     this.#options = options;
     this.#salt = saltOf(first, options.hasCommand, options.isInPod);
-    this.#capture = new KeptCapture(options.log);
+    this.#capture = new CaptureRuleManager(options.log);
   }
 
   /** Finds the address of each upstream, without changing anything. @throws MeshError */
@@ -123,7 +134,7 @@ export class Upstreams {
     );
     if (!hasCommand) reportUnresolved(unresolved, placing, this.#saveHosts(placed, change), log);
     else if (unresolved.length > 0 && this.hosts === undefined) {
-      const own = ownHosts(hostsOf(placed), placing.ownPorts);
+      const own = createPrivateHostsFile(hostsOf(placed), placing.ownPorts);
       if (typeof own === "string") reportUnresolved(unresolved, placing, own, log);
       else this.hosts = own;
     }
@@ -159,19 +170,22 @@ export class Upstreams {
 }
 
 /** Installs the rules of `--capture` permanently. @throws MeshError */
-export async function captureFor(config: ApplicationConfig, isInPod: boolean): Promise<void> {
-  await capture(
+export async function installPermanentCapture(
+  config: ApplicationConfig,
+  isInPod: boolean,
+): Promise<void> {
+  await applyCaptureRules(
     captureRules(
       captureOptionsOf(config, placingOf(config, saltOf(config, false, isInPod)), isInPod),
     ),
   );
 }
 
-type SystemPlacing = Placing & { readonly hosts: ReadonlyMap<string, string> };
+type SystemPlacing = UpstreamPlacementOptions & { readonly hosts: ReadonlyMap<string, string> };
 
 function captureOptionsOf(
   config: ApplicationConfig,
-  placing: Placing,
+  placing: UpstreamPlacementOptions,
   isInPod: boolean,
 ): CaptureOptions {
   const closed = config.instances.filter(({ isPortClosed }) => isPortClosed);
@@ -209,7 +223,7 @@ function saltOf(config: ApplicationConfig, hasCommand: boolean, isInPod: boolean
 async function refusalsOf(
   placed: readonly PlacedUpstream[],
   takeOver: boolean,
-  { salt, isCaptured }: Placing,
+  { salt, isCaptured }: UpstreamPlacementOptions,
 ): Promise<Map<string, string>> {
   const refusals = new Map<string, string>();
   for (const { listen: address, names, port } of placed) {
@@ -220,10 +234,10 @@ async function refusalsOf(
     };
     await listen(address, { name: "", flag: "", takeOver }, (socket) => socket.destroy()).then(
       async (listener) => {
-        if (!isCaptured && !(await accepts(splitHostPort(address))))
+        if (!isCaptured && !(await acceptsTcpConnections(splitHostPort(address))))
           refusals.set(
             address,
-            `a firewall rule blocks ${address} (if an agent with --capture left it: nft delete table inet ${tableOf(salt)})`,
+            `a firewall rule blocks ${address} (if an agent with --capture left it: nft delete table inet ${captureTableName(salt)})`,
           );
         await listener.stop();
       },
@@ -240,7 +254,7 @@ async function refusalsOf(
  */
 function reportUnresolved(
   unresolved: readonly PlacedUpstream[],
-  { hosts }: Placing,
+  { hosts }: UpstreamPlacementOptions,
   why: string,
   log: Log,
 ): void {

@@ -2,7 +2,7 @@ import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { Credentials } from "./ports/messages.ts";
 
 /** A worker's copy of the identity that the primary keeps. */
-export class GivenIdentity implements MeshIdentity {
+export class WorkerIdentity implements MeshIdentity {
   readonly #listeners = new Set<() => void>();
   #credentials: Credentials;
 

@@ -13,7 +13,7 @@ import { programLog } from "../../../io/program-log.ts";
 import type { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
-import type { Issued } from "../../../ports/gateway.ts";
+import type { AcmeIssuedState } from "../../../ports/gateway.ts";
 import type { ListenerSpec } from "../../../ports/listener.ts";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -22,17 +22,17 @@ import { outboundListeners } from "../application/io/outbound-listeners.ts";
 import { ServicePorts } from "../application/service-ports.ts";
 import type { GatewayConfig } from "../gateway/config.ts";
 import { ChangeQueue } from "../runtime/change-queue.ts";
-import { finishStart } from "../runtime/io/process-limits.ts";
+import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import { PROBERS, requestDependencies } from "../runtime/io/request-dependencies.ts";
 import { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { Change } from "../runtime/ports/change.ts";
 import type { ProxyConfig, ProxyPlan } from "../runtime/settings.ts";
 import { ForwardedTap } from "./forwarded-tap.ts";
-import { GivenIdentity } from "./given-identity.ts";
-import type { Answers, Question, ToPrimary, ToWorker } from "./ports/messages.ts";
+import { WorkerIdentity } from "./given-identity.ts";
+import type { ToPrimary, ToWorker, WorkerQuery, WorkerResponses } from "./ports/messages.ts";
 import { PrimaryLink } from "./primary-link.ts";
 import { ProcessPermits } from "./process-permits.ts";
-import { forWorker, sourceOf, type WorkerSettings } from "./settings.ts";
+import { callerServiceOf, type WorkerSettings, workerPlanOf } from "./settings.ts";
 
 type Message = ToWorker<WorkerSettings>;
 
@@ -58,7 +58,7 @@ const ALONE = {
 /** How a worker builds the request listeners of its role. */
 interface WorkerRole {
   listeners(plan: ProxyPlan, change: Change): ListenerSpec[];
-  useIssued?(issued: Issued): void;
+  useIssued?(issued: AcmeIssuedState): void;
 }
 
 async function roleOf(
@@ -106,11 +106,11 @@ async function start({
   issued,
 }: Extract<Message, { type: "start" }>): Promise<(message: Message) => void> {
   const { softwareVersion, traits } = first;
-  const { config } = forWorker(first);
+  const { config } = workerPlanOf(first);
   const cleanup = new CleanupStack();
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, clock, log);
-  const identity = credentials && new GivenIdentity(credentials);
+  const identity = credentials && new WorkerIdentity(credentials);
   const admission = new Admission();
   const permits = new ProcessPermits(send);
   const { pools, ...sending } = await requestDependencies(
@@ -146,9 +146,9 @@ async function start({
     const specs = role
       .listeners(plan, change)
       .map((spec) => ({ ...spec, address: addresses.get(spec.key) ?? spec.address }));
-    await proxy.prepare(forWorker(settings), specs, change);
+    await proxy.prepare(workerPlanOf(settings), specs, change);
     change.onCommit(() => {
-      source = sourceOf(plan);
+      source = callerServiceOf(plan);
       for (const { instance } of plan.instances ?? []) proxy.plane.allowSocket(instance.address);
     });
   };
@@ -159,9 +159,11 @@ async function start({
 
   let applied = apply(first);
   await applied;
-  finishStart({ log, admission });
+  applyProcessLimits({ log, admission });
   send({ type: "listening" });
-  const answers: { [Asked in Question]: () => Answers[Asked] | Promise<Answers[Asked]> } = {
+  const answers: {
+    [Asked in WorkerQuery]: () => WorkerResponses[Asked] | Promise<WorkerResponses[Asked]>;
+  } = {
     metrics: () => proxy.metrics(),
     traffic: () => proxy.traffic(),
     reloaded: () => applied.then(() => true),

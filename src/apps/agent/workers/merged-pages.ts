@@ -1,5 +1,5 @@
 import { type MetricFamily, MetricsText } from "../../../core/model/metrics-text.ts";
-import { addedTo } from "../../../core/tap/counter-sums.ts";
+import { addToKnownCounters } from "../../../core/tap/counter-sums.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import type { AccessRecord } from "../../../data-plane/telemetry/access-record.ts";
 import type { AdminRoutes } from "../../../ports/admin-http.ts";
@@ -47,7 +47,7 @@ export class MergedPages<Settings> {
     const theirs = (await this.#pool()?.ask("traffic"))?.values() ?? [];
     const primary = own();
     const more = [...theirs].flatMap(({ services }) => services);
-    return { ...primary, services: addedTo(primary.services, more) };
+    return { ...primary, services: addToKnownCounters(primary.services, more) };
   }
 
   /** @param message `undefined` when the worker has exited */

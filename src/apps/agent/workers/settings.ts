@@ -15,12 +15,12 @@ export interface WorkerSettings extends CommittedPlan {
 }
 
 /** A worker's part of the plan. Instances, their inbound ports and the watch of all services stay with the primary. */
-export function forWorker({ plan, id }: CommittedPlan): ProxyPlan {
+export function workerPlanOf({ plan, id }: CommittedPlan): ProxyPlan {
   return { ...plan, instances: [], config: { ...plan.config, id, subscribeAll: false } };
 }
 
 /** The service that requests come from, if all instances belong to one service. */
-export function sourceOf({ instances = [] }: ProxyPlan): string {
+export function callerServiceOf({ instances = [] }: ProxyPlan): string {
   const [first = "", ...others] = new Set(
     instances.map(({ instance }) => `${instance.namespace}/${instance.service}`),
   );

@@ -1,9 +1,18 @@
-import type { EndpointWatch, Requests, WatchedServices } from "../../../client/endpoint-watch.ts";
+import type {
+  EndpointWatch,
+  InFlightRequestSource,
+  WatchedServices,
+} from "../../../client/endpoint-watch.ts";
 import { type LimitShare, MAX_DEMANDS } from "../../../core/limits/limit-spec.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { OpenUplink, Uplink, UplinkOptions } from "../../../data-plane/uplink.ts";
-import { agentDemand, nameOf, type ProcessDemand, processShares } from "./core/process-shares.ts";
+import {
+  agentDemand,
+  type ProcessDemand,
+  processShares,
+  rateLimitKey,
+} from "./core/process-shares.ts";
 import type { ServiceChange, ToPrimary } from "./ports/messages.ts";
 import { WorkerView } from "./worker-view.ts";
 
@@ -35,7 +44,7 @@ export class SharedWatch {
       requests: this.#requests(options),
       onLimits: ({ shares, toWatch }) => {
         for (const one of shares)
-          if (this.#sums.has(nameOf(one))) this.#parts.set(nameOf(one), one.share);
+          if (this.#sums.has(rateLimitKey(one))) this.#parts.set(rateLimitKey(one), one.share);
         options.limits.apply({ shares: [], toWatch });
       },
     });
@@ -78,7 +87,7 @@ export class SharedWatch {
     else if (message.type === "demand")
       send({ type: "shares", shares: this.#sharesOf(view, message.demands) });
     else if (message.type === "busy") {
-      view.count(message);
+      view.recordInFlight(message);
       // The counts are sent before the acknowledgement, after which the server relies on them.
       watch.reportRequests(
         message.key,
@@ -110,12 +119,12 @@ export class SharedWatch {
     };
   }
 
-  #requests({ table }: UplinkOptions): Requests {
+  #requests({ table }: UplinkOptions): InFlightRequestSource {
     const views = this.#views;
     return {
       inFlightOf: (key, endpoint) =>
         [...views].reduce(
-          (sum, view) => sum + (view.busyOf(key)?.get(endpoint.registrationId)?.[1] ?? 0),
+          (sum, view) => sum + (view.inFlightCountsOf(key)?.get(endpoint.registrationId)?.[1] ?? 0),
           table.inFlightOf(key, endpoint),
         ),
       retiredOf: (key) => [
@@ -151,5 +160,5 @@ export class SharedWatch {
 }
 
 function endpointsOf(view: WorkerView, key: ServiceKey): Endpoint[] {
-  return Array.from(view.busyOf(key)?.values() ?? [], ([endpoint]) => endpoint);
+  return Array.from(view.inFlightCountsOf(key)?.values() ?? [], ([endpoint]) => endpoint);
 }

@@ -4,12 +4,12 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type {
-  Answers,
-  Question,
   StartWorker,
   ToPrimary,
   ToWorker,
   WorkerProcess,
+  WorkerQuery,
+  WorkerResponses,
 } from "./ports/messages.ts";
 import type { SharedWatch } from "./shared-watch.ts";
 
@@ -71,10 +71,10 @@ export class WorkerPool<Settings> {
   }
 
   /** Queries every worker that has opened its ports. Workers that exit before responding are omitted. */
-  async ask<Asked extends Question>(
+  async ask<Asked extends WorkerQuery>(
     question: Asked,
-  ): Promise<Map<WorkerProcess<Settings>, Answers[Asked]>> {
-    const answers = new Map<WorkerProcess<Settings>, Answers[Asked]>();
+  ): Promise<Map<WorkerProcess<Settings>, WorkerResponses[Asked]>> {
+    const answers = new Map<WorkerProcess<Settings>, WorkerResponses[Asked]>();
     const asking = Array.from(this.listening, async (worker) => {
       const id = ++this.#lastQuestionId;
       const answer = await new Promise((resolve) => {
@@ -82,7 +82,7 @@ export class WorkerPool<Settings> {
         worker.send({ type: "ask", id, question });
       });
       this.#asked.delete(id);
-      if (answer !== undefined) answers.set(worker, answer as Answers[Asked]);
+      if (answer !== undefined) answers.set(worker, answer as WorkerResponses[Asked]);
     });
     await Promise.all(asking);
     return answers;

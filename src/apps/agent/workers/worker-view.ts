@@ -1,7 +1,7 @@
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
-import type { Busy, ServiceChange } from "./ports/messages.ts";
+import type { ServiceChange, WorkerInFlightCounts } from "./ports/messages.ts";
 
 interface Followed {
   /** The state last sent to the worker; `undefined` before the first change. */
@@ -70,12 +70,12 @@ export class WorkerView {
     });
   }
 
-  busyOf(key: ServiceKey): ReadonlyMap<string, readonly [Endpoint, number]> | undefined {
+  inFlightCountsOf(key: ServiceKey): ReadonlyMap<string, readonly [Endpoint, number]> | undefined {
     return this.#services.get(key)?.busy;
   }
 
   /** Records the worker's in-flight counts. Call `confirm` after reporting them to the control plane. */
-  count({ key, counts }: Busy): void {
+  recordInFlight({ key, counts }: WorkerInFlightCounts): void {
     const busy = this.#services.get(key)?.busy;
     for (const one of counts) {
       if (one[1] === 0) busy?.delete(one[0].registrationId);

@@ -2,7 +2,7 @@ import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import type { OpenUplink } from "../../../data-plane/uplink.ts";
 import type { AdminRoutes } from "../../../ports/admin-http.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { Issued } from "../../../ports/gateway.ts";
+import type { AcmeIssuedState } from "../../../ports/gateway.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { TappedWorkers } from "../admin/tap-answers.ts";
@@ -29,7 +29,7 @@ export class Workers implements TappedWorkers {
   #pages: MergedPages<WorkerSettings> | undefined;
   #pool: WorkerPool<WorkerSettings> | undefined;
   #committed: CommittedPlan | undefined;
-  #issued: Issued | undefined;
+  #issued: AcmeIssuedState | undefined;
   #stopFollowing: (() => void) | undefined;
 
   readonly #ledger = new PermitLedger();
@@ -88,7 +88,7 @@ export class Workers implements TappedWorkers {
   }
 
   /** Gives the certificates and challenges of ACME to all current and future workers. */
-  serve(issued: Issued): void {
+  serve(issued: AcmeIssuedState): void {
     this.#issued = issued;
     this.#pool?.broadcast({ type: "issued", issued });
   }

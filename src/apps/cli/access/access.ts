@@ -7,7 +7,7 @@ import type { ResponseOf } from "../../../ports/control-plane-api.ts";
 import {
   type ConnectionOptions,
   namespaceOf,
-  serviceOf,
+  parseServiceArgument,
   withApi,
   withConnection,
 } from "../connection.ts";
@@ -74,7 +74,7 @@ async function read(
   const request =
     text === undefined
       ? { namespace: namespaceOf(context, options) ?? "", service: "" }
-      : serviceOf(context, options, text);
+      : parseServiceArgument(context, options, text);
   return withApi(context, options, (api) => api.admin.listCallers(request));
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { type ConnectionOptions, serversOf, withApi, withConnection } from "../connection.ts";
@@ -7,7 +7,7 @@ import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
-import type { Verdict } from "../verdict.ts";
+import type { CommandExitStatus } from "../verdict.ts";
 
 /** A long timeout, because a backup first writes a snapshot, and a repair may write every resource. */
 const LONG_CALL_MS = 600_000;
@@ -32,7 +32,11 @@ interface Outcome {
 }
 
 /** `weir backup FOLDER`: saves the state files of each replica in its own subfolder. */
-export function defineBackup(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineBackup(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .argument("<dir>", "new or empty directory in which to write the backup")
     .action(async (folder: string, options: ConnectionOptions) => {
@@ -120,7 +124,7 @@ async function restoreToNats(context: CliContext, options: RestoreOptions): Prom
   if (options.output === "json") return printJson(context, repaired);
   const { writtenCount, resourceCount } = repaired;
   context.terminal.out(
-    `wrote ${counted(writtenCount, "revision")}; NATS holds ${counted(resourceCount, "resource")}\n`,
+    `wrote ${formatCountOf(writtenCount, "revision")}; NATS holds ${formatCountOf(resourceCount, "resource")}\n`,
   );
 }
 

@@ -4,15 +4,15 @@ import { NO_METADATA } from "../../../core/model/instance.ts";
 import {
   accessOf,
   type ConnectionOptions,
+  parseServiceArgument,
   serversOf,
-  serviceOf,
   withApi,
   withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { printable } from "../table.ts";
-import type { Verdict } from "../verdict.ts";
+import type { CommandExitStatus } from "../verdict.ts";
 import type { CallEnd, MethodCall } from "./ports/method-caller.ts";
 
 /** The size limit for a JSON request. gRPC servers accept 4 MiB by default. */
@@ -40,7 +40,11 @@ const EXITS: Readonly<Record<string, number>> = {
 };
 
 /** `weir call SERVICE METHOD [JSON]`: calls a service as its clients do. */
-export function defineCall(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineCall(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument(
@@ -64,7 +68,7 @@ export function defineCall(command: Command, context: CliContext, verdict: Verdi
       (file: string, former: readonly string[] = []) => [...former, file],
     )
     .action(async (text: string, method: string, json: string, options: CallOptions) => {
-      const { namespace, service } = serviceOf(context, options, text);
+      const { namespace, service } = parseServiceArgument(context, options, text);
       // Fails early, with the same errors as other commands, if the server or the service does not exist.
       await withApi(context, options, (api) =>
         api.registry.listInstances({ namespace, service, metadata: NO_METADATA }),

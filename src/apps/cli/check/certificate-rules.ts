@@ -1,17 +1,17 @@
 import { withoutPort } from "../../../core/model/host-port.ts";
-import { day } from "../../../diagnosis/certificate-rules.ts";
-import { type Found, onlyIf } from "../../../diagnosis/rule.ts";
+import { formatUtcMinute } from "../../../diagnosis/certificate-rules.ts";
+import { findingIf, type RuleViolation } from "../../../diagnosis/rule.ts";
 import type { CertificateFacts } from "../../../ports/check-probe.ts";
 import type { CheckFacts, CheckRule } from "./facts.ts";
 
 function ofCertificate(
   isWrong: (certificate: CertificateFacts, facts: CheckFacts) => boolean,
-  found: (certificate: CertificateFacts, facts: CheckFacts) => Omit<Found, "subject">,
+  found: (certificate: CertificateFacts, facts: CheckFacts) => Omit<RuleViolation, "subject">,
 ): CheckRule["find"] {
   return (facts) => {
     const { certificate, address } = facts.target;
     if (certificate === undefined) return undefined;
-    return onlyIf(isWrong(certificate, facts), () => ({
+    return findingIf(isWrong(certificate, facts), () => ({
       subject: `certificate of ${address}`,
       ...found(certificate, facts),
     }));
@@ -27,7 +27,7 @@ export const CERTIFICATE_RULES: readonly CheckRule[] = [
     find: ofCertificate(
       ({ validFromMs }, { wallMs }) => validFromMs > wallMs,
       ({ subject, validFromMs }, { wallMs }) => ({
-        what: `The certificate of ${subject} is valid from ${day(validFromMs)} UTC, but this machine's clock shows ${day(wallMs)}.`,
+        what: `The certificate of ${subject} is valid from ${formatUtcMinute(validFromMs)} UTC, but this machine's clock shows ${formatUtcMinute(wallMs)}.`,
         fix: "timedatectl set-ntp true    # if this machine's clock is wrong. Otherwise install a certificate that is already valid",
       }),
     ),

@@ -1,10 +1,15 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { whyAway } from "../../../client/failover.ts";
+import { probeReplicaFailure } from "../../../client/failover.ts";
 import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { parseDuration } from "../../../core/model/duration-text.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { judge, SEVERITIES, type Severity, type Verdicts } from "../../../diagnosis/rule.ts";
+import {
+  type DiagnosisResults,
+  evaluateDiagnosisRules,
+  SEVERITIES,
+  type Severity,
+} from "../../../diagnosis/rule.ts";
 import type { Finding } from "../../../ports/finding.ts";
 import { pause } from "../../../timing/pause.ts";
 import { DEFAULT_AGENT } from "../ask-agent.ts";
@@ -22,9 +27,9 @@ import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { useServerOfAgents } from "../local-agents.ts";
 import { printJson } from "../output.ts";
-import type { Verdict } from "../verdict.ts";
+import type { CommandExitStatus } from "../verdict.ts";
 import type { CheckFacts } from "./facts.ts";
-import { type CheckQuestion, gather } from "./gather.ts";
+import { type CheckScope, gatherCheckFacts } from "./gather.ts";
 import { gatherKubernetes } from "./gather-kubernetes.ts";
 import { reportFields, reportText } from "./report.ts";
 import { ALL_RULES, RULES_WITHOUT_KUBERNETES } from "./rules.ts";
@@ -54,12 +59,16 @@ interface CheckOptions extends ConnectionOptions {
 /** The result of one round of checks. */
 interface CheckRound {
   readonly facts: CheckFacts;
-  readonly verdicts: Verdicts;
+  readonly verdicts: DiagnosisResults;
   readonly failing: readonly Finding[];
 }
 
 /** `weir check`: reports what is wrong, why it matters, and the command that repairs it. */
-export function defineCheck(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineCheck(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .addOption(
       new Option(
@@ -114,10 +123,13 @@ async function check(context: CliContext, options: CheckOptions): Promise<number
   const runRound = async (): Promise<CheckRound> => {
     const kubernetes = await kubernetesFacts(context, options);
     const facts = {
-      ...(await gather(context, probe, await questionOf(context, options))),
+      ...(await gatherCheckFacts(context, probe, await questionOf(context, options))),
       kubernetes,
     };
-    const verdicts = judge(kubernetes === undefined ? RULES_WITHOUT_KUBERNETES : ALL_RULES, facts);
+    const verdicts = evaluateDiagnosisRules(
+      kubernetes === undefined ? RULES_WITHOUT_KUBERNETES : ALL_RULES,
+      facts,
+    );
     return { facts, verdicts, failing: verdicts.findings.filter(isFailure(options.failOn)) };
   };
   const deadlineMs = clock.nowMs() + waitMs(options);
@@ -145,14 +157,14 @@ async function kubernetesFacts(context: CliContext, options: CheckOptions) {
 async function replicaToCheck(context: CliContext, options: CheckOptions): Promise<string> {
   const addresses = serversOf(context, options);
   for (const address of addresses.length > 1 ? addresses : []) {
-    const failure = await withApi(context, { ...options, server: [address] }, whyAway);
+    const failure = await withApi(context, { ...options, server: [address] }, probeReplicaFailure);
     if (failure === undefined) return address;
     context.terminal.say(`skipped: ${failure.message}`);
   }
   return addresses[0] ?? DEFAULT_SERVER;
 }
 
-async function questionOf(context: CliContext, options: CheckOptions): Promise<CheckQuestion> {
+async function questionOf(context: CliContext, options: CheckOptions): Promise<CheckScope> {
   const address = await replicaToCheck(context, options);
   const given = accessOf(context, options);
   let isIdentityUnusable = false;
@@ -225,7 +237,7 @@ function print(
   else terminal.out(reportText(facts, verdicts, terminal.hasColours));
   if (exitCode === EXIT.timeout) {
     terminal.say(
-      `weir: still ${counted(failing.length, "failure")} after ${waitMs(options) / 1_000} s`,
+      `weir: still ${formatCountOf(failing.length, "failure")} after ${waitMs(options) / 1_000} s`,
     );
   }
 }

@@ -1,7 +1,7 @@
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { portOf, withoutPort } from "../../../core/model/host-port.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { type Found, onlyIf, weir } from "../../../diagnosis/rule.ts";
+import { findingIf, type RuleViolation, weirCommand } from "../../../diagnosis/rule.ts";
 import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
 import { DEFAULT_SERVER } from "../connection.ts";
 import type { CheckFacts, CheckRule, TargetFacts } from "./facts.ts";
@@ -22,17 +22,19 @@ const EXPLAINED_CODES: readonly MeshErrorCode[] = [
 ];
 
 /** Builds a rule that applies only if the first call to the control plane failed. */
-function whenFailed(find: (target: TargetFacts, facts: CheckFacts) => Found[]): CheckRule["find"] {
+function whenFailed(
+  find: (target: TargetFacts, facts: CheckFacts) => RuleViolation[],
+): CheckRule["find"] {
   return (facts) => (facts.target.failure === undefined ? [] : find(facts.target, facts));
 }
 
 function whenCode(
   code: MeshErrorCode,
   isMeant: (target: TargetFacts) => boolean,
-  found: (target: TargetFacts, facts: CheckFacts) => Omit<Found, "subject">,
+  found: (target: TargetFacts, facts: CheckFacts) => Omit<RuleViolation, "subject">,
 ): CheckRule["find"] {
   return whenFailed((target, facts) =>
-    onlyIf(target.failure?.code === code && isMeant(target), () => ({
+    findingIf(target.failure?.code === code && isMeant(target), () => ({
       subject: target.address,
       ...found(target, facts),
     })),
@@ -50,7 +52,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane is unreachable",
     why: "Agents keep using their last known endpoints, but no instance can register, drain or deregister. A restarted agent may have no endpoints.",
     find: whenFailed((target) =>
-      onlyIf(portIs(target, ...UNREACHABLE), () => ({
+      findingIf(portIs(target, ...UNREACHABLE), () => ({
         subject: target.address,
         what: `No control plane can be reached at ${target.address}: ${target.port?.detail}.`,
         fix: reachFix(target),
@@ -63,7 +65,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane address is not a gRPC port",
     why: "Commands, agents and clients need the gRPC port (7400 by default). The admin port (7401) serves only HTTP pages.",
     find: whenFailed((target) =>
-      onlyIf(portIs(target, "http1", "other"), () => ({
+      findingIf(portIs(target, "http1", "other"), () => ({
         subject: target.address,
         what: target.httpVersionPage.includes("version")
           ? `${target.address} is an admin port of Weir, which serves HTTP, not gRPC.`
@@ -78,7 +80,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane uses TLS, but the client does not",
     why: "Every call fails during the TLS handshake, which can look like a network failure.",
     find: whenFailed((target) =>
-      onlyIf(!target.usesTls && portIs(target, "tls"), () => ({
+      findingIf(!target.usesTls && portIs(target, "tls"), () => ({
         subject: target.address,
         what: `${target.address} uses TLS, but this command used plaintext.`,
         fix: `weir check --server ${target.address} --ca ca.pem    # the CA that signed the server's certificate`,
@@ -91,7 +93,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The client uses TLS, but the control plane does not",
     why: "Every call to the control plane fails. Without TLS on both sides, a token would cross the network in plaintext.",
     find: whenFailed((target) =>
-      onlyIf(target.usesTls && portIs(target, "http2"), () => ({
+      findingIf(target.usesTls && portIs(target, "http2"), () => ({
         subject: target.address,
         what: `${target.address} uses plaintext, but this command used TLS.`,
         fix: "weir server --tls-cert server.pem --tls-key server.key    # or omit --ca, if the network is trusted",
@@ -104,7 +106,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane accepts connections, but does not respond",
     why: "Agents and clients wait until their connections time out, and then all reconnect at once.",
     find: whenFailed((target) =>
-      onlyIf(
+      findingIf(
         portIs(target, "silent") || (target.failure?.code === "TIMEOUT" && portIs(target, "http2")),
         () => ({
           subject: target.address,
@@ -134,10 +136,10 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane returns an unexpected error",
     why: "The check report is incomplete, and other clients of the control plane get the same error.",
     find: whenFailed((target, facts) =>
-      onlyIf(!isExplained(target, facts.wallMs), () => ({
+      findingIf(!isExplained(target, facts.wallMs), () => ({
         subject: target.address,
         what: `The control plane returned ${target.failure?.code}: ${target.failure?.message}.`,
-        fix: `${weir(facts, "health")}    # and read the server's log`,
+        fix: `${weirCommand(facts, "health")}    # and read the server's log`,
       })),
     ),
   },
@@ -204,7 +206,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The CA, certificate, key or token of this command cannot be used",
     why: "No call was sent, because the credentials could not be loaded.",
     find: whenFailed(({ address, failure, isIdentityUnusable }) =>
-      onlyIf(failure?.code === "INVALID_ARGUMENT" || isIdentityUnusable === true, () => ({
+      findingIf(failure?.code === "INVALID_ARGUMENT" || isIdentityUnusable === true, () => ({
         subject: address,
         what: `${failure?.message}.`,
         fix: "ls -l FILE && openssl x509 -noout -text -in FILE    # fix the file, or choose another file with --identity, --ca, --cert, --key or --token-file",
@@ -219,7 +221,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     find: ({ adminPort }) => {
       if (adminPort === undefined) return undefined;
       const { address, port, isWeir } = adminPort;
-      return onlyIf(!isWeir, () => ({
+      return findingIf(!isWeir, () => ({
         subject: address,
         what: `The admin port ${address} does not respond as expected: ${port.detail}.`,
         fix: `weir server --admin ${address}    # and allow TCP port ${portOf(address)} in firewalls`,
@@ -247,7 +249,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
       if (clock === undefined) return undefined;
       const { offsetMs, uncertaintyMs } = clock;
       const sureMs = Math.abs(offsetMs) - uncertaintyMs;
-      return onlyIf(sureMs > CLOCK_WARNING_MS, () => ({
+      return findingIf(sureMs > CLOCK_WARNING_MS, () => ({
         subject: "clock",
         severity: sureMs > CLOCK_ERROR_MS ? "error" : "warning",
         what: `The server's clock is ${formatDuration(Math.abs(offsetMs))} ${offsetMs > 0 ? "ahead of" : "behind"} this machine's clock.`,

@@ -1,5 +1,5 @@
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import type { MeshFacts, Target } from "../../../diagnosis/facts.ts";
+import type { CheckedReplica, MeshFacts } from "../../../diagnosis/facts.ts";
 import type { Rule } from "../../../diagnosis/rule.ts";
 import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
 import type { KubernetesRight } from "../../kubernetes/core/needed-rights.ts";
@@ -42,7 +42,7 @@ export interface KubernetesAccountFacts {
 }
 
 /** The control plane being checked, and the result of connecting to it. */
-export interface TargetFacts extends Target {
+export interface TargetFacts extends CheckedReplica {
   readonly usesTls: boolean;
   readonly hasToken: boolean;
   /** Whether the command failed to load its own identity; `failure` then holds that error. */

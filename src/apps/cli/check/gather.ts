@@ -12,7 +12,7 @@ import type {
   ServerState,
   ServiceSummary,
 } from "../../../ports/control-plane-api.ts";
-import { clusterOf, unlessTooOld } from "../cluster-of.ts";
+import { clusterOf, unlessUnimplemented } from "../cluster-of.ts";
 import type { CliContext } from "../context.ts";
 import { operatorPolicies } from "../policy/operator-policies.ts";
 import type {
@@ -40,7 +40,7 @@ const DEFAULT_PORTS = {
 } as const;
 
 /** What to check, and how to reach it. */
-export interface CheckQuestion {
+export interface CheckScope {
   readonly target: Pick<
     TargetFacts,
     "address" | "flags" | "usesTls" | "hasToken" | "isIdentityUnusable"
@@ -61,10 +61,10 @@ export interface CheckQuestion {
 type Context = Pick<CliContext, "clock" | "version">;
 
 /** Collects facts from everything that can be reached. Rejects only for errors that no rule could report. */
-export async function gather(
+export async function gatherCheckFacts(
   context: Context,
   probe: CheckProbe,
-  question: CheckQuestion,
+  question: CheckScope,
 ): Promise<CheckFacts> {
   const [plane, agent] = await Promise.all([
     gatherControlPlane(context, question),
@@ -115,7 +115,7 @@ interface PlaneFacts
   readonly failure: MeshError | undefined;
 }
 
-async function gatherControlPlane(context: Context, question: CheckQuestion): Promise<PlaneFacts> {
+async function gatherControlPlane(context: Context, question: CheckScope): Promise<PlaneFacts> {
   const facts: { -readonly [Key in keyof PlaneFacts]: PlaneFacts[Key] } = {
     failure: undefined,
     clock: undefined,
@@ -137,7 +137,7 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     facts.services = await gatherServices(api, question.namespace);
     facts.alarms = await gatherAlarms(api, question.namespace);
     const callers = api.admin.listCallers({ namespace: question.namespace, service: "" });
-    facts.callers = (await unlessTooOld(callers))?.services;
+    facts.callers = (await unlessUnimplemented(callers))?.services;
     if (question.target.usesTls) Object.assign(facts, await gatherClones(api));
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
@@ -162,7 +162,7 @@ async function gatherAlarms(
   api: ControlPlaneApi,
   namespace: string,
 ): Promise<CheckFacts["alarms"]> {
-  const report = await unlessTooOld(api.admin.listAlarms({}));
+  const report = await unlessUnimplemented(api.admin.listAlarms({}));
   const isAsked = ({ rule, subject }: ReportedAlarm): boolean =>
     namespace === "" ||
     !rule.startsWith("service-") ||
@@ -236,7 +236,7 @@ function suspicion({
 
 async function gatherTarget(
   probe: CheckProbe,
-  { target }: CheckQuestion,
+  { target }: CheckScope,
   failure: MeshError | undefined,
 ): Promise<TargetFacts> {
   const { trust, ...known } = target;
@@ -263,7 +263,7 @@ async function gatherTarget(
 
 async function gatherAdminPort(
   probe: CheckProbe,
-  { adminAddress, target }: CheckQuestion,
+  { adminAddress, target }: CheckScope,
   server: ServerState | undefined,
 ): Promise<AdminPortFacts | undefined> {
   const address = adminAddress ?? reachableAdmin(target.address, server);
@@ -288,7 +288,7 @@ function reachableAdmin(target: string, server: ServerState | undefined): string
 /** Finds default ports that another program occupies. Only ports where Weir does not respond are probed. */
 async function gatherTakenPorts(
   probe: CheckProbe,
-  { target }: CheckQuestion,
+  { target }: CheckScope,
   hasServer: boolean,
   agent: LocalAgentFacts,
 ): Promise<readonly TakenPort[] | undefined> {

@@ -1,5 +1,10 @@
-import { counted } from "../../../core/model/counted.ts";
-import { type Found, onlyIf, sentence, someOf } from "../../../diagnosis/rule.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
+import {
+  abbreviateList,
+  findingIf,
+  type RuleViolation,
+  toSentence,
+} from "../../../diagnosis/rule.ts";
 import type { CheckRule, KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
 
 /** The rules that apply only with `--kubernetes`. */
@@ -11,9 +16,9 @@ export const KUBERNETES_RULES: readonly CheckRule[] = [
     why: "Weir cannot check the permissions of its service accounts, or whether pods have agents.",
     find: ({ kubernetes }) =>
       kubernetes &&
-      onlyIf(kubernetes.failure !== undefined, () => ({
+      findingIf(kubernetes.failure !== undefined, () => ({
         subject: `Kubernetes ${kubernetes.server}`,
-        what: sentence(kubernetes.failure ?? ""),
+        what: toSentence(kubernetes.failure ?? ""),
         fix: "weir check --kubeconfig FILE    # use the kubeconfig of a user with permission to list pods and create subjectaccessreviews",
       })),
   },
@@ -35,7 +40,12 @@ export const KUBERNETES_RULES: readonly CheckRule[] = [
   },
 ];
 
-function missingRights({ namespace, name, command, missing }: KubernetesAccountFacts): Found {
+function missingRights({
+  namespace,
+  name,
+  command,
+  missing,
+}: KubernetesAccountFacts): RuleViolation {
   const verbs = new Map<string, string[]>();
   for (const { verb, group, resource } of missing) {
     const named = group === "" ? resource : resource.replace(/^[^/]+/, `$&.${group}`);
@@ -50,7 +60,7 @@ function missingRights({ namespace, name, command, missing }: KubernetesAccountF
 }
 
 /** Reports pods without an agent, grouped by namespace and cause because a Deployment has many such pods. */
-function agentless(pods: NonNullable<KubernetesFacts["podsWithoutAgent"]>): Found[] {
+function agentless(pods: NonNullable<KubernetesFacts["podsWithoutAgent"]>): RuleViolation[] {
   const groups = new Map<string, { namespace: string; isLabelled: boolean; names: string[] }>();
   for (const { key, isLabelled } of pods) {
     const [namespace = "", name = ""] = key.split("/");
@@ -65,7 +75,7 @@ function agentless(pods: NonNullable<KubernetesFacts["podsWithoutAgent"]>): Foun
       : 'label the pod template weir.mesh/agent: "true"';
     return {
       subject: `namespace ${namespace}`,
-      what: `The namespace has ${counted(names.length, "pod")} with ${sign} and no agent: ${someOf(names)}.`,
+      what: `The namespace has ${formatCountOf(names.length, "pod")} with ${sign} and no agent: ${abbreviateList(names)}.`,
       fix: `weir inject -f MANIFEST --image IMAGE --pin PIN | kubectl apply -n ${namespace} -f -    # or enable the injection webhook and ${webhook}`,
     };
   });

@@ -1,6 +1,6 @@
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { formatDuration } from "../../../core/model/duration-text.ts";
-import type { Severity, Verdicts } from "../../../diagnosis/rule.ts";
+import type { DiagnosisResults, Severity } from "../../../diagnosis/rule.ts";
 import type { Finding } from "../../../ports/finding.ts";
 import { printable, styled } from "../table.ts";
 import type { CheckFacts } from "./facts.ts";
@@ -14,7 +14,11 @@ export function countBySeverity(findings: readonly Finding[]): Record<Severity, 
 }
 
 /** Formats the human-readable report: what was checked, three lines per finding, and the counts. */
-export function reportText(facts: CheckFacts, verdicts: Verdicts, hasColours: boolean): string {
+export function reportText(
+  facts: CheckFacts,
+  verdicts: DiagnosisResults,
+  hasColours: boolean,
+): string {
   const { findings, checked, notChecked } = verdicts;
   const counts = countBySeverity(findings);
   return [
@@ -23,7 +27,7 @@ export function reportText(facts: CheckFacts, verdicts: Verdicts, hasColours: bo
     "",
     findings.length === 0
       ? "No problems found."
-      : `Found ${counted(counts.error, "error")}, ${counted(counts.warning, "warning")}, ${counted(counts.info, "note")}.`,
+      : `Found ${formatCountOf(counts.error, "error")}, ${formatCountOf(counts.warning, "warning")}, ${formatCountOf(counts.info, "note")}.`,
     `Checked for ${checked.length} kinds of problem${skipped(notChecked)}.`,
     "",
   ].join("\n");
@@ -69,7 +73,7 @@ function lookedAt(facts: CheckFacts): string[] {
     const note =
       unlisted === 0 ? "" : ` (only instance counts were checked for ${unlisted} services)`;
     lines.push(
-      `mesh           ${counted(services.length, "service")} with ${counted(instanceCount, "instance")}${note}, ${counted(agents.length, "agent")}`,
+      `mesh           ${formatCountOf(services.length, "service")} with ${formatCountOf(instanceCount, "instance")}${note}, ${formatCountOf(agents.length, "agent")}`,
     );
   }
   if (clock !== undefined) {
@@ -109,7 +113,7 @@ function agentLine({ address, port, pages }: NonNullable<CheckFacts["agent"]>): 
 /** Builds the JSON report. Within an API version, fields may be added but never changed or removed. */
 export function reportFields(
   facts: CheckFacts,
-  { findings, checked, notChecked }: Verdicts,
+  { findings, checked, notChecked }: DiagnosisResults,
   exitCode: number,
 ): object {
   const { error, warning, info } = countBySeverity(findings);

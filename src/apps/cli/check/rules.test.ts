@@ -1,23 +1,23 @@
 import { describe, expect, test } from "vitest";
 import { ACCESS_FAULTS } from "../../../../test/support/check/access-faults.ts";
 import { AGENTS_FAULTS } from "../../../../test/support/check/agents-faults.ts";
-import { ALARM_FAULTS, alarms, anAlarm } from "../../../../test/support/check/alarm-faults.ts";
+import { ALARM_FAULTS, anAlarm, withAlarms } from "../../../../test/support/check/alarm-faults.ts";
 import {
-  agents,
-  type Change,
-  cluster,
-  orders,
-  server,
+  type FactsChange,
+  withAgents,
+  withCluster,
+  withOrders,
+  withServer,
 } from "../../../../test/support/check/changes.ts";
 import { aBus, aCluster, aMember } from "../../../../test/support/check/cluster.ts";
 import { CLUSTER_FAULTS } from "../../../../test/support/check/cluster-faults.ts";
 import { CONNECTION_FAULTS } from "../../../../test/support/check/connection-faults.ts";
-import { wellFacts } from "../../../../test/support/check/facts.ts";
+import { healthyFacts } from "../../../../test/support/check/facts.ts";
 import { KUBERNETES_FAULTS } from "../../../../test/support/check/kubernetes-faults.ts";
 import { NATS_FAULTS } from "../../../../test/support/check/nats-faults.ts";
 import { SERVER_FAULTS } from "../../../../test/support/check/server-faults.ts";
 import { SERVICES_FAULTS } from "../../../../test/support/check/services-faults.ts";
-import { judge } from "../../../diagnosis/rule.ts";
+import { evaluateDiagnosisRules } from "../../../diagnosis/rule.ts";
 import type { Finding } from "../../../ports/finding.ts";
 import type { CheckFacts } from "./facts.ts";
 import { ALL_RULES } from "./rules.ts";
@@ -35,24 +35,27 @@ const FAULTS = [
   ...KUBERNETES_FAULTS,
 ];
 
-function findings(change: Change): readonly Finding[] {
-  return judge(ALL_RULES, change(wellFacts())).findings;
+function findings(change: FactsChange): readonly Finding[] {
+  return evaluateDiagnosisRules(ALL_RULES, change(healthyFacts())).findings;
 }
 
 test("nothing is found in a healthy mesh, and every rule was applied", () => {
-  const { findings: found, notChecked } = judge(ALL_RULES, wellFacts());
+  const { findings: found, notChecked } = evaluateDiagnosisRules(ALL_RULES, healthyFacts());
   expect(found).toEqual([]);
   expect(notChecked).toEqual([]);
 });
 
-test.each(FAULTS)("the rule $id reports its fault: $says", ({ id, change, says, mends, severity }) => {
-  const rule = ALL_RULES.find((one) => one.id === id);
-  const found = findings(change).filter((finding) => finding.id === id);
-  expect(found).toHaveLength(1);
-  expect(found[0]?.severity).toBe(severity ?? rule?.severity);
-  expect(found[0]?.what).toMatch(says);
-  expect(found[0]?.fix).toMatch(mends);
-});
+test.each(FAULTS)(
+  "the rule $id reports its fault: $says",
+  ({ id, change, says, mends, severity }) => {
+    const rule = ALL_RULES.find((one) => one.id === id);
+    const found = findings(change).filter((finding) => finding.id === id);
+    expect(found).toHaveLength(1);
+    expect(found[0]?.severity).toBe(severity ?? rule?.severity);
+    expect(found[0]?.what).toMatch(says);
+    expect(found[0]?.fix).toMatch(mends);
+  },
+);
 
 test("every check rule has a fault fixture", () => {
   const tested = new Set(FAULTS.map(({ id }) => id));
@@ -80,7 +83,7 @@ describe("a fault triggers no other rule", () => {
 
 test("without facts, a rule counts as not checked", () => {
   const nothing: CheckFacts = {
-    ...wellFacts(),
+    ...healthyFacts(),
     clock: undefined,
     server: undefined,
     cluster: undefined,
@@ -91,7 +94,7 @@ test("without facts, a rule counts as not checked", () => {
     agent: undefined,
     takenPorts: undefined,
   };
-  const { checked, notChecked } = judge(ALL_RULES, nothing);
+  const { checked, notChecked } = evaluateDiagnosisRules(ALL_RULES, nothing);
   expect(checked).not.toContain("expiry-frozen");
   expect(notChecked).toEqual(
     expect.arrayContaining(["expiry-frozen", "agent-not-ready", "clock-offset", "limit-near"]),
@@ -100,14 +103,14 @@ test("without facts, a rule counts as not checked", () => {
 
 test("a slow observer is not reported as a stale agent", () => {
   expect(
-    findings(agents({}, { id: "watch-1", isDataPlane: false, state: "stale", lagMs: 9_000 })),
+    findings(withAgents({}, { id: "watch-1", isDataPlane: false, state: "stale", lagMs: 9_000 })),
   ).toEqual([]);
 });
 
 test("without the bus, no replica is reported as silent", () => {
   const silent = aMember({ id: "x", address: "x:1", state: "suspect", silentMs: 7_000 });
   const lost = aBus({ isConnected: false, lastProblemKind: "unreachable" });
-  const found = findings(cluster({ members: [...aCluster().members, silent], bus: lost }));
+  const found = findings(withCluster({ members: [...aCluster().members, silent], bus: lost }));
   expect(found.map(({ id }) => id)).toEqual(["nats-unreachable"]);
 });
 
@@ -119,7 +122,7 @@ test.each([
   "another replica's alarm (firing $isFiring, present $isPresent) yields $count findings",
   ({ count, ...state }) => {
     const alarm = anAlarm({ rule: "server-degraded", subject: "server two", ...state });
-    const found = findings(alarms({ alarms: [alarm] })).map(
+    const found = findings(withAlarms({ alarms: [alarm] })).map(
       ({ id, severity, subject }) => `${severity} ${id} ${subject}`,
     );
     expect(found).toEqual(Array(count).fill("error server-degraded server two"));
@@ -128,20 +131,20 @@ test.each([
 
 test("a problem reported by both an alarm and a rule is listed once", () => {
   const dead = aMember({ id: "x", address: "x:1", state: "dead" });
-  const fired = alarms({
+  const fired = withAlarms({
     alarms: [anAlarm({ rule: "member-dead", subject: "server x", isFiring: true })],
   });
   const found = findings((well) =>
-    fired(cluster({ members: [...aCluster().members, dead] })(well)),
+    fired(withCluster({ members: [...aCluster().members, dead] })(well)),
   );
   expect(found.filter(({ id }) => id === "member-dead")).toMatchObject([{ severity: "error" }]);
 });
 
 test("a specific finding replaces the more general alarm that it raises", () => {
-  const fired = alarms({
+  const fired = withAlarms({
     alarms: [anAlarm({ rule: "nats-unreachable", subject: "server one", isFiring: true })],
   });
-  const refused = cluster({ bus: aBus({ isConnected: false, lastProblemKind: "auth" }) });
+  const refused = withCluster({ bus: aBus({ isConnected: false, lastProblemKind: "auth" }) });
   expect(findings((well) => fired(refused(well))).map(({ id }) => id)).toEqual(["nats-auth"]);
 });
 
@@ -155,13 +158,15 @@ test("a rule's raises field names an existing alarm, and such a rule defines no 
 });
 
 test("findings are sorted with errors first", () => {
-  const found = findings((well) => agents({ state: "nacked" })(server({ isSettled: false })(well)));
+  const found = findings((well) =>
+    withAgents({ state: "nacked" })(withServer({ isSettled: false })(well)),
+  );
   expect(found.map(({ severity }) => severity)).toEqual(["error", "warning"]);
 });
 
 test("suggested fix commands include --server for a non-default control plane", () => {
   const found = findings((well) =>
-    orders({ id: "a" })({
+    withOrders({ id: "a" })({
       ...well,
       target: { ...well.target, address: "cp:7400", flags: " --server cp:7400" },
     }),

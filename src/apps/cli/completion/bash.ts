@@ -1,4 +1,4 @@
-import { allOptions, asksServer, namesOf, takesValue, type VerbModel } from "./model.ts";
+import { allOptions, namesOf, needsServerCompletion, takesValue, type VerbModel } from "./model.ts";
 
 /**
  * Completion for bash 4 and newer; does not need the bash-completion package. It splits the line itself,
@@ -70,7 +70,7 @@ function knownPaths(verbs: readonly VerbModel[]): string[] {
 function wordsOf(verb: VerbModel): string[] {
   const words = [...verb.subcommands.map(({ name }) => name), ...verb.choices];
   if (words.length > 0) return [`    ${branch([`"${verb.path}"`], `reply="${words.join(" ")}"`)}`];
-  if (!asksServer(verb)) return [];
+  if (!needsServerCompletion(verb)) return [];
   const ask = `reply=$(weir __complete -- "\${words[@]:1:last - 1}" 2>/dev/null)`;
   return [`    ${branch([`"${verb.path}"`], ask)}`];
 }

@@ -2,7 +2,12 @@ import type { Command, Option } from "commander";
 import { NO_METADATA } from "../../../core/model/instance.ts";
 import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import { type ConnectionOptions, connectAny, namespaceOf, serviceOf } from "../connection.ts";
+import {
+  type ConnectionOptions,
+  connectToAnyReplica,
+  namespaceOf,
+  parseServiceArgument,
+} from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
 /** The timeout for a Tab completion; long enough for a response from another continent. */
@@ -25,7 +30,7 @@ interface Typed {
  * plane does not respond within a second. Never rejects, because an error would appear in the user's command line.
  * @param words the words after `weir`, excluding the word that is being completed.
  */
-export async function candidates(
+export async function completionCandidates(
   program: Command,
   context: CliContext,
   words: readonly string[],
@@ -36,7 +41,7 @@ export async function candidates(
   let api: ControlPlaneApi | undefined;
   const ask = async (): Promise<string[]> => {
     const { options } = typed;
-    api = await connectAny(context, options);
+    api = await connectToAnyReplica(context, options);
     return wanted === "service" ? services(api, context, options) : instances(api, context, typed);
   };
   let forget: () => void = () => undefined;
@@ -74,7 +79,7 @@ async function instances(
   context: CliContext,
   { options, operands }: Typed,
 ): Promise<string[]> {
-  const { namespace, service } = serviceOf(context, options, operands[0] ?? "");
+  const { namespace, service } = parseServiceArgument(context, options, operands[0] ?? "");
   const { instances: listed } = await api.registry.listInstances({
     namespace,
     service,

@@ -27,7 +27,7 @@ describe("completion of names from the control plane", () => {
     { line: "agents", names: [] },
     { line: "nonsense", names: [] },
     { line: "", names: [] },
-  ])("completion after \"$line\" offers $names", async ({ line, names }) => {
+  ])('completion after "$line" offers $names', async ({ line, names }) => {
     const words = line === "" ? "" : ` ${line}`;
     expect(await cli.run(`__complete --${words}`)).toBe(0);
     expect(cli.out.split("\n").filter((name) => name !== "")).toEqual(names);

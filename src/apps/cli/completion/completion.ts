@@ -3,7 +3,7 @@ import { invariant } from "../../../core/model/invariant.ts";
 import type { CliContext } from "../context.ts";
 import { printable } from "../table.ts";
 import { bashCompletion } from "./bash.ts";
-import { candidates } from "./candidates.ts";
+import { completionCandidates } from "./candidates.ts";
 import { fishCompletion } from "./fish.ts";
 import { completionModel, type VerbModel } from "./model.ts";
 import { zshCompletion } from "./zsh.ts";
@@ -32,7 +32,7 @@ export function defineCompletion(command: Command, { terminal }: CliContext): vo
 /** Defines the hidden subcommand that completion scripts call to list service and instance names. */
 export function defineCandidates(command: Command, context: CliContext): void {
   command.argument("[words...]").action(async (words: readonly string[]) => {
-    const names = await candidates(programOf(command), context, words);
+    const names = await completionCandidates(programOf(command), context, words);
     for (const name of names) {
       if (ONE_WORD.test(name)) context.terminal.out(`${printable(name)}\n`);
     }

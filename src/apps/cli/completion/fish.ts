@@ -1,4 +1,4 @@
-import { asksServer, type OptionModel, type VerbModel } from "./model.ts";
+import { needsServerCompletion, type OptionModel, type VerbModel } from "./model.ts";
 
 /** Generates the completion script for fish 3. */
 export function fishCompletion(verbs: readonly VerbModel[]): string {
@@ -19,7 +19,7 @@ function linesOf(verb: VerbModel, verbs: readonly VerbModel[]): string[] {
   );
   const options = verb.options.map((option) => `${when} ${optionOf(option)}`);
   const choices = verb.choices.length === 0 ? [] : [`${when} -a ${quoted(verb.choices.join(" "))}`];
-  const asked = asksServer(verb) ? [`${when} -a '(__weir_ask)'`] : [];
+  const asked = needsServerCompletion(verb) ? [`${when} -a '(__weir_ask)'`] : [];
   return [...subcommands, ...options, ...choices, ...asked];
 }
 

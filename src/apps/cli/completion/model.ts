@@ -80,6 +80,6 @@ export function namesOf(options: readonly OptionModel[]): string[] {
 }
 
 /** Whether any of the subcommand's arguments is completed with names from the control plane. */
-export function asksServer({ operands }: VerbModel): boolean {
+export function needsServerCompletion({ operands }: VerbModel): boolean {
   return operands.some((operand) => operand !== "other");
 }

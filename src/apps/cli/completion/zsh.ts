@@ -1,4 +1,4 @@
-import { allOptions, asksServer, namesOf, takesValue, type VerbModel } from "./model.ts";
+import { allOptions, namesOf, needsServerCompletion, takesValue, type VerbModel } from "./model.ts";
 
 /** Generates the completion script for zsh 5, with descriptions of subcommands and options. */
 export function zshCompletion(verbs: readonly VerbModel[]): string {
@@ -55,7 +55,7 @@ function wordsOf(verb: VerbModel): string[] {
     return [`    "${path}") list=(${list.join(" ")}); _describe command list ;;`];
   }
   if (choices.length > 0) return [`    "${path}") compadd -- ${choices.join(" ")} ;;`];
-  if (!asksServer(verb)) return [];
+  if (!needsServerCompletion(verb)) return [];
   const ask = `compadd -- \${(f)"$(weir __complete -- "\${(@)words[2,CURRENT-1]}" 2>/dev/null)"}`;
   return [`    "${path}") ${ask} ;;`];
 }

@@ -21,12 +21,12 @@ export function withCaOptions(command: Command): Command {
     .option(
       "--certificate-ttl <duration>",
       "lifetime of the certificates that the CA issues (24h in a new cluster)",
-      parseLife,
+      parseLifetimeMs,
     );
 }
 
 /** Parses a lifetime in whole seconds, and returns milliseconds. @throws InvalidArgumentError */
-export function parseLife(text: string): number {
+export function parseLifetimeMs(text: string): number {
   const ms = parseDuration(text);
   if (ms === undefined || ms % 1_000 !== 0 || ms < 1_000 || ms > 1e12)
     throw new InvalidArgumentError("Write whole seconds, like 90s, 1h or 30d.");

@@ -82,7 +82,7 @@ async function rotate(context: CliContext, options: RotateOptions): Promise<void
     notes = await local.rotate(options.stateDir, { step, own, leafLifeMs });
   }
   if (options.output === "json") return printJson(context, { step, notes });
-  // // Notes on the "finish" step mean that the rotation is incomplete, so omit the success message.
+  // Notes on the "finish" step mean that the rotation is incomplete, so omit the success message.
   const lines = step === "finish" && notes.length > 0 ? notes : [DONE[step] ?? "", ...notes];
   context.terminal.out(lines.map((line) => `${printable(line)}\n`).join(""));
 }

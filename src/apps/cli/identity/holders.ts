@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import type { HolderView } from "../../../gen/weir/v1/identity.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -14,13 +14,13 @@ export function defineHolders(command: Command, context: CliContext): void {
     const listed = await withApi(context, options, (api) => api.identity.listHolders({}));
     if (options.output === "json") return printJson(context, listed);
     terminal.out(table(COLUMNS, listed.holders, terminal.hasColours));
-    if (listed.unlistedCount > 0) terminal.say(unlistedText(listed.unlistedCount));
+    if (listed.unlistedCount > 0) terminal.say(unlistedHoldersWarning(listed.unlistedCount));
   });
 }
 
 /** The warning that commands print when the list of holders is truncated. */
-export function unlistedText(count: number): string {
-  return `warning: the list of holders lacks room for the oldest ${counted(count, "join")}; the audit log has them`;
+export function unlistedHoldersWarning(count: number): string {
+  return `warning: the list of holders lacks room for the oldest ${formatCountOf(count, "join")}; the audit log has them`;
 }
 
 /** Formats a SPIFFE id as `role/name`, the form that `weir token revoke` accepts. */

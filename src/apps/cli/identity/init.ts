@@ -5,7 +5,7 @@ import { readJoinToken } from "../../../core/identity/token-text.ts";
 import { DEFAULT_CLUSTER_STATE, DEFAULT_IDENTITY } from "../../../core/identity/trust.ts";
 import { isName } from "../../../core/model/names.ts";
 import { echo } from "../../../core/model/text.ts";
-import { asInstalled } from "../as-installed.ts";
+import { adaptCommandsToInstall } from "../as-installed.ts";
 import { type AccessOptions, parseServers, serversOf, withOutput } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
@@ -14,7 +14,7 @@ import { SERVER_UNIT_STATE } from "../systemd/core/unit-text.ts";
 import { printable } from "../table.ts";
 import { type CaOptions, caFilesOf, withCaOptions } from "./ca-options.ts";
 import type {
-  Initialised,
+  InitResult,
   JoinOptions,
   LocalIdentity,
   NewClusterOptions,
@@ -97,7 +97,7 @@ export function defineInit(command: Command, context: CliContext): void {
     checkInit(options, isInitialised);
     await checkNats(context, local, options);
     const folder = folderOf(context, options);
-    // // A server that already ran with a CA has an operator identity.
+    // A server that already ran with a CA has an operator identity.
     const keepsOperator =
       cluster !== undefined && isInitialised && !options.replace && local.hasIdentity(folder);
     const operator = keepsOperator
@@ -110,7 +110,7 @@ export function defineInit(command: Command, context: CliContext): void {
     else
       context.terminal.out(
         initLines(made, stateDir, folder)
-          .map((line) => `${printable(asInstalled(line, context))}\n`)
+          .map((line) => `${printable(adaptCommandsToInstall(line, context))}\n`)
           .join(""),
       );
     if (
@@ -189,7 +189,7 @@ function checkInit(options: InitOptions, isInitialised: boolean): void {
   }
 }
 
-function initLines(made: Initialised, stateDir: string, folder: string): string[] {
+function initLines(made: InitResult, stateDir: string, folder: string): string[] {
   const { isNew, cluster } = made;
   const facts = [
     isNew

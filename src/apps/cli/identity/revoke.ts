@@ -4,7 +4,7 @@ import { type ConnectionOptions, withApi, withConnection } from "../connection.t
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
-import { unlistedText } from "./holders.ts";
+import { unlistedHoldersWarning } from "./holders.ts";
 
 interface RevokeOptions extends ConnectionOptions {
   readonly all?: boolean;
@@ -33,7 +33,7 @@ export function defineRevoke(command: Command, context: CliContext): void {
 async function revoke(context: CliContext, name: string, options: RevokeOptions): Promise<void> {
   const { all = false, dryRun = false } = options;
   const response = await withApi(context, options, async ({ identity }) => {
-    // // Older replicas would ignore both options and revoke anyway. This call fails on such replicas.
+    // Older replicas would ignore both options and revoke anyway. This call fails on such replicas.
     if (all || dryRun) await identity.listHolders({});
     return identity.revoke({ name, all, validateOnly: dryRun });
   });
@@ -67,7 +67,7 @@ function warnings(name: string, { ids, replicaIds, unlistedCount }: RevokeRespon
   const replica = `the replica ${replicaIds.join(", ")} knows the root's key; replace that with \`weir ca rotate\`, and add --compromised if it may have been stolen`;
   return [
     ...(ids.length === 0 ? [unknown] : []),
-    ...(unlistedCount > 0 ? [unlistedText(unlistedCount)] : []),
+    ...(unlistedCount > 0 ? [unlistedHoldersWarning(unlistedCount)] : []),
     ...(replicaIds.length > 0 ? [replica] : []),
   ];
 }

@@ -1,6 +1,6 @@
 import { Argument, type Command } from "commander";
 import { SECURITY_MODES, type SecurityMode } from "../../../core/identity/trust.ts";
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { strictObstacles } from "../access/strict-obstacles.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -8,13 +8,17 @@ import { EXIT } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { unidentifiedCalls } from "../rights/unidentified-calls.ts";
 import { printable } from "../table.ts";
-import type { Verdict } from "../verdict.ts";
-import { parseLife } from "./ca-options.ts";
+import type { CommandExitStatus } from "../verdict.ts";
+import { parseLifetimeMs } from "./ca-options.ts";
 
 type SecurityOptions = ConnectionOptions & { readonly force?: boolean; readonly since?: number };
 
 /** `weir security [permissive|strict]`. */
-export function defineSecurity(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineSecurity(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .addArgument(
       new Argument("[mode]", "security mode to set; omit to show the current mode").choices(
@@ -24,7 +28,7 @@ export function defineSecurity(command: Command, context: CliContext, verdict: V
     .option(
       "--since <duration>",
       "how far back to look for unauthenticated callers (default: 10m)",
-      parseLife,
+      parseLifetimeMs,
     )
     .option("--force", "switch to strict mode even if unauthenticated callers were seen recently")
     .action(async (wanted: SecurityMode | undefined, options: SecurityOptions) => {
@@ -68,7 +72,7 @@ async function obstaclesOf(context: CliContext, options: SecurityOptions): Promi
   ]);
   const direct = calls.map(
     ({ caller, host, verb, target, count, secondsAgo, replicaId }) =>
-      `${caller} at ${host} used ${verb} on ${target} at replica ${replicaId} (${counted(count, "call")}, last ${secondsAgo} s ago): give it an identity, or a grant in Rights`,
+      `${caller} at ${host} used ${verb} on ${target} at replica ${replicaId} (${formatCountOf(count, "call")}, last ${secondsAgo} s ago): give it an identity, or a grant in Rights`,
   );
   return [...between.map(({ text }) => text), ...direct, ...failures];
 }

@@ -1,13 +1,13 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { ROLES } from "../../../core/identity/spiffe-id.ts";
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { TokenView } from "../../../gen/weir/v1/identity.ts";
 import {
   type ConnectionOptions,
+  parseServiceArgument,
   serversOf,
-  serviceOf,
   withApi,
   withConnection,
 } from "../connection.ts";
@@ -15,7 +15,7 @@ import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
-import { parseLife } from "./ca-options.ts";
+import { parseLifetimeMs } from "./ca-options.ts";
 import { defineRevoke } from "./revoke.ts";
 
 interface CreateOptions extends ConnectionOptions {
@@ -51,7 +51,7 @@ export function defineToken(command: Command, context: CliContext): void {
     .option(
       "--ttl <duration>",
       "time until the token expires (default: 1h, or 30d with --bearer)",
-      parseLife,
+      parseLifetimeMs,
     )
     .option(
       "--bearer",
@@ -95,7 +95,7 @@ function namesOf(context: CliContext, options: CreateOptions): string[] {
   const hasName = role === "reader" || role === "operator";
   if ((service !== undefined) !== (role === "service") || (name !== undefined) !== hasName)
     throw new UsageError(`a token of the role ${role} takes ${wanted}`);
-  const services = (service ?? []).map((text) => serviceOf(context, options, text));
+  const services = (service ?? []).map((text) => parseServiceArgument(context, options, text));
   return name === undefined
     ? services.map((one) => serviceKey(one.namespace, one.service))
     : [name];
@@ -119,7 +119,7 @@ async function create(context: CliContext, options: CreateOptions): Promise<void
     "weir join TOKEN";
   const how = bearer
     ? "send it as: Authorization: Bearer TOKEN"
-    : `${counted(view.uses, "use")}: ${use}`;
+    : `${formatCountOf(view.uses, "use")}: ${use}`;
   context.terminal.say(`token ${view.id} is valid for ${leftOf(context, view)}; ${how}`);
 }
 

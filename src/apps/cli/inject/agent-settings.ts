@@ -2,7 +2,7 @@ import type { MeshError } from "../../../core/model/mesh-error.ts";
 import { agentConfigFrom } from "../../agent/config.ts";
 
 /** Returns why an agent would reject these settings, if it would. @param settings JSON, with kubelet variables */
-export function whyUnusable(settings: string): string | undefined {
+export function agentSettingsProblem(settings: string): string | undefined {
   const fileText = settings
     .replaceAll(/\$\((POD|HOST)_IP\)/g, "192.0.2.1")
     .replaceAll(/\$\(\w+\)/g, "pod");

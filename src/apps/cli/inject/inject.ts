@@ -6,7 +6,7 @@ import { parseServers } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printable } from "../table.ts";
-import { injectManifests, surroundingsIn } from "./manifests.ts";
+import { findServicesAndLimitRanges, injectManifests } from "./manifests.ts";
 
 const MAX_MANIFEST_MIB = 16;
 
@@ -59,7 +59,7 @@ export function defineInject(command: Command, context: CliContext): void {
       const read = await Promise.all(
         file.map((one) => context.readDocuments(one, MAX_MANIFEST_MIB)),
       );
-      const surroundings = surroundingsIn(read.flat().map(({ text }) => text));
+      const surroundings = findServicesAndLimitRanges(read.flat().map(({ text }) => text));
       const access = { controlPlane, pin: pin === "none" ? undefined : pin };
       const target = { ...settings, ...access, ...surroundings, image };
       const results = read.flat().map((source) => injectManifests(source, target));

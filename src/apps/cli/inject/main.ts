@@ -16,7 +16,7 @@ export async function newCredentials(host: string, nowMs: number): Promise<Recor
     ...{ type: "leaf", by: { cert: ca, key: caKey }, publicKey: publicKeyOf(key), ...life },
     ...{ id: "spiffe://chart/server", holder: "chart", services: [], hosts: [host] },
   });
-  // // The password starts with a letter, so that NATS cannot parse it as a number.
+  // The password starts with a letter, so that NATS cannot parse it as a number.
   const password = `w${randomBytes(24).toString("hex")}`;
   const texts = { "ca.crt": ca, "tls.crt": cert, "tls.key": key, password };
   return Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, btoa(text)]));

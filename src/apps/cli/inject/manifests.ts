@@ -3,14 +3,14 @@ import { z } from "zod";
 import { AGENT_LABEL } from "../../../core/kubernetes/pod-readiness.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { lacksAgent } from "../../kubernetes/injection/core/admission.ts";
-import { type Injection, inject } from "../../kubernetes/injection/core/inject.ts";
+import { type InjectionOptions, inject } from "../../kubernetes/injection/core/inject.ts";
 import type { LimitRange } from "../../kubernetes/injection/core/limit-range.ts";
 import type { Edit, Pod } from "../../kubernetes/injection/core/pod.ts";
 import type { ServiceObject } from "../../kubernetes/services/core/objects.ts";
-import { whyUnusable } from "./agent-settings.ts";
+import { agentSettingsProblem } from "./agent-settings.ts";
 
 type Path = Edit["path"];
-type Target = Omit<Injection, "readYaml" | "whyUnusable">;
+type Target = Omit<InjectionOptions, "readYaml" | "whyUnusable">;
 
 interface Manifest {
   readonly kind?: string;
@@ -55,7 +55,7 @@ export function injectManifests(
   target: Target,
 ): { readonly documents: string[]; readonly notes: string[] } {
   const notes: string[] = [];
-  // // Kubernetes reads YAML 1.1, where `on` is a boolean and `0644` is octal. Scalars keep their spelling.
+  // Kubernetes reads YAML 1.1, where `on` is a boolean and `0644` is octal. Scalars keep their spelling.
   const documents = parseAllDocuments(text, { version: "1.1" }).map((document) => {
     try {
       const [error] = document.errors;
@@ -87,7 +87,7 @@ function injectObject(
     return [`${name}: no agent, as its label ${AGENT_LABEL} says`];
   try {
     checkShape(pod);
-    // // As in the webhook, Services are considered only for a pod that requests an agent and has none yet.
+    // As in the webhook, Services are considered only for a pod that requests an agent and has none yet.
     const services = lacksAgent(pod) ? target.services : [];
     const { edits, warnings, service } = inject(pod, {
       ...target,
@@ -95,7 +95,7 @@ function injectObject(
       limitRanges: (target.limitRanges ?? []).filter(
         (one) => one.metadata.namespace === metadata?.namespace,
       ),
-      whyUnusable,
+      whyUnusable: agentSettingsProblem,
       namespace: metadata?.namespace,
       readYaml: (yaml) => parse(yaml),
     });
@@ -116,7 +116,9 @@ function checkShape(pod: unknown): void {
 }
 
 /** Collects the Services and LimitRanges in manifests. Skips invalid YAML, which `injectManifests` reports. */
-export function surroundingsIn(texts: readonly string[]): Pick<Target, "services" | "limitRanges"> {
+export function findServicesAndLimitRanges(
+  texts: readonly string[],
+): Pick<Target, "services" | "limitRanges"> {
   const within = (object: Manifest | null): unknown[] =>
     Array.isArray(object?.items) ? object.items.flatMap(within) : [object];
   const objects = texts

@@ -23,7 +23,7 @@ export function defineSecret(command: Command, context: CliContext): void {
       const api = await context.kubernetes(choice);
       const metadata = { namespace, name };
       try {
-        // // Never change an existing Secret, because running pods use its content.
+        // Never change an existing Secret, because running pods use its content.
         if ((await api.get(SECRET, metadata)) === undefined) {
           const { newCredentials } = await import("./main.ts");
           const data = await newCredentials(host, context.clock.wallMs());

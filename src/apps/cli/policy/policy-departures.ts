@@ -1,4 +1,4 @@
-import { departuresOf, ENVOY_HASHES_SINCE } from "../../../core/xds/client-balancing.ts";
+import { balancingDeviationsOf, ENVOY_HASHES_SINCE } from "../../../core/xds/client-balancing.ts";
 import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 
 const LIBRARIES: readonly (readonly [XdsClientKind, string])[] = [
@@ -9,9 +9,9 @@ const LIBRARIES: readonly (readonly [XdsClientKind, string])[] = [
 ];
 
 /** Lists the parts of a policy that xDS clients do not support. Covers all client kinds, as any may connect later. */
-export function departureNotes(balancing: string): string[] {
+export function xdsLimitationNotes(balancing: string): string[] {
   const textsOf = (kind: XdsClientKind, minor?: number): string[] =>
-    departuresOf(kind, balancing, minor).map(({ text }) => text);
+    balancingDeviationsOf(kind, balancing, minor).map(({ text }) => text);
   const languages = new Map<string, string[]>();
   for (const [kind, name] of LIBRARIES) {
     for (const text of textsOf(kind)) languages.set(text, [...(languages.get(text) ?? []), name]);

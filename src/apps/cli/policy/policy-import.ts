@@ -54,7 +54,7 @@ async function importOne(
   const unstored = { etag: ETAG_OF_NONE, ...SET_BY_SERVER };
   const change = { validateOnly: dryRun, requestId: context.newId() };
   try {
-    // // Servers of release 0.1 have only the policy API, not the resource API.
+    // Servers of release 0.1 have only the policy API, not the resource API.
     const { warning } = await (isPlainPolicy({ key, spec })
       ? api.policies.applyPolicy({ policy: { ...policy, ...unstored }, ...change })
       : api.resources.applyResources({

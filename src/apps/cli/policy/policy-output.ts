@@ -4,7 +4,7 @@ import type { ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { type Column, printable, table } from "../table.ts";
-import { departureNotes } from "./policy-departures.ts";
+import { xdsLimitationNotes } from "./policy-departures.ts";
 
 type Row = ReturnType<typeof asJson>;
 
@@ -63,7 +63,7 @@ export function printHistory(
   else terminal.out(table(HISTORY_COLUMNS, revisions, terminal.hasColours));
 }
 
-export function printChanged(
+export function printPolicyChange(
   context: CliContext,
   options: ConnectionOptions & { readonly dryRun?: boolean },
   verb: string,
@@ -72,7 +72,7 @@ export function printChanged(
   const policy = asJson(changed);
   const { terminal } = context;
   if (warning !== "") terminal.say(`note: ${printable(warning)}`);
-  for (const note of departureNotes(policy.balancing)) {
+  for (const note of xdsLimitationNotes(policy.balancing)) {
     terminal.say(`note: ${printable(`${policy.namespace}/${policy.service}`)} by xDS: ${note}`);
   }
   if (options.output === "json") {

@@ -42,11 +42,14 @@ describe("weir policy apply", () => {
       "weighted_round_robin",
       /^note: [^\n]*gRPC for Java, an instance that fails its calls is not ejected\s*$/,
     ],
-  ])("`weir policy apply` names the parts of %s that xDS clients do not support", async (balancing, notes) => {
-    cli.files.set("p.json", JSON.stringify({ service: "orders", balancing }));
-    expect(await cli.run("policy apply -f p.json")).toBe(0);
-    expect(cli.said).toMatch(notes);
-  });
+  ])(
+    "`weir policy apply` names the parts of %s that xDS clients do not support",
+    async (balancing, notes) => {
+      cli.files.set("p.json", JSON.stringify({ service: "orders", balancing }));
+      expect(await cli.run("policy apply -f p.json")).toBe(0);
+      expect(cli.said).toMatch(notes);
+    },
+  );
 
   test("`weir policy apply` accepts the output of `weir policy get`, including its etag", async () => {
     cli.api.policies.present = [aListing(orders)];

@@ -4,14 +4,14 @@ import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
 import {
   type ConnectionOptions,
   namespaceOf,
-  serviceOf,
+  parseServiceArgument,
   withApi,
   withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { addPolicyImport, SET_BY_SERVER } from "./policy-import.ts";
-import { printChanged, printHistory, printPolicies, printPolicy } from "./policy-output.ts";
+import { printHistory, printPolicies, printPolicy, printPolicyChange } from "./policy-output.ts";
 
 interface ChangeOptions extends ConnectionOptions {
   readonly etag?: string;
@@ -41,7 +41,7 @@ function addApply(policy: Command, context: CliContext): void {
     .action(async (options: ApplyOptions) => {
       const { file } = options;
       const namespace = namespaceOf(context, options) ?? DEFAULT_NAMESPACE;
-      // // Imported on demand, because only this command needs YAML.
+      // Imported on demand, because only this command needs YAML.
       const { parsePolicies } = await import("../../../config/policy-document.ts");
       const wanted = parsePolicies(file, await context.readText(file), namespace);
       if (options.etag !== undefined && wanted.length > 1) {
@@ -54,7 +54,7 @@ function addApply(policy: Command, context: CliContext): void {
         for (const { policy: one, etag } of wanted) {
           const { etag: expected, ...change } = changeOf(context, options, etag);
           const request = { policy: { ...one, etag: expected, ...SET_BY_SERVER }, ...change };
-          printChanged(context, options, "applied", await policies.applyPolicy(request));
+          printPolicyChange(context, options, "applied", await policies.applyPolicy(request));
         }
       });
     });
@@ -73,14 +73,14 @@ function addReading(policy: Command, context: CliContext): void {
   withService(policy.command("get"))
     .description("show the policy of a service")
     .action(async (text: string, options: ConnectionOptions) => {
-      const name = serviceOf(context, options, text);
+      const name = parseServiceArgument(context, options, text);
       const found = await withApi(context, options, ({ policies }) => policies.getPolicy(name));
       printPolicy(context, options, found.policy);
     });
   withService(policy.command("history"))
     .description("list the latest revisions of a service's policy, newest first")
     .action(async (text: string, options: ConnectionOptions) => {
-      const name = serviceOf(context, options, text);
+      const name = parseServiceArgument(context, options, text);
       const history = await withApi(context, options, ({ policies }) =>
         policies.listPolicyRevisions(name),
       );
@@ -94,7 +94,7 @@ function addDelete(policy: Command, context: CliContext): void {
       "delete the policy of a service, so that the policy registered by its instances applies again",
     )
     .action(async (text: string, options: ChangeOptions) => {
-      const name = serviceOf(context, options, text);
+      const name = parseServiceArgument(context, options, text);
       const change = changeOf(context, options, "");
       await withApi(context, options, ({ policies }) =>
         policies.deletePolicy({ ...name, ...change }),
@@ -109,12 +109,12 @@ function addRollback(policy: Command, context: CliContext): void {
     .description("restore an earlier revision of a service's policy")
     .argument("<revision>", "revision number, as listed by `weir policy history`", parseRevision)
     .action(async (text: string, revision: number, options: ChangeOptions) => {
-      const name = serviceOf(context, options, text);
+      const name = parseServiceArgument(context, options, text);
       const change = changeOf(context, options, "");
       const rolledBack = await withApi(context, options, ({ policies }) =>
         policies.rollbackPolicy({ ...name, ...change, revision: BigInt(revision) }),
       );
-      printChanged(context, options, "rolled back", rolledBack);
+      printPolicyChange(context, options, "rolled back", rolledBack);
     });
 }
 

@@ -1,8 +1,8 @@
 import { isLoopback } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import {
-  exceptionFor,
-  pastOtherProxies,
+  bypassOtherProxies,
+  findNoProxyEntry,
   proxyVariables,
 } from "../../../core/model/proxy-variables.ts";
 import type { PlacedUpstream } from "../../../core/routing/upstream-places.ts";
@@ -35,15 +35,15 @@ export function commandEnvironment(
     .replace(/^\[::\]:/, "[::1]:");
   const url = `${scheme(agent)}://${address}`;
   const { WEIR_JOIN: _secret, NOTIFY_SOCKET, ...others } = env;
-  // // Only the agent reports readiness. With NOTIFY_SOCKET, the command could become the unit's main process and stop
+  // Only the agent reports readiness. With NOTIFY_SOCKET, the command could become the unit's main process and stop
   // without a drain.
   const inherited = env["WATCHDOG_USEC"] ? { ...others, NOTIFY_SOCKET } : others;
   const { placed = [], direct = [] } = agent.upstreams ?? {};
   const stranded = placed.filter(({ problem }) => problem !== undefined);
-  // // Some clients match no_proxy entries by suffix.
+  // Some clients match no_proxy entries by suffix.
   const names = direct.filter((name) => !stranded.some(({ host }) => host.endsWith(name)));
-  // // Bypass other proxies: a listener preserves the client's Host header, which a proxy uses as the destination.
-  const past = names.length === 0 ? undefined : pastOtherProxies(env, names, command);
+  // Bypass other proxies: a listener preserves the client's Host header, which a proxy uses as the destination.
+  const past = names.length === 0 ? undefined : bypassOtherProxies(env, names, command);
   const given = { ...inherited, ...past?.variables };
   // The agent forwards to hosts outside the mesh only for clients on loopback. Few clients can use a proxy over TLS.
   const options = { takesTls: isLoopback(address), command };
@@ -65,9 +65,9 @@ function checkExceptions(
   { host, names, port, problem }: PlacedUpstream,
   warn: (text: string) => void,
 ): void {
-  const entry = exceptionFor(env, [host]) ?? exceptionFor(env, names);
+  const entry = findNoProxyEntry(env, [host]) ?? findNoProxyEntry(env, names);
   if (entry === undefined) return;
-  const name = [host, ...names].find((one) => exceptionFor(env, [one]) === entry);
+  const name = [host, ...names].find((one) => findNoProxyEntry(env, [one]) === entry);
   const text =
     `the program cannot call ${name}:${port}: ${problem}, and "${entry}" in no_proxy sends that name past the agent. ` +
     "Remove the entry, add --capture, or use another port: --upstream SERVICE=127.0.0.1:PORT";
@@ -76,7 +76,7 @@ function checkExceptions(
 }
 
 function checkMeshNames(env: Environment, isProxy: boolean, warn: (text: string) => void): void {
-  const exception = isProxy ? exceptionFor(env, ["service.weir"]) : undefined;
+  const exception = isProxy ? findNoProxyEntry(env, ["service.weir"]) : undefined;
   const hasOtherProxy = !isProxy && Boolean(env["http_proxy"] || env["HTTP_PROXY"]);
   if (exception === undefined && !hasOtherProxy) return;
   const cause = hasOtherProxy ? "http_proxy is set already" : `no_proxy has "${exception}"`;

@@ -52,7 +52,7 @@ export class CommandSignals {
   readonly #suspend = (): void => {
     this.#command?.signalAll("SIGSTOP");
     process.off("SIGTSTP", this.#suspend);
-    // // This call returns when the user resumes the job with `fg` or `bg`.
+    // This call returns when the user resumes the job with `fg` or `bg`.
     process.kill(process.pid, "SIGTSTP");
     process.on("SIGTSTP", this.#suspend);
     this.#command?.signalAll("SIGCONT");

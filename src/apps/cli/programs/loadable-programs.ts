@@ -18,7 +18,7 @@ import {
   mirrorLines,
   serverLines,
 } from "./program-lines.ts";
-import type { Configured, Flags, Programs, Setting } from "./programs.ts";
+import type { ConfiguredProgram, Flags, Programs, Setting } from "./programs.ts";
 import { type OwnProcess, withCommand } from "./run-command.ts";
 
 export interface ProgramOptions {
@@ -47,7 +47,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     const path = config ?? env[variable];
     if (typeof path !== "string" || path === "") return { flags, env };
     const text = readSettings(readText, path);
-    // // A pipe is empty on the second read, and reloading with defaults would deregister all instances.
+    // A pipe is empty on the second read, and reloading with defaults would deregister all instances.
     if (hadSettings && text.trim() === "")
       throw new MeshError(
         "INVALID_ARGUMENT",
@@ -60,12 +60,12 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     withEnvironment: (env) => loadablePrograms({ ...options, context: { ...context, env } }),
     async server(flags) {
       const { serverConfigFrom } = await import("../../control-plane/config.ts");
-      // // The server ignores WEIR_CONFIG, which is often set machine-wide to the agent's file.
+      // The server ignores WEIR_CONFIG, which is often set machine-wide to the agent's file.
       const { isInitialised, ownNatsMemberIn } = await context.localIdentity();
       const read = () =>
         serverConfigFrom(inputOf(flags, "WEIR_SERVER_CONFIG"), isInitialised, ownNatsMemberIn);
       const { settings, sources } = read();
-      return configured(sources, context.env, async (signal) => {
+      return toConfiguredProgram(sources, context.env, async (signal) => {
         const { runServer } = await import("../../control-plane/main.ts");
         const server = await runServer(settings, context.version, signal);
         return {
@@ -87,7 +87,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     async dev(flags) {
       const { devConfigFrom } = await import("../../dev/config.ts");
       const config = devConfigFrom(inputOf(flags));
-      return configured(config.sources, context.env, async (signal) => {
+      return toConfiguredProgram(config.sources, context.env, async (signal) => {
         const { runDev } = await import("../../dev/main.ts");
         const dev = await runDev(config, context.version, signal);
         return {
@@ -103,7 +103,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     migrate: (config) => loadableMigration(config, context),
     planMigration: async (config) =>
       (await import("../../mirror/main.ts")).planOfMigration(
-        await identified(config, context.withIdentity),
+        await withLoadedIdentity(config, context.withIdentity),
       ),
   };
 }
@@ -121,8 +121,8 @@ async function agentReader(inputOf: () => Input): Promise<() => AgentConfig> {
   };
 }
 
-function loadableCapture(config: AgentConfig): Configured {
-  return configured([], {}, async () => {
+function loadableCapture(config: AgentConfig): ConfiguredProgram {
+  return toConfiguredProgram([], {}, async () => {
     await (await import("../../agent/main.ts")).runCapture(config);
     const lines = ["The rules are set. Start the agent with the same settings and --capture."];
     return { lines, stop: async () => undefined, ended: Promise.resolve(EXIT.ok) };
@@ -133,7 +133,7 @@ function loadableAgent(
   read: () => AgentConfig,
   command: readonly string[],
   { context, own }: ProgramOptions,
-): Configured {
+): ConfiguredProgram {
   const config = read();
   const hasCommand = command.length > 0;
   if (config.role === "machine") return loadableMachine(config, read, hasCommand, context);
@@ -152,7 +152,7 @@ function loadableAgent(
     };
     return { agent, running };
   };
-  const alone = configured(
+  const alone = toConfiguredProgram(
     config.sources,
     context.env,
     async (signal) => (await startAgent(signal)).running,
@@ -166,10 +166,10 @@ function loadableMachine(
   read: () => AgentConfig,
   hasCommand: boolean,
   { env, version }: CliContext,
-): Configured {
+): ConfiguredProgram {
   if (hasCommand)
     throw new MeshError("INVALID_ARGUMENT", "an agent with programs starts no command");
-  return configured(config.sources, env, async (signal) => {
+  return toConfiguredProgram(config.sources, env, async (signal) => {
     const { runMachine } = await import("../../agent/machine/main.ts");
     const machine = await runMachine(config, version, { movesDefaultPorts: true, signal });
     return {
@@ -181,14 +181,17 @@ function loadableMachine(
   });
 }
 
-async function loadableGateway(inputOf: () => Input, context: CliContext): Promise<Configured> {
+async function loadableGateway(
+  inputOf: () => Input,
+  context: CliContext,
+): Promise<ConfiguredProgram> {
   const { gatewayConfigFrom } = await import("../../agent/gateway/config.ts");
   const read = () => {
     const { file, ...input } = inputOf();
     return gatewayConfigFrom({ ...input, fileText: file?.text, filePath: file?.path });
   };
   const config = read();
-  return configured(config.sources, context.env, async (signal) => {
+  return toConfiguredProgram(config.sources, context.env, async (signal) => {
     const { runGateway } = await import("../../agent/gateway/main.ts");
     const gateway = await runGateway(config, context.version, { movesDefaultPorts: true, signal });
     return {
@@ -200,26 +203,26 @@ async function loadableGateway(inputOf: () => Input, context: CliContext): Promi
   });
 }
 
-async function loadableController(input: Input, context: CliContext): Promise<Configured> {
+async function loadableController(input: Input, context: CliContext): Promise<ConfiguredProgram> {
   const { controllerConfigFrom } = await import("../../kubernetes/config.ts");
   const config = controllerConfigFrom(input);
-  return configured(config.sources, context.env, async (signal) => {
+  return toConfiguredProgram(config.sources, context.env, async (signal) => {
     const { runController } = await import("../../kubernetes/main.ts");
-    const { whyUnusable } = await import("../inject/agent-settings.ts");
+    const { agentSettingsProblem: whyUnusable } = await import("../inject/agent-settings.ts");
     const controller = await runController(config, context.version, whyUnusable, signal);
     return { lines: controllerLines(controller), stop: () => controller.stop() };
   });
 }
 
-async function identified<Settings extends Pick<MirrorConfig, "servers" | "access">>(
+async function withLoadedIdentity<Settings extends Pick<MirrorConfig, "servers" | "access">>(
   settings: Settings,
   withIdentity: CliContext["withIdentity"],
 ): Promise<Settings> {
   return { ...settings, access: await withIdentity(settings.servers, settings.access) };
 }
 
-async function loadableDemo({ version, terminal }: CliContext): Promise<Configured> {
-  return configured([], {}, async () => {
+async function loadableDemo({ version, terminal }: CliContext): Promise<ConfiguredProgram> {
+  return toConfiguredProgram([], {}, async () => {
     const { runDemo } = await import("../../demo/main.ts");
     const demo = await runDemo(version, terminal.out);
     return {
@@ -233,8 +236,8 @@ async function loadableDemo({ version, terminal }: CliContext): Promise<Configur
 async function loadableHaproxy(
   settings: HaproxySettings,
   { env, version, withIdentity }: CliContext,
-): Promise<Configured> {
-  return configured([], env, async () => {
+): Promise<ConfiguredProgram> {
+  return toConfiguredProgram([], env, async () => {
     const { runHaproxy } = await import("../../haproxy/main.ts");
     const access = await withIdentity(settings.controlPlane, settings.access);
     const stop = await runHaproxy({ ...settings, access }, version);
@@ -245,10 +248,10 @@ async function loadableHaproxy(
 async function loadableMirror(
   config: MirrorConfig,
   { version, withIdentity }: CliContext,
-): Promise<Configured> {
-  return configured([], {}, async () => {
+): Promise<ConfiguredProgram> {
+  return toConfiguredProgram([], {}, async () => {
     const { runMirror } = await import("../../mirror/main.ts");
-    const mirror = await runMirror(await identified(config, withIdentity), version);
+    const mirror = await runMirror(await withLoadedIdentity(config, withIdentity), version);
     const running = { lines: mirrorLines(config), stop: () => mirror.stop() };
     if (!config.isRemoval) return running;
     return { ...running, ended: mirror.removed().then(() => EXIT.ok) };
@@ -258,22 +261,22 @@ async function loadableMirror(
 async function loadableMigration(
   config: MigrationConfig,
   { version, withIdentity }: CliContext,
-): Promise<Configured> {
-  return configured([], {}, async () => {
+): Promise<ConfiguredProgram> {
+  return toConfiguredProgram([], {}, async () => {
     const { runMigration } = await import("../../mirror/main.ts");
-    const migration = await runMigration(await identified(config, withIdentity), version);
+    const migration = await runMigration(await withLoadedIdentity(config, withIdentity), version);
     const running = { lines: migrationLines(config), stop: () => migration.stop() };
     if (!config.isRemoval) return running;
     return { ...running, ended: migration.removed().then(() => EXIT.ok) };
   });
 }
 
-function configured(
+function toConfiguredProgram(
   sources: readonly SettingSource[],
   env: CliContext["env"],
-  start: Configured["start"],
-): Configured {
-  // // Validate the log level here, so that `weir config` rejects the same values as startup.
+  start: ConfiguredProgram["start"],
+): ConfiguredProgram {
+  // Validate the log level here, so that `weir config` rejects the same values as startup.
   logLevelOf(env);
   const names = sources.map(({ name }) => name);
   const warnings = misspeltVariables(env, names);

@@ -33,7 +33,7 @@ export interface Process {
  * @param isRunning whether the command is still running under that process id
  */
 export function processesOf(command: number, mark: string, isRunning: boolean): Process[] {
-  const all = process.platform === "linux" ? linuxProcesses(mark) : listedProcesses();
+  const all = process.platform === "linux" ? linuxProcesses(mark) : listProcessesWithPs();
   const belongs = ({ pid, session, isMarked }: Process): boolean =>
     session === command || isMarked || (isRunning && pid === command);
   const found = new Set(all.filter(belongs).map(({ pid }) => pid));
@@ -45,7 +45,7 @@ export function processesOf(command: number, mark: string, isRunning: boolean): 
 }
 
 /** Returns the processes whose parent is not in the list. */
-export function topsOf(processes: readonly Process[]): Process[] {
+export function rootProcesses(processes: readonly Process[]): Process[] {
   const pids = new Set(processes.map(({ pid }) => pid));
   return processes.filter(({ parent }) => !pids.has(parent));
 }
@@ -61,7 +61,7 @@ function linuxProcesses(mark: string): Process[] {
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
     const stat = readOrEmpty(`/proc/${pid}/stat`);
-    // // Skip the process name, which may contain any character, including parentheses.
+    // Skip the process name, which may contain any character, including parentheses.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     const [state, parent, , session] = fields;
     if (stat === "" || state === "Z") return [];
@@ -83,7 +83,7 @@ function readOrEmpty(path: string): string {
 }
 
 /** Lists all processes with `ps`, for Unix systems other than Linux. */
-export function listedProcesses(): Process[] {
+export function listProcessesWithPs(): Process[] {
   const lines = execFileSync("ps", ["-A", "-o", "pid=,ppid=,pgid=,stat=,args="], {
     encoding: "utf8",
     maxBuffer: Number.POSITIVE_INFINITY,

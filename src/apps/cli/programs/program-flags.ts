@@ -17,7 +17,7 @@ export const PROGRAM_SCHEMAS = {
 export type ProgramName = keyof typeof PROGRAM_SCHEMAS;
 
 /** @returns a function that adds the program's flags to a command */
-export async function flagsOf(name: ProgramName): Promise<(command: Command) => Command> {
+export async function loadProgramFlags(name: ProgramName): Promise<(command: Command) => Command> {
   const schemas = await PROGRAM_SCHEMAS[name]();
   return (command) => {
     for (const [title, settings] of groupSettings(name, schemas.flatMap(settingsOf))) {
@@ -58,7 +58,7 @@ function optionsOf(setting: DeclaredSetting): Option[] {
   else if (kind === "list")
     option.argParser((one, former?: string) => (former ? `${former},${one}` : one));
   if (value !== "" || shown === "") return [option];
-  // // The help text of a boolean flag starts with a verb, so "do not" negates its first clause.
+  // The help text of a boolean flag starts with a verb, so "do not" negates its first clause.
   const [action] = help.split(/[.,;] /);
   return [option, new Option(`--no-${flag.slice(2)}`, `do not ${action}`)];
 }

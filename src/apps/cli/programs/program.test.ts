@@ -254,12 +254,15 @@ test.each([
   ["UNREACHABLE", 4],
   ["PERMISSION_DENIED", 5],
   ["SUPERSEDED", 6],
-] as const)("after a %s error, a command exits with %i, prints the reason and closes the connection", async (code, exitCode) => {
-  cli.api.failure = new MeshError(code, "so it is");
-  expect(await cli.run("undrain orders orders-1")).toBe(exitCode);
-  expect(cli.said).toBe(`weir: so it is (${code})\n`);
-  expect(cli.api.isClosed).toBe(true);
-});
+] as const)(
+  "after a %s error, a command exits with %i, prints the reason and closes the connection",
+  async (code, exitCode) => {
+    cli.api.failure = new MeshError(code, "so it is");
+    expect(await cli.run("undrain orders orders-1")).toBe(exitCode);
+    expect(cli.said).toBe(`weir: so it is (${code})\n`);
+    expect(cli.api.isClosed).toBe(true);
+  },
+);
 
 describe("health", () => {
   test("a lost NATS connection is reported, but does not fail the health check", async () => {

@@ -5,10 +5,10 @@ import { hasCondition } from "../../../core/model/error-condition.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_SERVER, GENERAL_OPTIONS } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { EXIT, exitCodeOf, isPermanent } from "../exit-code.ts";
+import { EXIT, exitCodeOf, isPermanentStartupError } from "../exit-code.ts";
 import { printable } from "../table.ts";
 import { VERB_GROUPS, verbsFor } from "../verbs.ts";
-import type { Verdict } from "../verdict.ts";
+import type { CommandExitStatus } from "../verdict.ts";
 import type { Programs } from "./programs.ts";
 
 /**
@@ -21,7 +21,7 @@ export async function runCli(
   context: CliContext,
   programs: Programs,
 ): Promise<number> {
-  const verdict: Verdict = { exitCode: EXIT.ok };
+  const verdict: CommandExitStatus = { exitCode: EXIT.ok };
   const program = newProgram(context);
   let running: Command | undefined;
   program.hook("preAction", (_, command) => {
@@ -40,7 +40,7 @@ export async function runCli(
     return verdict.exitCode;
   } catch (error) {
     if (error instanceof CommanderError) return commanderExit(context, error);
-    context.terminal.say(`weir: ${inWords(error)}`, "error");
+    context.terminal.say(`weir: ${formatCliError(error)}`, "error");
     if (running !== undefined) await adviseServer(context, running, error);
     return failureCode(context, args, error);
   }
@@ -56,7 +56,7 @@ function failureCode(
   error: unknown,
 ): number {
   const isService = systemd.notify !== undefined && ["server", "agent", "gateway"].includes(verb);
-  return isService && isPermanent(error) ? EXIT.permanent : exitCodeOf(error);
+  return isService && isPermanentStartupError(error) ? EXIT.permanent : exitCodeOf(error);
 }
 
 /** Whether the arguments request help or lack a subcommand. Other invocations skip loading the help examples. */
@@ -97,7 +97,7 @@ function newProgram({ version, terminal }: CliContext): Command {
     .configureOutput({
       writeOut: (text) => terminal.out(text),
       writeErr: (text) => terminal.say(text.trimEnd()),
-      // // Parser errors quote the rejected argument, which may be a secret.
+      // Parser errors quote the rejected argument, which may be a secret.
       outputError: (text, write) => write(textWithoutSecrets(text)),
       getOutHasColors: () => terminal.hasColours,
       getErrHasColors: () => false,
@@ -145,10 +145,10 @@ function commanderExit({ terminal }: CliContext, error: CommanderError): number 
   return EXIT.usage;
 }
 
-function inWords(error: unknown): string {
+function formatCliError(error: unknown): string {
   const text = errorMessage(error);
   const code = error instanceof MeshError ? ` (${error.code})` : "";
-  // // Each settings problem starts on a line indented by two spaces.
+  // Each settings problem starts on a line indented by two spaces.
   const lines = hasCondition(error, "INVALID_SETTINGS") ? text.split(/\n(?= {2})/) : [text];
   return `${lines.map(printable).join("\n")}${code}`;
 }

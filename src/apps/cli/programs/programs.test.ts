@@ -115,12 +115,15 @@ describe("programs", () => {
     [new MeshError("STORAGE_FAILED", "a full disk", { cause: { code: "ENOSPC" } }), 1, 1],
     [new MeshError("INVALID_ARGUMENT", "no route yet"), 2, 2],
     [new MeshError("UNREACHABLE", "no replica yet"), 4, 4],
-  ])("the startup error %s exits with %i, or with %i under systemd", async (error, usual, inUnit) => {
-    cli.configured = { settings, start: () => Promise.reject(error) };
-    expect(await cli.run("agent")).toBe(usual);
-    cli.systemd = { ...cli.systemd, notify: async () => undefined };
-    expect(await cli.run("agent")).toBe(inUnit);
-  });
+  ])(
+    "the startup error %s exits with %i, or with %i under systemd",
+    async (error, usual, inUnit) => {
+      cli.configured = { settings, start: () => Promise.reject(error) };
+      expect(await cli.run("agent")).toBe(usual);
+      cli.systemd = { ...cli.systemd, notify: async () => undefined };
+      expect(await cli.run("agent")).toBe(inUnit);
+    },
+  );
 
   test("`weir config` shows the systemd unit's settings, unless the user passes flags", async () => {
     const command = ["/usr/bin/env", "weir", "agent", "--config", "/etc/weir/agent.yaml"];

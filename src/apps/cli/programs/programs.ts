@@ -1,19 +1,19 @@
 import { constants } from "node:os";
 import type { Command } from "commander";
-import type { Reloaded } from "../../../config/reload.ts";
+import type { SettingsReloadResult } from "../../../config/reload.ts";
 import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { StopSignal } from "../../../core/model/signals.ts";
 import { SerialQueue } from "../../../timing/serial-queue.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 import type { MigrationPlan } from "../../mirror/main.ts";
-import { asInstalled } from "../as-installed.ts";
+import { adaptCommandsToInstall } from "../as-installed.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
 import { reportReadiness } from "../systemd/report-readiness.ts";
 import { printable } from "../table.ts";
-import type { Verdict } from "../verdict.ts";
-import { flagsOf, type ProgramName } from "./program-flags.ts";
+import type { CommandExitStatus } from "../verdict.ts";
+import { loadProgramFlags, type ProgramName } from "./program-flags.ts";
 
 /** The options of a program that were given on the command line. */
 export type Flags = Readonly<Record<string, string | boolean | readonly string[]>>;
@@ -29,7 +29,7 @@ export interface Setting {
 }
 
 /** A program with valid settings, ready to start. */
-export interface Configured {
+export interface ConfiguredProgram {
   readonly settings: readonly Setting[];
   /** Warnings about settings that have no effect. */
   readonly warnings?: readonly string[];
@@ -49,7 +49,7 @@ export interface RunningProgram {
   /** Drains and stops the program. @param signal the signal that requested the stop @returns the exit code, if any */
   stop(signal?: StopSignal): Promise<void> | Promise<number>;
   /** Rereads the program's files on SIGHUP. Omitted if the program has nothing to reload. */
-  readonly reload?: () => Promise<Reloaded>;
+  readonly reload?: () => Promise<SettingsReloadResult>;
   /** The exit code of a program that can end by itself, such as an agent with a command. */
   readonly ended?: Promise<number>;
 }
@@ -58,27 +58,32 @@ export interface RunningProgram {
 export interface Programs {
   /** The same programs with their settings taken from other environment variables. */
   withEnvironment(env: CliContext["env"]): Programs;
-  server(flags: Flags): Promise<Configured>;
+  server(flags: Flags): Promise<ConfiguredProgram>;
   /** @param command program and arguments to start once the agent is ready; empty for none. */
-  agent(flags: Flags, command: readonly string[]): Promise<Configured>;
+  agent(flags: Flags, command: readonly string[]): Promise<ConfiguredProgram>;
   /** Installs the rules for an agent's `--capture`, then exits. */
-  capture(flags: Flags): Promise<Configured>;
-  gateway(flags: Flags): Promise<Configured>;
-  kubernetes(flags: Flags): Promise<Configured>;
-  dev(flags: Flags): Promise<Configured>;
-  haproxy(settings: HaproxySettings): Promise<Configured>;
+  capture(flags: Flags): Promise<ConfiguredProgram>;
+  gateway(flags: Flags): Promise<ConfiguredProgram>;
+  kubernetes(flags: Flags): Promise<ConfiguredProgram>;
+  dev(flags: Flags): Promise<ConfiguredProgram>;
+  haproxy(settings: HaproxySettings): Promise<ConfiguredProgram>;
   /** Runs the demo on a temporary mesh, then exits. */
-  demo(): Promise<Configured>;
-  mirror(config: MirrorConfig): Promise<Configured>;
-  migrate(config: MigrationConfig): Promise<Configured>;
+  demo(): Promise<ConfiguredProgram>;
+  mirror(config: MirrorConfig): Promise<ConfiguredProgram>;
+  migrate(config: MigrationConfig): Promise<ConfiguredProgram>;
   /** Computes a migration plan without changing either registry. */
   planMigration(config: MigrationConfig): Promise<MigrationPlan>;
 }
 
 /** Defines the command for a program that has settings, such as `weir server` or `weir agent`. */
 export async function defineProgram(name: ProgramName) {
-  const withFlags = await flagsOf(name);
-  return (command: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
+  const withFlags = await loadProgramFlags(name);
+  return (
+    command: Command,
+    context: CliContext,
+    verdict: CommandExitStatus,
+    programs: Programs,
+  ): void => {
     if (name === "agent")
       command.argument(
         "[command...]",
@@ -112,8 +117,13 @@ const CAPTURE_FLAGS = ["config", "config-text", "service", "port", "upstream", "
 
 /** `weir capture`, which accepts the agent's settings. */
 export async function defineCapture() {
-  const withFlags = await flagsOf("agent");
-  return (command: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
+  const withFlags = await loadProgramFlags("agent");
+  return (
+    command: Command,
+    context: CliContext,
+    verdict: CommandExitStatus,
+    programs: Programs,
+  ): void => {
     withFlags(command).action(() =>
       runProgram(context, verdict, () => programs.capture(command.opts<Flags>())),
     );
@@ -129,7 +139,7 @@ export async function defineCapture() {
 export function defineDemo(
   command: Command,
   context: CliContext,
-  verdict: Verdict,
+  verdict: CommandExitStatus,
   programs: Programs,
 ): void {
   command.action(() => runProgram(context, verdict, () => programs.demo()));
@@ -138,8 +148,8 @@ export function defineDemo(
 /** Starts a program, and stops it on a stop signal. */
 export async function runProgram(
   context: CliContext,
-  verdict: Verdict,
-  configure: () => Promise<Configured>,
+  verdict: CommandExitStatus,
+  configure: () => Promise<ConfiguredProgram>,
 ): Promise<void> {
   // A SIGHUP during the start is applied afterwards, because the file may have changed since it was read.
   const started = Promise.withResolvers<RunningProgram>();
@@ -159,11 +169,11 @@ export async function runProgram(
   } catch (error) {
     if (!starting.signal.aborted || error !== starting.signal.reason) throw error;
     context.terminal.say("weir: stopped during start-up");
-    // // Exit with a failure, so that scripts do not treat a command that never ran as successful.
+    // Exit with a failure, so that scripts do not treat a command that never ran as successful.
     if (configured.hasCommand) verdict.exitCode = 128 + constants.signals[await stopped];
     return;
   }
-  const banner = asInstalled(running.lines.join("\n"), context);
+  const banner = adaptCommandsToInstall(running.lines.join("\n"), context);
   if (configured.hasCommand) context.terminal.say(banner);
   else context.terminal.out(`${banner}\n`);
   started.resolve(running);
@@ -178,9 +188,9 @@ export async function runProgram(
 /** Reads the settings of a program. @returns `undefined` when they are wrong, after printing why and setting the exit code. */
 export async function readSettings(
   { terminal }: CliContext,
-  verdict: Verdict,
-  configure: () => Promise<Configured>,
-): Promise<Configured | undefined> {
+  verdict: CommandExitStatus,
+  configure: () => Promise<ConfiguredProgram>,
+): Promise<ConfiguredProgram | undefined> {
   try {
     const configured = await configure();
     for (const warning of configured.warnings ?? [])

@@ -4,7 +4,7 @@ import type { RunningAgent } from "../../agent/main.ts";
 import type { CliContext } from "../context.ts";
 import { commandEnvironment } from "./command-environment.ts";
 import { CommandSignals, stopSignalsOf, type TerminalUse } from "./command-signals.ts";
-import type { Configured, RunningProgram } from "./programs.ts";
+import type { ConfiguredProgram, RunningProgram } from "./programs.ts";
 import { StartedCommand } from "./started-command.ts";
 
 /** How often the readiness of a starting agent is checked. */
@@ -38,7 +38,7 @@ export interface RunCommandOptions {
  * the mesh, stops the program, and then exits with the program's exit code. The program can use the agent until the
  * program exits.
  */
-export function withCommand(options: RunCommandOptions): Omit<Configured, "settings"> {
+export function withCommand(options: RunCommandOptions): Omit<ConfiguredProgram, "settings"> {
   const { context, own, config, command } = options;
   const terminal = terminalUse(config, own);
   const stopSignals = stopSignalsOf(config.stopSignals, terminal);

@@ -11,7 +11,7 @@ import {
   childrenOfShells,
   type Process,
   processesOf,
-  topsOf,
+  rootProcesses,
 } from "./process-tree.ts";
 
 /** The interval between process scans: short compared with a shutdown, long compared with one scan. */
@@ -92,14 +92,17 @@ export class StartedCommand {
    */
   async stop(signal: StopSignal, timeoutMs: number): Promise<number> {
     const { log } = this.#options;
-    // // On SIGINT, a shell only waits for its child, assuming that Ctrl-C reached both processes.
+    // On SIGINT, a shell only waits for its child, assuming that Ctrl-C reached both processes.
     const passShellsMs = signal === "SIGINT" ? 0 : Math.min(PASS_SHELLS_AFTER_MS, timeoutMs / 2);
     const asked = new Set<number>();
-    // // Processes that a shell starts after this point belong to its shutdown, and are not signalled early.
+    // Processes that a shell starts after this point belong to its shutdown, and are not signalled early.
     const earlier = new Set(this.#processes().map(({ pid }) => pid));
     const left = await this.#whileRunning(timeoutMs, (running, waitedMs) => {
       const behindShells = waitedMs < passShellsMs ? [] : childrenOfShells(running);
-      const due = [...topsOf(running), ...behindShells.filter(({ pid }) => earlier.has(pid))];
+      const due = [
+        ...rootProcesses(running),
+        ...behindShells.filter(({ pid }) => earlier.has(pid)),
+      ];
       for (const one of due) {
         if (!asked.has(one.pid)) send(one.pid, this.#signalFor(one, signal));
         asked.add(one.pid);
@@ -170,7 +173,7 @@ function killOnCrash(target: number): void {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   });
-  // // Without `sh`, there is no watcher, and the command survives an agent crash.
+  // Without `sh`, there is no watcher, and the command survives an agent crash.
   watcher.on("error", () => undefined);
   watcher.stdin.on("error", () => undefined);
   watcher.unref();

@@ -8,17 +8,17 @@ import { EXIT, UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { parseRevision } from "../policy/policy.ts";
 import { printable, styled } from "../table.ts";
-import type { Verdict } from "../verdict.ts";
+import type { CommandExitStatus } from "../verdict.ts";
 import {
   type ChangeOptions,
   labelOf,
-  nameOf,
   outcomeOf,
-  report,
-  wantedIn,
-  withChange,
+  parseResourceArguments,
+  readDesiredResources,
+  reportResourceChanges,
+  withChangeOptions,
 } from "./changes.ts";
-import { type Wanted, withLines } from "./documents.ts";
+import { type DesiredResource, withLineNumbers } from "./documents.ts";
 import { specDifferences } from "./spec-differences.ts";
 
 /** Batch limits: the API's maximum count per request, and a size that stays below its 4 MiB limit in any encoding. */
@@ -38,15 +38,19 @@ interface FileOptions {
 }
 
 /** `weir apply -f PATH`. */
-export function defineApply(command: Command, context: CliContext, verdict: Verdict): void {
-  withChange(command)
+export function defineApply(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
+  withChangeOptions(command)
     .requiredOption(FILE_FLAG, FILE_HELP, collect)
     .action((options: ChangeOptions & FileOptions) =>
       withApi(context, options, async (api) => {
-        const batches = batchesOf(await wantedIn(context, api, options, options.file));
+        const batches = batchesOf(await readDesiredResources(context, api, options, options.file));
         const isDry = options.dryRun ?? false;
         if (batches.length > 1 && !isDry) await applyAll(context, api, batches, true);
-        await report(
+        await reportResourceChanges(
           { context, verdict },
           api,
           options,
@@ -57,7 +61,11 @@ export function defineApply(command: Command, context: CliContext, verdict: Verd
 }
 
 /** `weir diff -f PATH`: exits with 1 when `weir apply` would change something, as diff(1) does. */
-export function defineDiff(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineDiff(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .requiredOption(FILE_FLAG, FILE_HELP, collect)
     .action(async (options: ConnectionOptions & FileOptions) => {
@@ -65,7 +73,7 @@ export function defineDiff(command: Command, context: CliContext, verdict: Verdi
         applyAll(
           context,
           api,
-          batchesOf(await wantedIn(context, api, options, options.file)),
+          batchesOf(await readDesiredResources(context, api, options, options.file)),
           true,
         ),
       );
@@ -85,9 +93,13 @@ export function defineDiff(command: Command, context: CliContext, verdict: Verdi
 }
 
 /** `weir delete KIND NAME`, or `weir delete -f PATH`. */
-export function defineDelete(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineDelete(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   type Options = ChangeOptions & Partial<FileOptions> & { readonly etag?: string };
-  withChange(command)
+  withChangeOptions(command)
     .argument("[kind]", "resource kind, for example Policy")
     .argument("[service]", "service name, or NAMESPACE/NAME")
     .option(
@@ -103,8 +115,13 @@ export function defineDelete(command: Command, context: CliContext, verdict: Ver
       }
       return withApi(context, options, async (api) => {
         const wanted = file
-          ? await wantedIn(context, api, options, file)
-          : [{ name: nameOf(context, options, kind ?? "", service ?? ""), etag: etag ?? "" }];
+          ? await readDesiredResources(context, api, options, file)
+          : [
+              {
+                name: parseResourceArguments(context, options, kind ?? "", service ?? ""),
+                etag: etag ?? "",
+              },
+            ];
         const changes: ResourceChange[] = [];
         for (const { name, etag } of wanted) {
           const deleted = api.resources.deleteResource({
@@ -118,14 +135,18 @@ export function defineDelete(command: Command, context: CliContext, verdict: Ver
           );
           if (response?.change) changes.push(response.change);
         }
-        await report({ context, verdict }, api, options, changes);
+        await reportResourceChanges({ context, verdict }, api, options, changes);
       });
     });
 }
 
 /** `weir rollback KIND NAME REVISION`. */
-export function defineRollback(command: Command, context: CliContext, verdict: Verdict): void {
-  withChange(command)
+export function defineRollback(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
+  withChangeOptions(command)
     .argument("<kind>", "resource kind, for example Policy")
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument("<revision>", "revision number, as listed by `weir get --history`", parseRevision)
@@ -139,13 +160,13 @@ export function defineRollback(command: Command, context: CliContext, verdict: V
       ) =>
         withApi(context, options, async (api) => {
           const { change } = await api.resources.rollbackResource({
-            name: nameOf(context, options, kind, service),
+            name: parseResourceArguments(context, options, kind, service),
             revision: BigInt(revision),
             etag: options.etag ?? "",
             validateOnly: options.dryRun ?? false,
             requestId: context.newId(),
           });
-          await report({ context, verdict }, api, options, change ? [change] : []);
+          await reportResourceChanges({ context, verdict }, api, options, change ? [change] : []);
         }),
     );
 }
@@ -161,8 +182,8 @@ function skipMissing(
   return undefined;
 }
 
-function batchesOf(wanted: readonly Wanted[]): Wanted[][] {
-  const batches: Wanted[][] = [];
+function batchesOf(wanted: readonly DesiredResource[]): DesiredResource[][] {
+  const batches: DesiredResource[][] = [];
   let characters = 0;
   for (const one of wanted) {
     const last = batches.at(-1);
@@ -179,7 +200,7 @@ function batchesOf(wanted: readonly Wanted[]): Wanted[][] {
 async function applyAll(
   { newId, terminal }: CliContext,
   api: ControlPlaneApi,
-  batches: readonly Wanted[][],
+  batches: readonly DesiredResource[][],
   validateOnly: boolean,
 ): Promise<ResourceChange[]> {
   const changes: ResourceChange[] = [];
@@ -201,7 +222,7 @@ async function applyAll(
   } catch (error) {
     if (changes.length > 0 && !validateOnly)
       terminal.say(`the first ${changes.length} resources were applied`);
-    throw withLines(error, batches.flat());
+    throw withLineNumbers(error, batches.flat());
   }
   if (warning !== "" && !validateOnly) terminal.say(`note: ${printable(warning)}`);
   return changes;

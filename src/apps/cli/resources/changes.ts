@@ -1,20 +1,25 @@
 import { type Command, Option } from "commander";
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
 import type { ResourceName } from "../../../core/resources/resource.ts";
 import type { PendingAgent } from "../../../gen/weir/v1/registry.ts";
 import type { Resource, ResourceChange } from "../../../gen/weir/v1/resource.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import { type ConnectionOptions, namespaceOf, serviceOf, withConnection } from "../connection.ts";
+import {
+  type ConnectionOptions,
+  namespaceOf,
+  parseServiceArgument,
+  withConnection,
+} from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { parseDeadline } from "../drain.ts";
 import { EXIT } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { routeWarnings } from "../routes/route-warnings.ts";
 import { type Column, printable, table } from "../table.ts";
-import type { Verdict } from "../verdict.ts";
-import { MAX_FILES_MIB, parseResources, type Wanted } from "./documents.ts";
-import { idleGuards } from "./idle-guards.ts";
+import type { CommandExitStatus } from "../verdict.ts";
+import { type DesiredResource, MAX_FILES_MIB, parseResources } from "./documents.ts";
+import { ineffectiveProtectionWarnings } from "./idle-guards.ts";
 
 /** The maximum number of concurrent waitForResource calls. */
 const WAITS_AT_ONCE = 16;
@@ -40,7 +45,7 @@ const PENDING_COLUMNS: readonly Column<Pending>[] = [
 ];
 
 /** Adds the options shared by commands that change resources. */
-export function withChange(command: Command): Command {
+export function withChangeOptions(command: Command): Command {
   const deadline = new Option(
     "--deadline <duration>",
     "maximum time to wait for the agents, up to 10m; implies --wait",
@@ -59,23 +64,23 @@ export function withChange(command: Command): Command {
     );
 }
 
-export function nameOf(
+export function parseResourceArguments(
   context: CliContext,
   options: ConnectionOptions,
   kind: string,
   text: string,
 ): ResourceName {
-  const { namespace, service } = serviceOf(context, options, text);
+  const { namespace, service } = parseServiceArgument(context, options, text);
   return { kind, namespace, name: service };
 }
 
 /** Reads and parses the resources in the given files and folders. */
-export async function wantedIn(
+export async function readDesiredResources(
   context: CliContext,
   api: ControlPlaneApi,
   options: ConnectionOptions,
   paths: readonly string[],
-): Promise<Wanted[]> {
+): Promise<DesiredResource[]> {
   const files = await Promise.all(paths.map((path) => context.readDocuments(path, MAX_FILES_MIB)));
   const { kinds } = await api.resources.listResourceKinds({});
   return parseResources(files.flat(), kinds, namespaceOf(context, options) ?? DEFAULT_NAMESPACE);
@@ -94,8 +99,8 @@ export function outcomeOf({ resource, formerSpec }: ResourceChange): string {
 }
 
 /** Prints the changes and any warnings. With `--wait`, waits until the agents have received the changes. */
-export async function report(
-  { context, verdict }: { readonly context: CliContext; readonly verdict: Verdict },
+export async function reportResourceChanges(
+  { context, verdict }: { readonly context: CliContext; readonly verdict: CommandExitStatus },
   api: ControlPlaneApi,
   options: ChangeOptions,
   changes: readonly ResourceChange[],
@@ -108,7 +113,7 @@ export async function report(
   }
   const stored = changes.flatMap(({ resource }) => resource ?? []);
   const warnings = [
-    ...(await idleGuards(api, stored)),
+    ...(await ineffectiveProtectionWarnings(api, stored)),
     ...(await routeWarnings(context, api, options, stored)),
   ];
   for (const warning of isJson ? [] : warnings) terminal.say(`warning: ${printable(warning)}`);
@@ -123,7 +128,8 @@ export async function report(
   } else if (waited?.pending.length) {
     terminal.out(table(PENDING_COLUMNS, waited.pending, terminal.hasColours));
     terminal.say("the change is stored, but these did not have it at the deadline");
-  } else if (waited) terminal.out(`every agent has it (${counted(waited.agentCount, "agent")})\n`);
+  } else if (waited)
+    terminal.out(`every agent has it (${formatCountOf(waited.agentCount, "agent")})\n`);
 }
 
 /** Waits for agents to receive the changes. @returns the pending agents, and the highest agent count of any resource */

@@ -34,7 +34,7 @@ export interface SourceFile {
 }
 
 /** A resource parsed from a file. The server validates its spec. */
-export interface Wanted {
+export interface DesiredResource {
   readonly name: ResourceName;
   readonly spec: string;
   readonly etag: string;
@@ -53,7 +53,7 @@ export function parseResources(
   files: readonly SourceFile[],
   kinds: readonly ResourceKind[],
   namespace: string,
-): Wanted[] {
+): DesiredResource[] {
   const typed = kinds.map(({ name, jsonSchema }) =>
     document.extend({ kind: z.literal(name), spec: typesOf(jsonSchema) }),
   );
@@ -107,7 +107,7 @@ function typesOf(jsonSchema: string): z.ZodType {
 }
 
 /** Adds line numbers to the first few fields of a server validation error. @returns other errors unchanged */
-export function withLines(error: unknown, wanted: readonly Wanted[]): unknown {
+export function withLineNumbers(error: unknown, wanted: readonly DesiredResource[]): unknown {
   if (!(error instanceof MeshError)) return error;
   let { message } = error;
   for (const { field } of error.detail.violations?.slice(0, MAX_LINES) ?? []) {

@@ -12,7 +12,7 @@ import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
-import { nameOf } from "./changes.ts";
+import { parseResourceArguments } from "./changes.ts";
 import { fileSchema, toYaml } from "./documents.ts";
 
 /** The maximum number of spec characters shown in a table. */
@@ -52,7 +52,12 @@ export function defineGet(command: Command, context: CliContext): void {
         throw new UsageError("--history needs KIND and SERVICE");
       return withApi(context, options, async (api) => {
         if (service !== undefined)
-          return printOne(context, api, options, nameOf(context, options, kind ?? "", service));
+          return printOne(
+            context,
+            api,
+            options,
+            parseResourceArguments(context, options, kind ?? "", service),
+          );
         const request = { kind: kind ?? "", namespace: namespaceOf(context, options) ?? "" };
         printList(context, options, (await api.resources.listResources(request)).resources);
       });

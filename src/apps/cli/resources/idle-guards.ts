@@ -1,8 +1,8 @@
-import { idlePatterns } from "../../../core/identity/idle-patterns.ts";
+import { ineffectivePatternWarnings } from "../../../core/identity/idle-patterns.ts";
 import { LIMITS_KIND, type LimitsSpec } from "../../../core/limits/limit-spec.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
-import { foreignSyntax } from "../../../core/routing/foreign-syntax.ts";
+import { findForeignRegexSyntax } from "../../../core/routing/foreign-syntax.ts";
 import { ROUTE_KIND } from "../../../core/routing/route-spec.ts";
 import type { Resource } from "../../../gen/weir/v1/resource.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
@@ -11,7 +11,7 @@ import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 const GUARDS: readonly string[] = ["Access", "BackendTls", LIMITS_KIND];
 
 /** Returns warnings about Access, BackendTls and Limits resources that are partly or wholly ineffective. */
-export async function idleGuards(
+export async function ineffectiveProtectionWarnings(
   api: ControlPlaneApi,
   resources: readonly Resource[],
 ): Promise<string[]> {
@@ -24,7 +24,7 @@ export async function idleGuards(
     warnings.push(...idle.map((why) => `${subject}: ${why}`));
     const listed = await api.registry
       .listInstances({ namespace, service, metadata: new Map() })
-      .then(({ instances }) => instances, unlisted);
+      .then(({ instances }) => instances, ignoreLookupError);
     if (listed === undefined) continue;
     const unmarked = listed.filter(({ instance }) => !speaksMeshTls(instance)).length;
     if (listed.length === 0) warnings.push(...(await withoutInstances(api, name, spec)));
@@ -54,7 +54,7 @@ async function withoutInstances(
     name.kind === LIMITS_KIND &&
     (await api.resources
       .getResource({ name: { ...name, kind: ROUTE_KIND } })
-      .catch((error) => void unlisted(error)));
+      .catch((error) => void ignoreLookupError(error)));
   if (!route) return [`${subject} has no effect yet: that service has no instances`];
   if (!needsInbound(JSON.parse(spec))) return [];
   return [`${subject}: concurrency and rates at instances have no effect, because it has none`];
@@ -63,20 +63,20 @@ async function withoutInstances(
 function idleInLimits(kind: string, spec: string): string[] {
   const { rates = [] }: LimitsSpec = kind === LIMITS_KIND ? JSON.parse(spec) : {};
   return rates.flatMap(({ name, matches }) =>
-    foreignSyntax(matches).map((why) => `in rate ${name}, ${why}`),
+    findForeignRegexSyntax(matches).map((why) => `in rate ${name}, ${why}`),
   );
 }
 
 async function idleInAccess(api: ControlPlaneApi, kind: string, spec: string): Promise<string[]> {
   if (kind !== "Access") return [];
   const authority = spec.includes("spiffe://")
-    ? await api.identity.getAuthority({}).catch((error) => void unlisted(error))
+    ? await api.identity.getAuthority({}).catch((error) => void ignoreLookupError(error))
     : undefined;
-  return idlePatterns(JSON.parse(spec), authority?.trust?.trustDomain);
+  return ineffectivePatternWarnings(JSON.parse(spec), authority?.trust?.trustDomain);
 }
 
 /** Ignores a failed lookup, such as a permission error, because the change itself is already stored. */
-function unlisted(error: unknown): [] | undefined {
+function ignoreLookupError(error: unknown): [] | undefined {
   if (!(error instanceof MeshError)) throw error;
   return error.code === "SERVICE_NOT_FOUND" ? [] : undefined;
 }

@@ -1,17 +1,22 @@
 import type { Command } from "commander";
-import { type ConnectionOptions, serviceOf, withApi, withConnection } from "../connection.ts";
+import {
+  type ConnectionOptions,
+  parseServiceArgument,
+  withApi,
+  withConnection,
+} from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
-import type { Verdict } from "../verdict.ts";
+import type { CommandExitStatus } from "../verdict.ts";
 
 interface CanOptions extends ConnectionOptions {
   readonly as?: string;
 }
 
 /** `weir can VERB [TARGET]`: exits with the `denied` code if the action is not allowed. */
-export function defineCan(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineCan(command: Command, context: CliContext, verdict: CommandExitStatus): void {
   withConnection(command)
     .argument(
       "<verb>",
@@ -26,7 +31,7 @@ export function defineCan(command: Command, context: CliContext, verdict: Verdic
       "check the permissions of another identity, such as service/shop/orders or reader/ci",
     )
     .action(async (verb: string, text: string | undefined, options: CanOptions) => {
-      const { namespace, service } = serviceOf(context, options, text ?? "*");
+      const { namespace, service } = parseServiceArgument(context, options, text ?? "*");
       const isAll = (text ?? "*") === "*" && options.namespace === undefined;
       const target = isAll ? "*" : `${namespace}/${service}`;
       const question = { verb, target, identity: options.as ?? "" };

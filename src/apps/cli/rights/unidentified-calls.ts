@@ -2,7 +2,7 @@ import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { clusterOf } from "../cluster-of.ts";
 import { type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { askOthers, othersIn } from "../other-replicas.ts";
+import { otherLiveReplicas, queryOtherReplicas } from "../other-replicas.ts";
 
 type Response = Awaited<ReturnType<ControlPlaneApi["rights"]["listUnidentifiedCalls"]>>;
 
@@ -27,7 +27,12 @@ export async function unidentifiedCalls(
     options,
     async (api) => [await ask(api), await clusterOf(api)] as const,
   );
-  const { responses, failures } = await askOthers(context, options, othersIn(cluster), ask);
+  const { responses, failures } = await queryOtherReplicas(
+    context,
+    options,
+    otherLiveReplicas(cluster),
+    ask,
+  );
   return {
     calls: [own, ...responses].flatMap(({ calls, replicaId }) =>
       calls.map((call) => ({ ...call, replicaId })),

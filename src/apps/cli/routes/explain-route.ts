@@ -13,7 +13,7 @@ export interface RequestOptions {
   readonly client?: string;
 }
 
-export function withRequest(command: Command): Command {
+export function withRequestFlags(command: Command): Command {
   return command
     .option(
       "--path <path>",
@@ -39,7 +39,7 @@ export function hasRequest({ method, path, header, from }: RequestOptions): bool
  * Asks the server to explain the routing. @returns `undefined` if routes are unavailable and no request flags were
  * given
  */
-export function askRoute(
+export function fetchRouteExplanation(
   api: ControlPlaneApi,
   name: { readonly namespace: string; readonly service: string },
   options: RequestOptions,
@@ -47,11 +47,11 @@ export function askRoute(
   const { method = "", path = "", header, from: caller = "", client: clientAddress = "" } = options;
   const request = { ...name, method, path, headers: new Map(header), caller, clientAddress };
   const response = api.routes.explainRoute(request);
-  return hasRequest(options) ? response : response.catch(unlessUnknown);
+  return hasRequest(options) ? response : response.catch(ignoreUnavailableRoutes);
 }
 
 /** Ignores errors that mean routes are unavailable, because the endpoints can still be explained. */
-function unlessUnknown(error: unknown): undefined {
+function ignoreUnavailableRoutes(error: unknown): undefined {
   const codes = ["UNIMPLEMENTED", "SERVICE_NOT_FOUND", "PERMISSION_DENIED"];
   if (error instanceof MeshError && codes.includes(error.code)) return undefined;
   throw error;

@@ -79,7 +79,7 @@ export function statusText(status: RolloutStatus): string {
 }
 
 /** Shows rollout progress: redraws the status in a terminal, and otherwise prints it when the state changes. */
-export class Progress {
+export class RolloutProgressPrinter {
   readonly #terminal: Terminal;
   readonly #live: LiveText | undefined;
   readonly #isAside: boolean;

@@ -8,7 +8,7 @@ import { pause } from "../../../timing/pause.ts";
 import {
   type ConnectionOptions,
   namespaceOf,
-  serviceOf,
+  parseServiceArgument,
   withApi,
   withConnection,
 } from "../connection.ts";
@@ -16,8 +16,8 @@ import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf, UsageError } from "../exit-code.ts";
 import { collectPair } from "../filters.ts";
 import { printJson } from "../output.ts";
-import type { Verdict } from "../verdict.ts";
-import { Progress, rolloutsTable, statusText } from "./rollout-text.ts";
+import type { CommandExitStatus } from "../verdict.ts";
+import { RolloutProgressPrinter, rolloutsTable, statusText } from "./rollout-text.ts";
 
 const POLL_MS = 1_000;
 
@@ -50,7 +50,7 @@ interface StartOptions extends WaitOptions {
 
 interface Run {
   readonly context: CliContext;
-  readonly verdict: Verdict;
+  readonly verdict: CommandExitStatus;
 }
 
 /** Each action's description, followed by the states in which `--wait` succeeds. */
@@ -74,7 +74,11 @@ const ACTIONS = {
 } as const;
 
 /** `weir rollout ...`. */
-export function defineRollout(rollout: Command, context: CliContext, verdict: Verdict): void {
+export function defineRollout(
+  rollout: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   const run = { context, verdict };
   defineStart(withWait(rollout.command("start")), run);
   withWait(rollout.command("status"))
@@ -83,7 +87,9 @@ export function defineRollout(rollout: Command, context: CliContext, verdict: Ve
     .action((text: string | undefined, options: WaitOptions) =>
       withApi(context, options, async (api) => {
         if (text === undefined) return list(context, api, options);
-        const response = await api.rollouts.getRollout(serviceOf(context, options, text));
+        const response = await api.rollouts.getRollout(
+          parseServiceArgument(context, options, text),
+        );
         return report(run, api, options, response.rollout, ["promoted", "adopted"]);
       }),
     );
@@ -94,7 +100,7 @@ export function defineRollout(rollout: Command, context: CliContext, verdict: Ve
       .action((text: string, options: WaitOptions) =>
         withApi(context, options, async (api) => {
           const request = {
-            ...serviceOf(context, options, text),
+            ...parseServiceArgument(context, options, text),
             action,
             requestId: context.newId(),
           };
@@ -155,7 +161,7 @@ function defineStart(command: Command, run: Run): void {
       withApi(context, options, async (api) => {
         const { to, steps = [], errorIncrease, latencyRatio, sticky = "" } = options;
         const response = await api.rollouts.startRollout({
-          ...serviceOf(context, options, text),
+          ...parseServiceArgument(context, options, text),
           ...{ to: new Map(to), steps, errorIncrease, latencyRatio, sticky },
           stepTime: durationOf(options.stepTime),
           stepTimeout: durationOf(options.stepTimeout),
@@ -206,7 +212,7 @@ async function report(
   const isJson = options.output === "json";
   let status = first;
   if (options.wait) {
-    const progress = new Progress(context.terminal, isJson);
+    const progress = new RolloutProgressPrinter(context.terminal, isJson);
     const end = await follow(context, api, first, { ...options, wanted, progress });
     ({ status } = end);
     if (end.problem !== "") context.terminal.say(end.problem);
@@ -221,7 +227,10 @@ async function follow(
   { clock }: CliContext,
   api: ControlPlaneApi,
   first: RolloutStatus,
-  options: WaitOptions & { readonly wanted: readonly string[]; readonly progress: Progress },
+  options: WaitOptions & {
+    readonly wanted: readonly string[];
+    readonly progress: RolloutProgressPrinter;
+  },
 ): Promise<{ status: RolloutStatus; problem: string }> {
   let endMs = clock.nowMs() + (options.deadline ?? Number.POSITIVE_INFINITY);
   for (;;) {

@@ -2,11 +2,16 @@ import { z } from "zod";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { countedBetween } from "../../../core/tap/counter-sums.ts";
-import { COUNT_MS, NOTHING_TAPPED, type TapBatch, type TapQuery } from "../../../core/tap/tap.ts";
+import {
+  NOTHING_TAPPED,
+  TAP_COUNT_INTERVAL_MS,
+  type TapBatch,
+  type TapQuery,
+} from "../../../core/tap/tap.ts";
 import { TAPPED_DETAILS, type TappedRequests } from "../../../core/tap/tapped-requests.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import { pause } from "../../../timing/pause.ts";
-import { askAgent } from "../ask-agent.ts";
+import { fetchAgentPage } from "../ask-agent.ts";
 import type { ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
@@ -61,7 +66,7 @@ const COUNTERS: z.ZodType<TrafficCounters> = z.object({
 });
 
 /** A tap batch, with the latency bucket bounds if the agent reported them. */
-export interface Batch extends TapBatch {
+export interface PolledTapBatch extends TapBatch {
   readonly latencyBoundsMs?: readonly number[] | undefined;
 }
 
@@ -82,12 +87,12 @@ export class AgentTapPoller {
   }
 
   /** @throws MeshError */
-  async next(): Promise<Batch> {
+  async next(): Promise<PolledTapBatch> {
     const seen = this.#query.counts ? await this.#count() : await this.#requests();
     return { ...NOTHING_TAPPED, ...seen, agentIds: [this.address], gaps: [] };
   }
 
-  async #requests(): Promise<Partial<Batch>> {
+  async #requests(): Promise<Partial<PolledTapBatch>> {
     const { sequence, ...seen } = await this.#ask("/tap", REQUESTS, {
       ...(this.#query.onlyFailed && { failed: "" }),
       ...(this.#sequence !== undefined && { after: String(this.#sequence) }),
@@ -96,14 +101,14 @@ export class AgentTapPoller {
     return seen;
   }
 
-  async #count(mayRepeat = true): Promise<Partial<Batch>> {
+  async #count(mayRepeat = true): Promise<Partial<PolledTapBatch>> {
     const before = this.#counters ?? (await this.#ask("/traffic", COUNTERS));
-    await pause(this.#context.clock, COUNT_MS);
+    await pause(this.#context.clock, TAP_COUNT_INTERVAL_MS);
     const after = await this.#ask("/traffic", COUNTERS);
     this.#counters = after;
     if (after.atMs > before.atMs)
       return { services: countedBetween(before, after), latencyBoundsMs: after.latencyBoundsMs };
-    // // The agent restarted and reset its counters, so measure again.
+    // The agent restarted and reset its counters, so measure again.
     if (mayRepeat) return this.#count(false);
     throw new MeshError("UNREACHABLE", "the agent was restarted just now: try again");
   }
@@ -112,6 +117,6 @@ export class AgentTapPoller {
     const { namespace, service } = this.#query;
     const query = new URLSearchParams({ service: serviceKey(namespace, service), ...more });
     const page = service === "" ? path : `${path}?${query}`;
-    return askAgent(this.#context, this.#options, this.address, page, schema);
+    return fetchAgentPage(this.#context, this.#options, this.address, page, schema);
   }
 }

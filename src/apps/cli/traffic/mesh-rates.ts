@@ -63,7 +63,7 @@ function outcomes(stats: MeasuredService["requests"]) {
 }
 
 /** Replaces a row's attempt rates with request rates, if known. A client error counts as a success. */
-export function seenRates<Row extends { readonly requests: Outcomes }>(row: Row) {
+export function withRequestRates<Row extends { readonly requests: Outcomes }>(row: Row) {
   if (row.requests === null) return row;
   const { perSecond: requestsPerSecond, p50Ms, p95Ms, p99Ms } = row.requests;
   const successRate = requestsPerSecond === 0 ? null : 1 - unansweredShare(row.requests);

@@ -1,8 +1,8 @@
 import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { missing, type TapBatch, type TapQuery } from "../../../core/tap/tap.ts";
+import { type TapBatch, type TapQuery, tapBatchWithGap } from "../../../core/tap/tap.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { pause } from "../../../timing/pause.ts";
-import { type ConnectionOptions, connectAny, serversOf } from "../connection.ts";
+import { type ConnectionOptions, connectToAnyReplica, serversOf } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
 const RETRY_MS = 1_000;
@@ -15,7 +15,7 @@ const FINAL: readonly MeshErrorCode[] = [
 ];
 
 /** Polls agents through the control plane. After the first poll, an outage is reported as a gap instead of an error. */
-export class PlaneTapPoller {
+export class ControlPlaneTapPoller {
   readonly #context: CliContext;
   readonly #options: ConnectionOptions;
   readonly #query: TapQuery;
@@ -37,12 +37,12 @@ export class PlaneTapPoller {
       this.#hasPolled = true;
       return batch;
     } catch (error) {
-      // // Reconnect with a new channel, because the old channel would back off for up to two minutes.
+      // Reconnect with a new channel, because the old channel would back off for up to two minutes.
       this.close();
       if (!this.#hasPolled || !(error instanceof MeshError) || FINAL.includes(error.code))
         throw error;
       await pause(this.#context.clock, RETRY_MS);
-      return missing("", "", `nothing can be seen, trying again: ${error.message}`);
+      return tapBatchWithGap("", "", `nothing can be seen, trying again: ${error.message}`);
     }
   }
 
@@ -53,7 +53,10 @@ export class PlaneTapPoller {
 
   /** Polls a replica. On UNIMPLEMENTED tries the next replica, which may already be upgraded. */
   async #poll(triesLeft = this.#servers.length): Promise<TapBatch> {
-    this.#api ??= await connectAny(this.#context, { ...this.#options, server: this.#servers });
+    this.#api ??= await connectToAnyReplica(this.#context, {
+      ...this.#options,
+      server: this.#servers,
+    });
     try {
       return await this.#api.taps.tap(this.#query);
     } catch (error) {

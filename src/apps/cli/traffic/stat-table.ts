@@ -1,4 +1,4 @@
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { resultText } from "../../../core/model/request-outcome.ts";
 import { type Column, table } from "../table.ts";
 import { connectionTables } from "./connection-table.ts";
@@ -6,10 +6,10 @@ import {
   type Outcomes,
   type ServiceMeshDetail,
   type ServiceMeshRates,
-  seenRates,
+  withRequestRates,
 } from "./mesh-rates.ts";
 import type { TrafficRates } from "./traffic-rates.ts";
-import { RATES, rateText } from "./traffic-table.ts";
+import { RATE_COLUMNS, rateText } from "./traffic-table.ts";
 
 /** A service, or one of its instances. */
 interface Row extends TrafficRates {
@@ -42,13 +42,13 @@ const RETRIES: Column<{ readonly retriesPerSecond?: number }> = {
 const SERVICES: readonly Column<Row>[] = [
   { title: "SERVICE", text: ({ name }) => name },
   { title: "INSTANCES", text: ({ instances }) => instances, isNumeric: true },
-  ...RATES,
+  ...RATE_COLUMNS,
   RETRIES,
 ];
 
 const OPERATIONS: readonly Column<Omit<Row, "instances">>[] = [
   { title: "OPERATION", text: ({ name }) => name },
-  ...RATES.filter(({ title }) => title !== "IN FLIGHT"),
+  ...RATE_COLUMNS.filter(({ title }) => title !== "IN FLIGHT"),
   ERRORS,
 ];
 
@@ -60,7 +60,7 @@ const INSTANCES: readonly Column<Row>[] = [
 
 const CALLERS: readonly Column<ServiceMeshDetail["callers"][number]>[] = [
   { title: "CALLER", text: ({ source }) => source || "others" },
-  ...RATES,
+  ...RATE_COLUMNS,
   RETRIES,
   ERRORS,
 ];
@@ -82,15 +82,15 @@ export function servicesText(services: readonly ServiceMeshRates[], hasColours: 
 /** Formats the tables of one service: instances, connections, operations and callers. */
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
-    // // Show the lower success rate: attempts reveal retried failures, and requests reveal abandoned calls.
-    const seen = seenRates(one);
+    // Show the lower success rate: attempts reveal retried failures, and requests reveal abandoned calls.
+    const seen = withRequestRates(one);
     const successRate = one.successRate && Math.min(one.successRate, seen.successRate ?? 1);
     const { requestsPerSecond } = one;
     return { ...seen, requestsPerSecond, successRate, name: `  ${one.id}`, instances: one.state };
   });
   const service = table(INSTANCES, [serviceRow(detail), ...instances], hasColours);
-  const operations = detail.operations.map((one) => seenRates({ ...NO_RATES, ...one }));
-  const callers = detail.callers.map(seenRates);
+  const operations = detail.operations.map((one) => withRequestRates({ ...NO_RATES, ...one }));
+  const callers = detail.callers.map(withRequestRates);
   const named = [
     { ...detail, name: detail.service },
     ...detail.instances.map((one) => ({ ...one, name: `  ${one.id}` })),
@@ -107,7 +107,7 @@ export function detailText(detail: ServiceMeshDetail, hasColours: boolean): stri
 function serviceRow(service: ServiceMeshRates): Row {
   const { servingCount, instanceCount } = service;
   const instances = `${servingCount}/${instanceCount}`;
-  return { ...seenRates(service), name: service.service, instances };
+  return { ...withRequestRates(service), name: service.service, instances };
 }
 
 /** Formats a share as at least 0.1 %, so that rare failures stay visible. */
@@ -116,5 +116,5 @@ function shareText(share: number): string {
 }
 
 function agentsText(count: number): string {
-  return count === 0 ? "" : counted(count, "agent");
+  return count === 0 ? "" : formatCountOf(count, "agent");
 }

@@ -138,11 +138,14 @@ test("`weir stat --watch` redraws the table in place until Ctrl-C", async () => 
   expect(cli.api.isClosed).toBe(true);
 });
 
-test.each(["stat --watch", "stat --watch -o json"])("`%s` is rejected unless it prints a table to a terminal", async (line) => {
-  if (line.endsWith("json")) cli.terminalSize = { rows: 24, columns: 80 };
-  expect(await cli.run(line)).toBe(2);
-  expect(cli.said).toContain("--watch");
-});
+test.each(["stat --watch", "stat --watch -o json"])(
+  "`%s` is rejected unless it prints a table to a terminal",
+  async (line) => {
+    if (line.endsWith("json")) cli.terminalSize = { rows: 24, columns: 80 };
+    expect(await cli.run(line)).toBe(2);
+    expect(cli.said).toContain("--watch");
+  },
+);
 
 test("`weir stat` prints a hint for an empty mesh, and exits with 3 for an unknown service", async () => {
   expect(await cli.run("stat")).toBe(0);

@@ -3,7 +3,7 @@ import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import {
   type ConnectionOptions,
   namespaceOf,
-  serviceOf,
+  parseServiceArgument,
   withApi,
   withConnection,
 } from "../connection.ts";
@@ -11,14 +11,14 @@ import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { LiveText } from "../live-text.ts";
 import { NO_SERVICES, printJson } from "../output.ts";
-import { untilStopped } from "../until-stopped.ts";
-import type { Verdict } from "../verdict.ts";
+import { repeatUntilStopped } from "../until-stopped.ts";
+import type { CommandExitStatus } from "../verdict.ts";
 import {
   type ServiceMeshDetail,
   type ServiceMeshRates,
-  seenRates,
   serviceMeshDetail,
   serviceMeshRates,
+  withRequestRates,
 } from "./mesh-rates.ts";
 import { detailText, servicesText } from "./stat-table.ts";
 import { busiestFirst } from "./traffic-rates.ts";
@@ -27,7 +27,7 @@ import { busiestFirst } from "./traffic-rates.ts";
 const REFRESH_MS = 1_000;
 
 /** The failure rate at which a service is listed as troubled. Lower rates are occasional bad requests. */
-const SOME_FAIL = 0.01;
+const TROUBLED_FAILURE_RATE = 0.01;
 
 interface StatOptions extends ConnectionOptions {
   readonly watch?: boolean;
@@ -36,7 +36,11 @@ interface StatOptions extends ConnectionOptions {
 type Stat = { readonly services: readonly ServiceMeshRates[] } | ServiceMeshDetail;
 
 /** `weir stat [SERVICE]`: prints mesh-wide traffic statistics from the control plane. */
-export function defineStat(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineStat(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   withConnection(command)
     .argument(
       "[service]",
@@ -56,7 +60,7 @@ export function defineStat(command: Command, context: CliContext, verdict: Verdi
           return;
         }
         const view = new LiveText(terminal);
-        verdict.exitCode = await untilStopped(context, REFRESH_MS, async () => {
+        verdict.exitCode = await repeatUntilStopped(context, REFRESH_MS, async () => {
           view.show(textOf(await ask(), false) || NO_SERVICES);
         });
       });
@@ -70,7 +74,9 @@ async function read(
   text: string | undefined,
 ): Promise<Stat> {
   if (text !== undefined)
-    return serviceMeshDetail(await api.admin.getTraffic(serviceOf(context, options, text)));
+    return serviceMeshDetail(
+      await api.admin.getTraffic(parseServiceArgument(context, options, text)),
+    );
   const namespace = namespaceOf(context, options) ?? "";
   const { services } = await api.admin.listTraffic({ namespace });
   return { services: services.map(serviceMeshRates).sort(troubledFirst) };
@@ -95,7 +101,7 @@ function troubledFirst(a: ServiceMeshRates, b: ServiceMeshRates): number {
 }
 
 function hasTrouble(service: ServiceMeshRates): boolean {
-  const { instanceCount, servingCount, successRate } = seenRates(service);
+  const { instanceCount, servingCount, successRate } = withRequestRates(service);
   const isDown = instanceCount > 0 && servingCount === 0;
-  return isDown || (successRate !== null && 1 - successRate >= SOME_FAIL);
+  return isDown || (successRate !== null && 1 - successRate >= TROUBLED_FAILURE_RATE);
 }

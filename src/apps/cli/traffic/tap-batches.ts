@@ -2,14 +2,14 @@ import { type Command, Option } from "commander";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { mergeBatches } from "../../../core/tap/merge-batches.ts";
-import { COUNT_MS, missing, type TapQuery } from "../../../core/tap/tap.ts";
+import { TAP_COUNT_INTERVAL_MS, type TapQuery, tapBatchWithGap } from "../../../core/tap/tap.ts";
 import { pause } from "../../../timing/pause.ts";
-import { DEFAULT_AGENT, withAgent } from "../ask-agent.ts";
+import { DEFAULT_AGENT, withAgentOption } from "../ask-agent.ts";
 import { type ConnectionOptions, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { localAgents } from "../local-agents.ts";
-import { AgentTapPoller, type Batch } from "./agent-tap-poller.ts";
-import { PlaneTapPoller } from "./plane-tap-poller.ts";
+import { AgentTapPoller, type PolledTapBatch } from "./agent-tap-poller.ts";
+import { ControlPlaneTapPoller } from "./plane-tap-poller.ts";
 
 /** The options of `weir tap` and `weir top`. */
 export interface TapPollOptions extends ConnectionOptions {
@@ -18,7 +18,7 @@ export interface TapPollOptions extends ConnectionOptions {
 }
 
 /** Fetches the next tap batch. */
-export type NextBatch = () => Promise<Batch>;
+export type NextBatch = () => Promise<PolledTapBatch>;
 
 /** Adds the flags that choose the agents. */
 export function withAgentChoice(command: Command): Command {
@@ -26,7 +26,7 @@ export function withAgentChoice(command: Command): Command {
     "--agent-id <id>",
     "show only traffic from the agent with this ID, as listed by `weir agents`",
   );
-  return withAgent(
+  return withAgentOption(
     withConnection(command),
     "query the agent at this admin address instead of the control plane",
   ).addOption(id.conflicts("agent"));
@@ -48,7 +48,7 @@ export async function withBatches<T>(
     const agent = new AgentTapPoller(context, options, query, options.agent);
     return use(() => agent.next());
   }
-  const plane = new PlaneTapPoller(context, options, query);
+  const plane = new ControlPlaneTapPoller(context, options, query);
   try {
     const next = await plane.next().then(
       (first) => beginningWith(checked(first, query), () => plane.next()),
@@ -60,12 +60,15 @@ export async function withBatches<T>(
   }
 }
 
-function beginningWith(first: Batch, next: NextBatch): NextBatch {
+function beginningWith(first: PolledTapBatch, next: NextBatch): NextBatch {
   const waiting = [first];
   return async () => waiting.pop() ?? (await next());
 }
 
-function checked(batch: Batch, { agentId, namespace, service, counts }: TapQuery): Batch {
+function checked(
+  batch: PolledTapBatch,
+  { agentId, namespace, service, counts }: TapQuery,
+): PolledTapBatch {
   if (agentId === "" || batch.agentIds.length + batch.gaps.length > 0) return batch;
   const verb = counts ? "calls" : "calls or serves";
   const what = service === "" ? "is connected" : `${verb} ${serviceKey(namespace, service)}`;
@@ -83,7 +86,7 @@ async function localBatches(
   const isOfPlane = failure instanceof MeshError && failure.code !== "INVALID_ARGUMENT";
   if (!isOfPlane || query.agentId !== "") throw failure;
   const addresses = await localAgents(await context.checkProbe());
-  // // Send the token only to the default port, because any local user can announce another port.
+  // Send the token only to the default port, because any local user can announce another port.
   const { tokenFile: _, ...anonymous } = options;
   const env = { ...context.env, WEIR_TOKEN: undefined, WEIR_TOKEN_FILE: undefined };
   const agents = addresses.map((address) =>
@@ -91,8 +94,12 @@ async function localBatches(
       ? new AgentTapPoller(context, options, query, address)
       : new AgentTapPoller({ ...context, env }, anonymous, query, address),
   );
-  const why = missing("", "", `only the agents of this machine are shown: ${failure.message}`);
-  const next = async (): Promise<Batch> => {
+  const why = tapBatchWithGap(
+    "",
+    "",
+    `only the agents of this machine are shown: ${failure.message}`,
+  );
+  const next = async (): Promise<PolledTapBatch> => {
     const batches = await Promise.all(agents.map(batchOrGap));
     const { latencyBoundsMs } = batches.find((batch) => batch.latencyBoundsMs) ?? {};
     return { ...mergeBatches([why, ...batches]), latencyBoundsMs };
@@ -101,20 +108,21 @@ async function localBatches(
   if (first.agentIds.length === 0) throw failure;
   return beginningWith(first, async () => {
     const batch = await next();
-    // // Failed polls return immediately, but the caller relies on each poll taking COUNT_MS.
-    if (query.counts && batch.agentIds.length === 0) await pause(context.clock, COUNT_MS);
+    // Failed polls return immediately, but the caller relies on each poll taking TAP_COUNT_INTERVAL_MS.
+    if (query.counts && batch.agentIds.length === 0)
+      await pause(context.clock, TAP_COUNT_INTERVAL_MS);
     return batch;
   });
 }
 
-async function batchOrGap(agent: AgentTapPoller): Promise<Batch> {
+async function batchOrGap(agent: AgentTapPoller): Promise<PolledTapBatch> {
   try {
     const batch = await agent.next();
     return { ...batch, requests: batch.requests.map((one) => ({ ...one, agent: agent.address })) };
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
-    const gap = missing("", agent.address, error.message);
-    // // Not a gap: an agent that does not know the service has sent no requests to it.
+    const gap = tapBatchWithGap("", agent.address, error.message);
+    // Not a gap: an agent that does not know the service has sent no requests to it.
     return error.code === "SERVICE_NOT_FOUND" ? { ...gap, gaps: [] } : gap;
   }
 }

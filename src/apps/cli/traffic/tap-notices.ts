@@ -1,4 +1,4 @@
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { TAP_ENDS_AFTER_MS, type TapBatch } from "../../../core/tap/tap.ts";
 
@@ -30,7 +30,7 @@ export class TapNotices {
         ? [`requests of the last ${formatDuration(pauseMs)} may be missing: the tap had ended`]
         : []),
       ...(batch.leftOut > 0
-        ? [`${counted(batch.leftOut, "more request")} came too fast to be shown`]
+        ? [`${formatCountOf(batch.leftOut, "more request")} came too fast to be shown`]
         : []),
     ];
   }

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { TappedRequest } from "../../../core/tap/tapped-requests.ts";
-import { serviceOf } from "../connection.ts";
+import { parseServiceArgument } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJsonLine } from "../output.ts";
 import { printable, styled } from "../table.ts";
-import { untilStopped } from "../until-stopped.ts";
-import type { Verdict } from "../verdict.ts";
+import { repeatUntilStopped } from "../until-stopped.ts";
+import type { CommandExitStatus } from "../verdict.ts";
 import { type TapPollOptions, withAgentChoice, withBatches } from "./tap-batches.ts";
 import { TapNotices } from "./tap-notices.ts";
 import { latencyText } from "./traffic-table.ts";
@@ -19,7 +19,7 @@ interface TapOptions extends TapPollOptions {
 }
 
 /** `weir tap SERVICE`: prints requests as they pass the agents. */
-export function defineTap(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineTap(command: Command, context: CliContext, verdict: CommandExitStatus): void {
   withAgentChoice(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .option(
@@ -27,12 +27,12 @@ export function defineTap(command: Command, context: CliContext, verdict: Verdic
       "show only failed requests: 5xx responses, and requests that the mesh rejected, that got no response or that the client cancelled",
     )
     .action(async (text: string, options: TapOptions) => {
-      const { namespace, service } = serviceOf(context, options, text);
+      const { namespace, service } = parseServiceArgument(context, options, text);
       if (service === "") throw new UsageError("name a service: NAME, or NAMESPACE/NAME");
       const target = { namespace, service, onlyFailed: options.failed === true, counts: false };
       const notices = new TapNotices(serviceKey(namespace, service));
       verdict.exitCode = await withBatches(context, options, target, (next) =>
-        untilStopped(context, POLL_MS, async () => {
+        repeatUntilStopped(context, POLL_MS, async () => {
           const batch = await next();
           for (const line of notices.of(batch, context.clock.nowMs()))
             context.terminal.say(printable(line));

@@ -55,13 +55,16 @@ test("without a terminal, `weir top` measures for one second and prints one tabl
   expect(cli.connected).toEqual(["127.0.0.1:15000", "127.0.0.1:15000"]);
 });
 
-test.each(["top --once", "top -o json"])("`%s` prints once and exits, even in a terminal", async (line) => {
-  cli.terminalSize = { rows: 24, columns: 80 };
-  answerEachSecond();
-  expect(await cli.runToEnd(`${line} --agent 127.0.0.1:15000`)).toBe(0);
-  expect(cli.out).toContain("default/orders");
-  expect(cli.out).not.toContain("\u001b");
-});
+test.each(["top --once", "top -o json"])(
+  "`%s` prints once and exits, even in a terminal",
+  async (line) => {
+    cli.terminalSize = { rows: 24, columns: 80 };
+    answerEachSecond();
+    expect(await cli.runToEnd(`${line} --agent 127.0.0.1:15000`)).toBe(0);
+    expect(cli.out).toContain("default/orders");
+    expect(cli.out).not.toContain("\u001b");
+  },
+);
 
 test("in a terminal, `weir top` redraws a truncated table every second, and leaves it on screen after Ctrl-C", async () => {
   cli.terminalSize = { rows: 4, columns: 40 };

@@ -1,15 +1,15 @@
 import type { Command } from "commander";
-import { counted } from "../../../core/model/counted.ts";
-import { overSeconds } from "../../../core/tap/counter-sums.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
+import { averageOverSeconds } from "../../../core/tap/counter-sums.ts";
 import type { ServiceCounters } from "../../../core/tap/traffic-counters.ts";
-import { namespaceOf, serviceOf } from "../connection.ts";
+import { namespaceOf, parseServiceArgument } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { LiveText } from "../live-text.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
-import { untilStopped } from "../until-stopped.ts";
-import type { Verdict } from "../verdict.ts";
-import type { Batch } from "./agent-tap-poller.ts";
+import { repeatUntilStopped } from "../until-stopped.ts";
+import type { CommandExitStatus } from "../verdict.ts";
+import type { PolledTapBatch } from "./agent-tap-poller.ts";
 import {
   type NextBatch,
   type TapPollOptions,
@@ -27,7 +27,7 @@ interface TopOptions extends TapPollOptions {
 }
 
 /** `weir top [SERVICE]`: shows the request rate, success rate and latency of each endpoint. */
-export function defineTop(command: Command, context: CliContext, verdict: Verdict): void {
+export function defineTop(command: Command, context: CliContext, verdict: CommandExitStatus): void {
   withAgentChoice(command)
     .argument(
       "[service]",
@@ -38,7 +38,7 @@ export function defineTop(command: Command, context: CliContext, verdict: Verdic
       const name =
         text === undefined
           ? { namespace: namespaceOf(context, options) ?? "", service: "" }
-          : serviceOf(context, options, text);
+          : parseServiceArgument(context, options, text);
       const isLive = !options.once && options.output === "table" && context.terminal.size();
       await withBatches(
         context,
@@ -52,7 +52,7 @@ export function defineTop(command: Command, context: CliContext, verdict: Verdic
     });
 }
 
-function printOnce(context: CliContext, { output }: TopOptions, batch: Batch): void {
+function printOnce(context: CliContext, { output }: TopOptions, batch: PolledTapBatch): void {
   const { terminal } = context;
   const { agentIds, gaps, leftOut } = batch;
   const services = trafficRates(batch.services, batch.latencyBoundsMs);
@@ -62,15 +62,15 @@ function printOnce(context: CliContext, { output }: TopOptions, batch: Batch): v
   for (const note of notesOf(batch)) terminal.say(note);
 }
 
-function whyEmpty({ agentIds }: Batch): string {
+function whyEmpty({ agentIds }: PolledTapBatch): string {
   if (agentIds.length === 0) return "no calling agent is seen";
   const subject = agentIds.length === 1 ? "this agent knows" : "these agents know";
   return `${subject} no service yet: an agent learns of one with the first request to it`;
 }
 
-function notesOf({ gaps, leftOut }: Batch): string[] {
+function notesOf({ gaps, leftOut }: PolledTapBatch): string[] {
   const more =
-    leftOut > 0 ? [`${counted(leftOut, "more busy row")} did not fit: name a service`] : [];
+    leftOut > 0 ? [`${formatCountOf(leftOut, "more busy row")} did not fit: name a service`] : [];
   return [...gaps.map(({ message }) => printable(message)), ...more];
 }
 
@@ -78,13 +78,13 @@ function notesOf({ gaps, leftOut }: Batch): string[] {
 function showLive(context: CliContext, next: NextBatch): Promise<number> {
   const view = new LiveText(context.terminal);
   let seconds: (readonly ServiceCounters[])[] = [];
-  return untilStopped(context, 0, async () => {
+  return repeatUntilStopped(context, 0, async () => {
     const batch = await next();
-    // // Reset the window if no agent responded, so that missing data does not count as zero traffic.
+    // Reset the window if no agent responded, so that missing data does not count as zero traffic.
     seconds = batch.agentIds.length === 0 ? [] : [...seconds, batch.services].slice(-WINDOW);
-    const services = trafficRates(overSeconds(seconds), batch.latencyBoundsMs);
+    const services = trafficRates(averageOverSeconds(seconds), batch.latencyBoundsMs);
     const body = services.length === 0 ? whyEmpty(batch) : trafficTable(services, false);
-    // // Notes come first, because the end of the output may be truncated.
+    // Notes come first, because the end of the output may be truncated.
     view.show([...notesOf(batch), body].join("\n"));
   });
 }

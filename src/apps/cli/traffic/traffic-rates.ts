@@ -61,7 +61,7 @@ function ratesOf(counted: AttemptCounters, bounds: readonly number[]): TrafficRa
   const ended = succeeded + counted.failed;
   const latencyMs = (q: number): number | null => {
     const ms = quantileOf(counts, lower, q, bounds);
-    // // Latencies above the last bucket bound are capped at that bound.
+    // Latencies above the last bucket bound are capped at that bound.
     return ms === undefined ? null : Math.min(ms, bounds.at(-1) ?? ms);
   };
   return {

@@ -9,7 +9,7 @@ interface Row extends TrafficRates {
 }
 
 /** The statistics columns for a service, an instance or a caller. */
-export const RATES: readonly Column<TrafficRates>[] = [
+export const RATE_COLUMNS: readonly Column<TrafficRates>[] = [
   { title: "REQ/S", text: ({ requestsPerSecond: rate }) => rateText(rate), isNumeric: true },
   { title: "SUCCESS", text: ({ successRate }) => successText(successRate), isNumeric: true },
   { title: "P50", text: ({ p50Ms }) => latencyText(p50Ms), isNumeric: true },
@@ -20,7 +20,7 @@ export const RATES: readonly Column<TrafficRates>[] = [
 
 const COLUMNS: readonly Column<Row>[] = [
   { title: "SERVICE", text: ({ name }) => name },
-  ...RATES,
+  ...RATE_COLUMNS,
   { title: "WEIGHT", text: ({ weight }) => weight, isNumeric: true },
   { title: "EJECTED", text: ({ ejected }) => ejected },
 ];

@@ -23,7 +23,7 @@ export function grpcBootstrap({ servers, access, id }: XdsBootstrap): object {
     xds_servers: servers.map((server) => ({
       server_uri: server,
       channel_creds: [grpcCredentials(access)],
-      // // Clients keep their resources if the control plane loses its state.
+      // Clients keep their resources if the control plane loses its state.
       server_features: ["xds_v3", "ignore_resource_deletion"],
     })),
     // Node's library fails every call when the locality is missing.

@@ -1,5 +1,5 @@
 import type { Gateway, GatewayRoute } from "../../../config/gateway-document.ts";
-import { coversHost, inPrecedence, prefixMatch } from "../../../core/routing/request-match.ts";
+import { coversHost, prefixMatch, sortByPrecedence } from "../../../core/routing/request-match.ts";
 
 const TYPE = "type.googleapis.com/envoy";
 
@@ -95,7 +95,7 @@ function ownRoutes(name: string, routes: readonly GatewayRoute[]): object {
     ],
     route_config: {
       name,
-      // // The clusters arrive later through xDS.
+      // The clusters arrive later through xDS.
       validate_clusters: false,
       virtual_hosts: hosts.map((host) => ({
         name: host,
@@ -127,7 +127,7 @@ function sessionFilter(cluster: string): object {
     config_discovery: {
       config_source: { resource_api_version: "V3", ads: {}, initial_fetch_timeout: "5s" },
       type_urls: [SESSIONS],
-      // // Default to no sessions if the control plane is unreachable or serves no filters.
+      // Default to no sessions if the control plane is unreachable or serves no filters.
       default_config: { "@type": SESSIONS },
     },
   };
@@ -140,7 +140,7 @@ function sessionFilter(cluster: string): object {
 function routesFor(host: string, routes: readonly GatewayRoute[]): GatewayRoute[] {
   const own = routes.filter((route) => route.host === host);
   const others = routes.filter((route) => route.host !== host && coversHost(route.host, host));
-  return inPrecedence([...own, ...others].map((one) => prefixMatch(one, one.path))).map(
+  return sortByPrecedence([...own, ...others].map((one) => prefixMatch(one, one.path))).map(
     ({ target }) => target,
   );
 }
@@ -168,11 +168,11 @@ function routeOf(
     match: { ...(path === "" ? { prefix: "/" } : { path_separated_prefix: path }), headers },
     route: {
       cluster,
-      // // Used by services whose policy pins each client to one instance.
+      // Used by services whose policy pins each client to one instance.
       hash_policy: [{ connection_properties: { source_ip: true } }],
-      // // Disable Envoy's default timeout, which ends every request and stream after 15 s.
+      // Disable Envoy's default timeout, which ends every request and stream after 15 s.
       timeout: "0s",
-      retry_policy: { retry_on: retryOn, ...AT_ANOTHER_INSTANCE },
+      retry_policy: { retry_on: retryOn, ...RETRY_ON_OTHER_INSTANCE },
       ...(stripsPath && path !== "" && { regex_rewrite: withoutPath(path) }),
     },
     typed_per_filter_config: {
@@ -181,7 +181,7 @@ function routeOf(
   };
 }
 
-const AT_ANOTHER_INSTANCE = {
+const RETRY_ON_OTHER_INSTANCE = {
   num_retries: 2,
   retry_host_predicate: [
     {
@@ -191,7 +191,7 @@ const AT_ANOTHER_INSTANCE = {
       },
     },
   ],
-  // // Allow many attempts to pick another host: a dead instance has the fewest requests, so it wins most picks.
+  // Allow many attempts to pick another host: a dead instance has the fewest requests, so it wins most picks.
   host_selection_retry_max_attempts: 200,
   // The last attempt goes to a backup, if there is one.
   retry_priority: {

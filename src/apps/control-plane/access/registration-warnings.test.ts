@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { registrationWarnings } from "./registration-warnings.ts";
 
@@ -36,7 +39,7 @@ test.each([
   "warnings for $name: $expected",
   ({ instance, peer = "10.0.0.7:4000", meshMode, resources, expected }) => {
     const record = aControlPlane(new FakeClock()).replica.register(
-      anInput({ id: "a", address: { kind: "ip", value: "10.0.0.7" }, ...instance }),
+      aRegisterInput({ id: "a", address: { kind: "ip", value: "10.0.0.7" }, ...instance }),
     );
     expect(
       registrationWarnings(record, { peer, meshMode, resources }).map(({ check }) => check),

@@ -16,7 +16,7 @@ import type {
   WatchSession,
   WatchSink,
 } from "../../../ports/watch-service.ts";
-import { Decisions } from "../rights/decisions.ts";
+import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 
@@ -71,13 +71,13 @@ class GuardedWatch implements WatchSession {
   readonly #sink: WatchSink;
   readonly #session: WatchSession;
   readonly #release: () => void;
-  readonly #decisions: Decisions;
+  readonly #decisions: WatchAccessDecisions;
 
   constructor(guard: Guard, caller: Principal, sink: WatchSink, open: () => WatchSession) {
     this.#guard = guard;
     this.#caller = caller;
     this.#sink = sink;
-    this.#decisions = new Decisions(guard, caller, (error) => sink.end(error));
+    this.#decisions = new WatchAccessDecisions(guard, caller, (error) => sink.end(error));
     [this.#session, this.#release] = guard.hold(this.#decisions, open);
   }
 

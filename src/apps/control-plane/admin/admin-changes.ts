@@ -19,7 +19,7 @@ import type { WeightService } from "../../../ports/weight-service.ts";
 type Fields = AdminChange["fields"];
 
 /** Options for a change without an etag check, because the caller has just seen the current value. */
-const ANYHOW = { etag: "", isValidateOnly: false, requestId: "" };
+const UNCONDITIONAL_CHANGE = { etag: "", isValidateOnly: false, requestId: "" };
 
 /**
  * The admin port's `POST` routes, which require the same rights as over gRPC. All accept `service` and `namespace`.
@@ -62,10 +62,14 @@ async function changePolicy(
   const { namespace, service } = serviceIn(fields);
   const balancing = textIn(fields, "balancing");
   if (balancing === "") {
-    await policies.delete(caller, serviceKey(namespace, service), ANYHOW);
+    await policies.delete(caller, serviceKey(namespace, service), UNCONDITIONAL_CHANGE);
     return done({});
   }
-  const { revision } = await policies.apply(caller, { namespace, service, balancing }, ANYHOW);
+  const { revision } = await policies.apply(
+    caller,
+    { namespace, service, balancing },
+    UNCONDITIONAL_CHANGE,
+  );
   return done({ revision });
 }
 

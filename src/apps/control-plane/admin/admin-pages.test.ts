@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -60,7 +60,7 @@ test("server metrics include agent states, acknowledgement times and the cluster
   const pair = new ReplicaPair();
   const one = pair.start("one");
   const two = pair.start("two");
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   one.replica.publish();
   await pair.pass(3_500);
   const agent = new TestAgent(two, "agent-1").watch();

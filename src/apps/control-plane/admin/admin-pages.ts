@@ -7,20 +7,24 @@ import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
-import { EVERYTHING, serviceIn } from "../page.ts";
+import { EVERYTHING, serviceFromQuery } from "../page.ts";
 import { WaitingQueries } from "../waiting-queries.ts";
 import type { AdminViews } from "./admin-views.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 import { findingsPage } from "./findings-page.ts";
 import { membersPage } from "./members-page.ts";
-import type { JudgedPlane } from "./mesh-facts.ts";
-import { type MeasuredReplica, serverMetrics } from "./metrics.ts";
+import type { MeshFactsSource } from "./mesh-facts.ts";
+import { type ServerMetricsSource, serverMetrics } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
-import { prometheusTargets, SCRAPED, scrapedIndex } from "./prometheus-targets.ts";
+import {
+  createScrapeTargetIndex,
+  prometheusTargets,
+  SCRAPE_METADATA_KEY,
+} from "./prometheus-targets.ts";
 import { Readiness, type ReadinessFacts } from "./readiness.ts";
 import { serviceTrafficPage, trafficPage, trendsPage } from "./traffic-pages.ts";
 
-const NOT_YET = {
+const NOT_SETTLED_RESPONSE = {
   status: 503,
   body: "this replica has not heard from all instances yet; ask again in half a minute\n",
 };
@@ -62,7 +66,7 @@ export function serverProbes(
   return { pages, whyNotReady };
 }
 
-interface PageParts extends JudgedPlane {
+interface PageParts extends MeshFactsSource {
   readonly access: {
     readonly registry: RegistryService;
     readonly admin: AdminService;
@@ -73,7 +77,7 @@ interface PageParts extends JudgedPlane {
 
 /** The admin port's read-only routes. Each route checks the caller's rights. */
 export function adminPages(
-  plane: PageParts & MeasuredReplica,
+  plane: PageParts & ServerMetricsSource,
   alarms: { metrics(): string; page(): AdminPages["alarms"]; report(): AlarmReport },
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
@@ -101,13 +105,13 @@ export function adminPages(
       })),
     }),
     "/instances": (request) => instancesPage(registry, request),
-    "/endpoints": (request) => endpointsPage(registry, waiting, serviceIn(request), request),
+    "/endpoints": (request) => endpointsPage(registry, waiting, serviceFromQuery(request), request),
     "/traffic": (request) => {
       const { caller, query } = request;
       if (!query.has("service")) {
         return trafficPage(plane.traffic, registry.listServices(caller, "", EVERYTHING).items);
       }
-      const key = serviceIn(request);
+      const key = serviceFromQuery(request);
       registry.resolve(caller, key);
       return serviceTrafficPage(plane.traffic, key);
     },
@@ -116,7 +120,7 @@ export function adminPages(
       return trendsPage(store, clock, registry.listServices(caller, "", EVERYTHING).items);
     },
     ...plane.features.pages,
-    "/policy": (request) => policyPage(policies, request.caller, serviceIn(request)),
+    "/policy": (request) => policyPage(policies, request.caller, serviceFromQuery(request)),
     "/events": ({ caller, query }) => ({
       status: 200,
       body: admin.events(
@@ -146,11 +150,11 @@ export function adminPages(
 
 function targetsPage(plane: PageParts): AdminRoutes[string] {
   const { registry, admin } = plane.access;
-  const scraped = scrapedIndex();
+  const scraped = createScrapeTargetIndex();
   return async ({ caller, query }) => {
     // Prometheus drops all targets on an empty list, but keeps its targets on an error.
-    if (!admin.status(caller).isSettled) return NOT_YET;
-    const instances = await scraped.find(registry.catalog(caller, ""), SCRAPED);
+    if (!admin.status(caller).isSettled) return NOT_SETTLED_RESPONSE;
+    const instances = await scraped.find(registry.catalog(caller, ""), SCRAPE_METADATA_KEY);
     const agents = admin.agents(caller, EVERYTHING).items;
     const scraping = {
       hasIdentity: query.get("tls") === "mesh",
@@ -167,7 +171,7 @@ function withoutNative({ native: _, ...instance }: Instance): Omit<Instance, "na
 
 function instancesPage(registry: RegistryService, request: AdminRequest): HttpAnswer {
   const { caller } = request;
-  const page = registry.listInstances(caller, serviceIn(request), NO_METADATA, EVERYTHING);
+  const page = registry.listInstances(caller, serviceFromQuery(request), NO_METADATA, EVERYTHING);
   const body: AdminPages["instances?"] = page.items.map((record) => ({
     ...withoutNative(record.instance),
     state: record.endpoint.state,

@@ -1,4 +1,4 @@
-import type { CaFacts } from "../../../core/identity/trust.ts";
+import type { CaExpiryStatus } from "../../../core/identity/trust.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
 import type { Tally } from "../../../core/model/tally.ts";
 import { DEFAULT_REGISTRY_LIMITS } from "../../../core/registry/admission.ts";
@@ -65,7 +65,7 @@ export interface ServerCounts {
   readonly dnsAnswers: ReadonlyMap<string, number>;
   /** In milliseconds since 1970; `undefined` without TLS. */
   readonly certificateExpiresAtMs: number | undefined;
-  readonly ca: CaFacts | undefined;
+  readonly ca: CaExpiryStatus | undefined;
 }
 
 /** Read-only views of the running server's state, for operators. */

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -36,7 +36,7 @@ test("expired leases are counted by reason, and all reasons are listed before an
   const ids = Array.from({ length: 10 }, (_, i) => `i${i}`);
   for (const id of ids) {
     const address = { kind: "ip", value: `10.0.0.${id.slice(1)}` } as const;
-    plane.replica.register(anInput({ id, address }));
+    plane.replica.register(aRegisterInput({ id, address }));
   }
   const renew = () => void plane.replica.renew(ids.slice(1).map((id) => aLease(id)));
   for (let s = 0; s < 16; s++) {
@@ -62,7 +62,7 @@ test("expired leases are counted by reason, and all reasons are listed before an
 });
 
 test("a watcher that is disconnected because it acknowledges nothing is counted once", () => {
-  plane.replica.register(anInput({ id: "a" }));
+  plane.replica.register(aRegisterInput({ id: "a" }));
   new TestAgent(plane, "slow").watch();
   const well = new TestAgent(plane, "well").watch();
   clock.advance(29_000);

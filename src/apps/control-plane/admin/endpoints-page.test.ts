@@ -1,5 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
@@ -20,7 +23,7 @@ beforeEach(() => {
   plane = aControlPlane(clock);
   gone = new AbortController();
   clock.advance(10);
-  plane.replica.register(anInput({ id: "a" }));
+  plane.replica.register(aRegisterInput({ id: "a" }));
 });
 
 async function ask(query: Record<string, string> = {}): Promise<Page> {

@@ -1,10 +1,15 @@
 import type { AlarmReport } from "../../../api/alarms.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
-import { applyRule, type Found, judge, type Rule } from "../../../diagnosis/rule.ts";
+import {
+  applyRule,
+  evaluateDiagnosisRules,
+  type Rule,
+  type RuleViolation,
+} from "../../../diagnosis/rule.ts";
 import type { Finding } from "../../../ports/finding.ts";
 import { Pace } from "../reads/pace.ts";
-import { type JudgedPlane, meshFacts } from "./mesh-facts.ts";
+import { type MeshFactsSource, meshFacts } from "./mesh-facts.ts";
 
 /** How long findings are cached, because computing them reads every instance. */
 const SHARED_MS = 5_000;
@@ -14,7 +19,7 @@ const INSTANCE_COST = 0.1;
 
 /** Returns a function that computes the body of `/findings`: the problems that `weir check` reports. */
 export function findingsPage(
-  plane: JudgedPlane,
+  plane: MeshFactsSource,
   alarms: () => AlarmReport,
 ): () => Promise<readonly Finding[]> {
   let last: { readonly atMs: number; readonly findings: Promise<readonly Finding[]> } | undefined;
@@ -31,13 +36,14 @@ export function findingsPage(
     }
     // Many rules examine every instance, so a large fleet needs a turn of the event loop for each rule.
     const instanceCount = facts.services.reduce((sum, service) => sum + service.instanceCount, 0);
-    const results = new Map<Rule, readonly Found[] | undefined>();
+    const results = new Map<Rule, readonly RuleViolation[] | undefined>();
     await pace.each(
       FINDING_RULES,
       (rule) => results.set(rule, applyRule(rule, facts)),
       instanceCount * INSTANCE_COST,
     );
-    return judge<MeshFacts>(FINDING_RULES, facts, (rule) => results.get(rule)).findings;
+    return evaluateDiagnosisRules<MeshFacts>(FINDING_RULES, facts, (rule) => results.get(rule))
+      .findings;
   };
   return () => {
     const nowMs = plane.traffic.clock.nowMs();

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { serverMetrics } from "./metrics.ts";
@@ -11,9 +14,9 @@ test("instances are counted by service and state, and an emptied service reports
       .split("\n")
       .filter((line) => line.startsWith(`${name}{`))
       .map((line) => line.slice(name.length));
-  plane.replica.register(anInput({ id: "a" }));
-  plane.replica.register(anInput({ id: "b" }));
-  plane.replica.register(anInput({ id: "c", service: "cart" }));
+  plane.replica.register(aRegisterInput({ id: "a" }));
+  plane.replica.register(aRegisterInput({ id: "b" }));
+  plane.replica.register(aRegisterInput({ id: "c", service: "cart" }));
   expect(samples("weir_registry_instances")).toEqual(['{state="healthy"} 3']);
   for (const id of ["a", "b"]) await plane.replica.deregister(aLease(id));
   expect(samples("weir_registry_instances")).toEqual(['{state="healthy"} 1']);

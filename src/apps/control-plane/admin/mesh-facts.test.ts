@@ -1,6 +1,9 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
@@ -12,7 +15,7 @@ function aPlane() {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { settleAfterMs: 0 });
   onTestFinished(() => void plane.stop());
-  plane.replica.register(anInput({ leaseMs: 300_000 }));
+  plane.replica.register(aRegisterInput({ leaseMs: 300_000 }));
   clock.advance(1_000);
   return { clock, plane };
 }
@@ -32,7 +35,7 @@ test("requests for the findings within five seconds share one check", async () =
   const page = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }));
   const ids = async () => (await page()).map(({ id }) => id);
   expect(await ids()).toContain("single-instance");
-  plane.replica.register(anInput({ id: "second", leaseMs: 300_000 }));
+  plane.replica.register(aRegisterInput({ id: "second", leaseMs: 300_000 }));
   expect(await ids()).toContain("single-instance");
   clock.advance(5_001);
   expect(await ids()).not.toContain("single-instance");
@@ -74,7 +77,7 @@ test("a service's failure count persists while it is idle, and is reset by succe
 
 test("the findings check yields to the event loop between rules for a large fleet", async () => {
   const { plane } = aPlane();
-  for (let i = 0; i < 5_000; i++) plane.replica.register(anInput({ id: `i-${i}` }));
+  for (let i = 0; i < 5_000; i++) plane.replica.register(aRegisterInput({ id: `i-${i}` }));
   const check = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }))();
   let turns = 0;
   while ((await Promise.race([check, setImmediate()])) === undefined) turns++;

@@ -19,7 +19,7 @@ import type { AdminViews } from "./admin-views.ts";
 const DEFAULT_ADDRESS = "127.0.0.1:7400";
 
 /** The parts of a replica that the finding and alarm rules read. */
-export interface JudgedPlane {
+export interface MeshFactsSource {
   readonly admin: AdminViews;
   readonly replica: RegistryReplica;
   readonly discovery: Discovery;
@@ -32,7 +32,7 @@ type OwnServiceFacts = ServiceFacts & { readonly callers: ServiceCallers };
 
 /** Collects the input of the finding and alarm rules. Expensive facts are getters, computed only when read. */
 export function meshFacts(
-  plane: JudgedPlane,
+  plane: MeshFactsSource,
   alarms: AlarmReport | undefined,
   measure?: (service: RegisteredService) => ServiceMeasures,
 ): Omit<MeshFacts, "services"> & { readonly services: readonly OwnServiceFacts[] } {
@@ -69,7 +69,7 @@ export function meshFacts(
 }
 
 function serviceFacts(
-  { replica, discovery, traffic, weights, rights }: JudgedPlane,
+  { replica, discovery, traffic, weights, rights }: MeshFactsSource,
   { key, namespace, name, defaults, records, states, hasConflictingDefaults }: RegisteredService,
   measured: ServiceMeasures | undefined,
 ): OwnServiceFacts {

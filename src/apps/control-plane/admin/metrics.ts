@@ -16,7 +16,7 @@ import { requestMetrics } from "./request-metrics.ts";
 import { trafficMetrics } from "./traffic-metrics.ts";
 
 /** The parts of a replica from which metrics are read. */
-export interface MeasuredReplica {
+export interface ServerMetricsSource {
   readonly replica: RegistryReplica;
   readonly admin: AdminViews;
   readonly watches: WatchSessions;
@@ -27,7 +27,7 @@ export interface MeasuredReplica {
 
 /** Renders all of the server's metrics in the Prometheus text format. */
 export function serverMetrics(
-  { replica, admin, watches, xds, traffic, rights }: MeasuredReplica,
+  { replica, admin, watches, xds, traffic, rights }: ServerMetricsSource,
   status: ServerStatus,
 ): string {
   const text = new MetricsText();

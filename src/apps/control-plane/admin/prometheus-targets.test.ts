@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   NO_ALARMS,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { Listed } from "../reads/endpoint-index.ts";
+import type { ServiceEndpointEntry } from "../reads/endpoint-index.ts";
 import type { ControlPlane } from "../start.ts";
 import { adminPages } from "./admin-pages.ts";
 import { prometheusTargets } from "./prometheus-targets.ts";
@@ -47,7 +47,7 @@ test.each([
   const metadata = new Map([["metrics", says]]);
   const address = { kind: "ip", value: "192.0.2.7" } as const;
   const ports = [{ name: "http", port: 8080, protocol: "http1" as const }];
-  plane.replica.register(anInput({ id: "a", service: "orders", metadata, address, ports }));
+  plane.replica.register(aRegisterInput({ id: "a", service: "orders", metadata, address, ports }));
   const labels = { job: "orders", namespace: "default", instance_id: "a", __metrics_path__: path };
   const group = { targets: [target], labels: expect.objectContaining(labels) };
   expect((await targetsOf(plane)).body).toEqual(target === undefined ? [] : [group]);
@@ -106,7 +106,7 @@ test.each([
       locality: NO_LOCALITY,
       metadata: new Map(Object.entries({ metrics: says, "weir-tls": mark })),
     },
-  } as unknown as Listed;
+  } as unknown as ServiceEndpointEntry;
   const groups = await prometheusTargets([], [listed], { meshMode, hasIdentity });
   expect(groups.map(({ labels }) => labels["__scheme__"])).toEqual([scheme]);
 });

@@ -4,7 +4,7 @@ import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { joinHostPort } from "../../../core/model/host-port.ts";
 import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
-import { EndpointIndex, type Listed } from "../reads/endpoint-index.ts";
+import { EndpointIndex, type ServiceEndpointEntry } from "../reads/endpoint-index.ts";
 import { Pace } from "../reads/pace.ts";
 
 /** A group of Prometheus' `http_sd_configs`. Source: prometheus.io/docs/prometheus/latest/http_sd. */
@@ -14,7 +14,7 @@ interface TargetGroup {
 }
 
 /** The inputs that determine whether a Prometheus target is listed with mutual TLS. */
-export interface Scraping {
+export interface ScrapeTlsOptions {
   /** Whether the scraper claims to have a mesh certificate. If not, targets use plaintext where allowed. */
   readonly hasIdentity: boolean;
   /** `undefined` in a cluster without a CA. */
@@ -27,24 +27,26 @@ const METRICS = /^(?::(?:(\d{1,5})|([a-z][a-z0-9-]*)))?(\/[!-~]*)?$/;
 const HTTPS = { __scheme__: "https" } as const;
 
 /** The metadata key that marks an instance as a scrape target. Also the only term of the scrape index. */
-export const SCRAPED = "metrics";
+export const SCRAPE_METADATA_KEY = "metrics";
 
-export function scrapedIndex(): EndpointIndex {
-  return new EndpointIndex((_view, { metadata }) => (metadata.has(SCRAPED) ? [SCRAPED] : []));
+export function createScrapeTargetIndex(): EndpointIndex {
+  return new EndpointIndex((_view, { metadata }) =>
+    metadata.has(SCRAPE_METADATA_KEY) ? [SCRAPE_METADATA_KEY] : [],
+  );
 }
 
 /** Returns the scrape targets: reachable agents, and instances that have `metrics` metadata. */
 export async function prometheusTargets(
   agents: readonly AgentView[],
-  instances: readonly Listed[],
-  scraping: Scraping,
+  instances: readonly ServiceEndpointEntry[],
+  scraping: ScrapeTlsOptions,
 ): Promise<TargetGroup[]> {
   const groups = agents.flatMap((agent) => agentTarget(agent, scraping));
   await new Pace().each(instances, (one) => groups.push(...instanceTarget(one, scraping)));
   return groups;
 }
 
-function agentTarget(agent: AgentView, { hasIdentity }: Scraping): TargetGroup[] {
+function agentTarget(agent: AgentView, { hasIdentity }: ScrapeTlsOptions): TargetGroup[] {
   const { id, metricsAddress, meshMetricsAddress } = agent;
   const labels = { job: "weir-agent", agent: id };
   if (hasIdentity && meshMetricsAddress !== undefined)
@@ -52,10 +54,13 @@ function agentTarget(agent: AgentView, { hasIdentity }: Scraping): TargetGroup[]
   return metricsAddress === undefined ? [] : [{ targets: [metricsAddress], labels }];
 }
 
-function instanceTarget({ view, endpoint }: Listed, scraping: Scraping): TargetGroup[] {
+function instanceTarget(
+  { view, endpoint }: ServiceEndpointEntry,
+  scraping: ScrapeTlsOptions,
+): TargetGroup[] {
   const { address, ports, id, locality } = endpoint;
   const [match, number, name, path = "/metrics"] =
-    METRICS.exec(endpoint.metadata.get(SCRAPED) ?? "") ?? [];
+    METRICS.exec(endpoint.metadata.get(SCRAPE_METADATA_KEY) ?? "") ?? [];
   const port = number === undefined ? portNamed(endpoint, name) : Number(number);
   if (!match || port === undefined || address.kind === "unix") return [];
   // The mesh TLS marker covers only registered ports. The application serves any other port itself.
@@ -75,7 +80,7 @@ function instanceTarget({ view, endpoint }: Listed, scraping: Scraping): TargetG
   ];
 }
 
-function isStrict({ resources }: ServiceView, { meshMode }: Scraping): boolean {
+function isStrict({ resources }: ServiceView, { meshMode }: ScrapeTlsOptions): boolean {
   const spec = resources?.find(({ kind }) => kind === ACCESS_KIND)?.spec;
   return (readAccessSpec(spec ?? "{}")?.mode ?? meshMode) === "strict";
 }

@@ -3,7 +3,7 @@ import {
   type ReadinessCheck,
   readinessCheck,
 } from "../../../core/model/readiness-check.ts";
-import { strayText } from "../../../core/replication/strays.ts";
+import { describeIncompatibleReplica } from "../../../core/replication/strays.ts";
 import type {
   ClusterStatus,
   ServerResources,
@@ -86,7 +86,7 @@ export class Readiness {
 
 function whyUnsettled(cluster: ClusterStatus | undefined): string {
   const [stray] = cluster?.strays ?? [];
-  if (stray !== undefined) return strayText(stray);
+  if (stray !== undefined) return describeIncompatibleReplica(stray);
   return isIsolated(cluster) ? LONE : UNSETTLED;
 }
 

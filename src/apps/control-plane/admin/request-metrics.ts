@@ -1,6 +1,6 @@
 import type { Labels, MetricsText, Sample } from "../../../core/model/metrics-text.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
-import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../core/telemetry/latency-histogram.ts";
 import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 
 /**
@@ -33,7 +33,7 @@ export function requestMetrics(text: MetricsText, store: TrafficStore): void {
     LATENCY_BOUNDS_MS.map((ms) => ms / 1_000),
     services.map(([service, { successes }]) => ({
       labels: { service },
-      counts: bucketsOf(successes.latency).latency,
+      counts: toWholeBuckets(successes.latency).latency,
       sum: successes.latencySumMs / 1_000,
     })),
   );

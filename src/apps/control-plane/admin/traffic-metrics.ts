@@ -1,6 +1,6 @@
 import type { MetricsText } from "../../../core/model/metrics-text.ts";
 import { connectionMetrics } from "../../../core/telemetry/connection-metrics.ts";
-import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../core/telemetry/latency-histogram.ts";
 import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
 import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 
@@ -27,7 +27,7 @@ export function trafficMetrics(text: MetricsText, store: TrafficStore, nowMs: nu
     BOUNDS_SECONDS,
     services.map(([service, { latency, latencySumMs }]) => ({
       labels: { service },
-      counts: bucketsOf(latency).latency,
+      counts: toWholeBuckets(latency).latency,
       sum: latencySumMs / 1_000,
     })),
   );

@@ -2,18 +2,18 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import { resultText } from "../../../core/model/request-outcome.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { ConnectionStats } from "../../../core/telemetry/recent-connections.ts";
-import type { Figures } from "../../../core/telemetry/recent-traffic.ts";
+import type { CurrentTrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
 import type { RequestStats } from "../../../core/telemetry/request-stats.ts";
 import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
 import type { TrafficPoint } from "../../../core/telemetry/traffic-series.ts";
 import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 import type {
   AdminPages,
-  FiguresRow,
   HistoryRow,
   RequestsRow,
   ServiceRow,
   Stats,
+  TrafficStatsRow,
 } from "../../../ports/admin-pages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
@@ -84,7 +84,7 @@ function callersAsJson(
   }));
 }
 
-function figuresAsJson({ traffic, requests, connections }: Figures): FiguresRow {
+function figuresAsJson({ traffic, requests, connections }: CurrentTrafficFigures): TrafficStatsRow {
   return {
     ...asJson(traffic),
     requests: requestsAsJson(requests),
@@ -96,7 +96,10 @@ function connectionsAsJson({ open, closes, ...rates }: ConnectionStats): Connect
   return {
     open,
     ...asJson(rates),
-    closes: closes.map(({ reason, perSecond }) => ({ reason, perSecond: short(perSecond) ?? 0 })),
+    closes: closes.map(({ reason, perSecond }) => ({
+      reason,
+      perSecond: roundForJson(perSecond) ?? 0,
+    })),
   };
 }
 
@@ -128,12 +131,12 @@ function minuteOf(steps: readonly TrafficPoint[]): [perSecond: number, failedSha
     sum += perSecond;
     failed += perSecond * failedShare;
   }
-  return [short(sum / steps.length) ?? 0, short(sum === 0 ? 0 : failed / sum) ?? 0];
+  return [roundForJson(sum / steps.length) ?? 0, roundForJson(sum === 0 ? 0 : failed / sum) ?? 0];
 }
 
 function asJson<Of extends { [Name in keyof Of]: number | undefined }>(stats: Of): Stats<Of> {
   return Object.fromEntries(
-    Object.entries<number | undefined>(stats).map(([name, value]) => [name, short(value)]),
+    Object.entries<number | undefined>(stats).map(([name, value]) => [name, roundForJson(value)]),
   ) as Stats<Of>;
 }
 
@@ -142,7 +145,11 @@ function requestsAsJson(stats: RequestStats | undefined): RequestsRow | undefine
   const { causes, ...numbers } = stats;
   return {
     ...asJson(numbers),
-    causes: causes.map((one) => ({ ...one, share: short(one.share) ?? 0, text: resultText(one) })),
+    causes: causes.map((one) => ({
+      ...one,
+      share: roundForJson(one.share) ?? 0,
+      text: resultText(one),
+    })),
   };
 }
 
@@ -151,13 +158,19 @@ function asRow(
   bootMs: number,
 ): HistoryRow {
   const seconds = Math.round((bootMs + atMs) / 1_000);
-  return [seconds, short(perSecond) ?? 0, short(failedShare) ?? 0, short(p50Ms), short(p99Ms)];
+  return [
+    seconds,
+    roundForJson(perSecond) ?? 0,
+    roundForJson(failedShare) ?? 0,
+    roundForJson(p50Ms),
+    roundForJson(p99Ms),
+  ];
 }
 
 /**
  * Rounds to four significant digits. Returns `null` for `undefined` and for infinity (a latency beyond the last
  * bucket), which JSON cannot represent.
  */
-function short(value: number | undefined): number | null {
+function roundForJson(value: number | undefined): number | null {
   return value === undefined || !Number.isFinite(value) ? null : Number(value.toPrecision(4));
 }

@@ -8,21 +8,21 @@ import type {
   RolloutFacts,
   ServiceMeasures,
 } from "../../../diagnosis/facts.ts";
-import { nameOf } from "../../../diagnosis/service-rules.ts";
-import { type JudgedPlane, meshFacts } from "../admin/mesh-facts.ts";
+import { cliServiceName } from "../../../diagnosis/service-rules.ts";
+import { type MeshFactsSource, meshFacts } from "../admin/mesh-facts.ts";
 import { rulesOf } from "../discovery/view-rules.ts";
 import { statusOf } from "../rollouts/rollout-status.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
 import { bypassedGuards } from "../routes/core/bypassed-guards.ts";
 import { failingBackends, unknownBackends } from "../routes/core/review.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
-import type { MissingAgent, SeenAgent } from "./core/missing-agents.ts";
+import type { AgentConnectionState, MissingAgent } from "./core/missing-agents.ts";
 
 /** How long a drain mutes a service's alarms at most, so that a forgotten drain cannot mute them for ever. */
 const DRAIN_MUTES_MS = 3_600_000;
 
 /** The parts of a replica that the alarm rules read. */
-export interface WatchedPlane extends JudgedPlane {
+export interface AlarmFactsSource extends MeshFactsSource {
   readonly watches: WatchSessions;
   readonly features: {
     readonly open: {
@@ -34,15 +34,15 @@ export interface WatchedPlane extends JudgedPlane {
 
 /** Collects the input of the alarm rules: the general mesh facts, plus the facts that only alarms use. */
 export class AlarmCollector {
-  readonly #plane: WatchedPlane;
+  readonly #plane: AlarmFactsSource;
   readonly #drainingSinceMs = new Map<ServiceKey, number>();
 
-  constructor(plane: WatchedPlane) {
+  constructor(plane: AlarmFactsSource) {
     this.#plane = plane;
   }
 
   /** Returns this replica's data-plane agents, excluding read-only observers. */
-  agents(): SeenAgent[] {
+  agents(): AgentConnectionState[] {
     const agents = this.#plane.watches.agentViews().filter(({ isDataPlane }) => isDataPlane);
     return agents.map(({ id, peer, state }) => ({ id, peer, isLost: state === "disconnected" }));
   }
@@ -61,7 +61,7 @@ export class AlarmCollector {
       routedOnly: traffic.routedOnly().map((key) => {
         const { namespace, service: name } = splitServiceKey(key);
         const refused = traffic.of(key)?.badRequests(["refused"], nowMs);
-        return { name: nameOf({ namespace, name }), refused };
+        return { name: cliServiceName({ namespace, name }), refused };
       }),
       unknownServices: this.#unknownServices(nowMs),
       lostAgents: missing.map(({ id, peer, sinceMs }) => ({ id, peer, lagMs: nowMs - sinceMs })),
@@ -77,7 +77,7 @@ export class AlarmCollector {
         const { namespace, service: name } = splitServiceKey(key);
         return discovery.find(key)?.exists
           ? []
-          : { name: nameOf({ namespace, name }), count, source };
+          : { name: cliServiceName({ namespace, name }), count, source };
       });
   }
 
@@ -98,7 +98,7 @@ export class AlarmCollector {
       if (rules === undefined) return [];
       const problems = find(rules);
       const { namespace, service: name } = splitServiceKey(view.key);
-      return problems.length === 0 ? [] : { name: nameOf({ namespace, name }), problems };
+      return problems.length === 0 ? [] : { name: cliServiceName({ namespace, name }), problems };
     });
   }
 
@@ -106,7 +106,7 @@ export class AlarmCollector {
     const rollouts = this.#plane.features.open.rollouts.running;
     return Array.from(rollouts.followed, ([key, rollout]) => {
       const { namespace, service: name, ...status } = statusOf(key, rollout, rollouts);
-      return { ...status, name: nameOf({ namespace, name }) };
+      return { ...status, name: cliServiceName({ namespace, name }) };
     });
   }
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   quietLog,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
@@ -52,7 +52,7 @@ function watchOver(
 }
 
 function report(plane: ControlPlane, health: Health, generation: number): void {
-  plane.replica.register(anInput({ health, generation, leaseMs: 300_000 }));
+  plane.replica.register(aRegisterInput({ health, generation, leaseMs: 300_000 }));
 }
 
 async function pass(clock: FakeClock, ms: number): Promise<void> {

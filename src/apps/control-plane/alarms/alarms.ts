@@ -4,10 +4,10 @@ import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { SavedBody } from "../../../ports/saved-body.ts";
+import type { PersistedDocument } from "../../../ports/saved-body.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import { jsonBytes, Topic } from "../topic.ts";
-import { AlarmCollector, type WatchedPlane } from "./alarm-facts.ts";
+import { AlarmCollector, type AlarmFactsSource } from "./alarm-facts.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 import { AlarmTracker, type RuleSettings } from "./core/alarm-tracker.ts";
@@ -16,13 +16,13 @@ import type { AlarmChannel } from "./ports/alarm-channel.ts";
 import { SendingReplica } from "./sending-replica.ts";
 import {
   type AlarmsMessage,
-  alarmsMessage,
   alarmsSchema,
   decodeAlarms,
+  fromAlarmsMessage,
   type SharedAlarms,
-  sharedAlarms,
+  toAlarmsMessage,
 } from "./shared-alarms.ts";
-import { ToldAlarms } from "./told-alarms.ts";
+import { ChannelNotifier } from "./told-alarms.ts";
 
 const POLL_MS = 5_000;
 
@@ -34,7 +34,7 @@ const OWN_RULES = new Set(ALARM_RULES.filter(({ isOwn }) => isOwn).map(({ id }) 
 const NOTHING = { replica: "", problems: [], missing: [], present: [], departed: [] };
 
 export interface AlarmsOptions {
-  readonly plane: WatchedPlane;
+  readonly plane: AlarmFactsSource;
   readonly clock: Clock;
   readonly log: Log;
   readonly channels: readonly AlarmChannel[];
@@ -44,7 +44,7 @@ export interface AlarmsOptions {
   /** The cluster name shown in notifications. */
   readonly name: string;
   /** Persists which alarms were sent. If omitted, a restart sends the active alarms again. */
-  readonly memory?: SavedBody | undefined;
+  readonly memory?: PersistedDocument | undefined;
   /** Omitted for a standalone replica. */
   readonly peers?:
     | {
@@ -56,7 +56,7 @@ export interface AlarmsOptions {
 }
 
 /** The options that come from the alarms file and can be changed at run time. */
-export type AlarmWatch = Pick<
+export type ReloadableAlarmOptions = Pick<
   AlarmsOptions,
   "channels" | "rules" | "resolveAfterMs" | "groupWaitMs"
 >;
@@ -76,7 +76,7 @@ export class Alarms {
     string,
     { readonly atMs: number; readonly problems: readonly Problem[] }
   >();
-  channels: readonly ToldAlarms[] = [];
+  channels: readonly ChannelNotifier[] = [];
   /** The alarms sent by the previous sending replica, or by this replica before its restart. */
   #toldBefore: SharedAlarms["told"];
   /** The serialized keys of the alarms that were last saved, used to skip redundant writes. */
@@ -99,13 +99,18 @@ export class Alarms {
   }
 
   /** Applies new settings. Active alarms continue, and existing channels do not send them again. */
-  reconfigure({ rules: settings, resolveAfterMs, groupWaitMs, channels }: AlarmWatch): void {
+  reconfigure({
+    rules: settings,
+    resolveAfterMs,
+    groupWaitMs,
+    channels,
+  }: ReloadableAlarmOptions): void {
     const { clock, log, name } = this.#options;
     this.#tracker.reconfigure({ rules: ALARM_RULES, settings, resolveAfterMs });
     const deps = { cluster: name, groupWaitMs, clock, log, told: () => this.#toldMore() };
     this.channels = channels.map((channel) => {
       const options = { ...deps, channel };
-      const added = new ToldAlarms(options);
+      const added = new ChannelNotifier(options);
       return this.channels.find(({ key }) => key === added.key)?.reconfigure(options) ?? added;
     });
   }
@@ -140,7 +145,7 @@ export class Alarms {
     const { clock, memory } = this.#options;
     const kept = memory?.load();
     this.#toldBefore = kept && decodeAlarms(kept)?.told;
-    const unsubscribe = this.#topic.subscribe((message) => this.#hear(sharedAlarms(message)));
+    const unsubscribe = this.#topic.subscribe((message) => this.#hear(fromAlarmsMessage(message)));
     const end = repeat(clock, POLL_MS, () => this.#poll());
     return () => {
       end();
@@ -166,7 +171,7 @@ export class Alarms {
     this.#tracker.observe({ problems: [...problems, ...heard], unjudged }, nowMs, wallMs);
     this.#hasPolled = true;
     const wasSending = this.isSending;
-    this.isSending = this.#sender.isThis(plane.admin.cluster());
+    this.isSending = this.#sender.shouldSend(plane.admin.cluster());
     if (this.isSending && !wasSending) this.#takeOver(nowMs);
     // A replica that just stopped sending shares its sent alarms once more, in case its successor missed some.
     this.#share(this.isSending || wasSending);
@@ -194,7 +199,7 @@ export class Alarms {
   #hear({ replica, problems, told, ...agents }: SharedAlarms): void {
     const nowMs = this.#options.clock.nowMs();
     this.#heard.set(replica, { atMs: nowMs, problems });
-    this.#missing.heard(agents, nowMs);
+    this.#missing.applyPeerReport(agents, nowMs);
     if (told === undefined) return;
     if (this.isSending) this.#adopt(told, nowMs);
     else this.#toldBefore = told;
@@ -211,7 +216,7 @@ export class Alarms {
     const keys = JSON.stringify(Array.from(told, ([name, alarms]) => [name, alarms.map(alarmKey)]));
     if (memory === undefined || keys === this.#saved) return;
     this.#saved = keys;
-    const body = jsonBytes(alarmsMessage({ ...NOTHING, told }));
+    const body = jsonBytes(toAlarmsMessage({ ...NOTHING, told }));
     memory.save(body).catch((error: unknown) => {
       log.warn(
         { err: error },
@@ -224,7 +229,7 @@ export class Alarms {
     const { peers, plane, clock } = this.#options;
     if (peers === undefined) return;
     const replica = plane.admin.replicaId;
-    const message = alarmsMessage({
+    const message = toAlarmsMessage({
       replica,
       problems: this.#ownProblems,
       ...this.#missing.report(clock.nowMs()),

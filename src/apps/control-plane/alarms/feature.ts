@@ -5,7 +5,7 @@ import { readSecretFile } from "../../../io/tls/file-error.ts";
 import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { Log } from "../../../ports/log.ts";
 import { alarmPages } from "./alarm-views.ts";
-import { Alarms, type AlarmsOptions, type AlarmWatch } from "./alarms.ts";
+import { Alarms, type AlarmsOptions, type ReloadableAlarmOptions } from "./alarms.ts";
 import { alarmChannels } from "./io/alarm-channels.ts";
 import { parseAlarmSettings } from "./settings.ts";
 
@@ -17,7 +17,7 @@ interface AlarmsConfig {
 
 interface AlarmsFile {
   readonly text: string;
-  readonly watch: AlarmWatch;
+  readonly watch: ReloadableAlarmOptions;
 }
 
 interface AlarmsContext extends Pick<AlarmsOptions, "plane" | "peers"> {

@@ -27,7 +27,7 @@ export class SendingReplica {
    * Returns whether this replica should send notifications.
    * @param cluster `undefined` for a standalone replica
    */
-  isThis(cluster: Pick<ClusterStatus, "members" | "strays"> | undefined): boolean {
+  shouldSend(cluster: Pick<ClusterStatus, "members" | "strays"> | undefined): boolean {
     if (cluster === undefined) return true;
     const nowMs = this.#clock.nowMs();
     const isLeader = this.#leadership?.term() !== undefined;

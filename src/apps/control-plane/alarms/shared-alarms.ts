@@ -40,7 +40,7 @@ export interface SharedAlarms extends AgentReport {
 
 export type AlarmsMessage = z.infer<typeof alarmsSchema>;
 
-export function alarmsMessage({ told, ...shared }: SharedAlarms): AlarmsMessage {
+export function toAlarmsMessage({ told, ...shared }: SharedAlarms): AlarmsMessage {
   const alarms = new Map([...(told?.values() ?? [])].flat().map((one) => [alarmKey(one), one]));
   const keys = told && Array.from(told, ([name, ones]) => [name, ones.map(alarmKey)]);
   return {
@@ -60,10 +60,10 @@ export function alarmsMessage({ told, ...shared }: SharedAlarms): AlarmsMessage 
  */
 export function decodeAlarms(bytes: Uint8Array): SharedAlarms | undefined {
   const message = fromJsonBytes(alarmsSchema, bytes);
-  return message && sharedAlarms(message);
+  return message && fromAlarmsMessage(message);
 }
 
-export function sharedAlarms({
+export function fromAlarmsMessage({
   alarms,
   told,
   departed = [],

@@ -6,7 +6,7 @@ import type { AlarmChannel, SendResult } from "./ports/alarm-channel.ts";
 
 const RETRY = { baseMs: 5_000, capMs: 300_000 };
 
-export interface ToldAlarmsOptions {
+export interface ChannelNotifierOptions {
   readonly channel: AlarmChannel;
   readonly cluster: string;
   /** How long the first alarm is delayed, so that related alarms are grouped into one message. */
@@ -21,8 +21,8 @@ export interface ToldAlarmsOptions {
  * Tracks the alarms that one channel has sent, and sends the difference from the active alarms. An undelivered alarm is
  * included in the next attempt, unless it has resolved by then.
  */
-export class ToldAlarms {
-  #options: ToldAlarmsOptions;
+export class ChannelNotifier {
+  #options: ChannelNotifierOptions;
   #told: ReadonlyMap<string, Alarm> = new Map();
   #changedAtMs: number | undefined;
   #notBeforeMs = 0;
@@ -32,12 +32,12 @@ export class ToldAlarms {
   failedCount = 0;
   problem = "";
 
-  constructor(options: ToldAlarmsOptions) {
+  constructor(options: ChannelNotifierOptions) {
     this.#options = options;
   }
 
   /** Applies new options and keeps the sent alarms. Skips the retry delay, because the options may fix a failure. */
-  reconfigure(options: ToldAlarmsOptions): this {
+  reconfigure(options: ChannelNotifierOptions): this {
     this.#options = options;
     this.#notBeforeMs = 0;
     return this;

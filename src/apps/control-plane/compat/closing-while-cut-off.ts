@@ -7,7 +7,7 @@ import type { Contact } from "../contact.ts";
  * route the next request to another replica.
  * @param failed converts an error to a response
  */
-export function closingWhileCutOff(
+export function closeConnectionsWhileCutOff(
   api: RegistryApi,
   contact: Pick<Contact, "isCutOff">,
   failed: (error: unknown) => HttpAnswer,

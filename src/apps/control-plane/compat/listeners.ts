@@ -10,7 +10,7 @@ import { CONSUL_FILE } from "../../../io/file/formats.ts";
 import type { StateFiles } from "../../../io/file/state-files.ts";
 import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
 import { startGrpcServer } from "../../../io/grpc/server/server.ts";
-import { failed } from "../../../io/http/http-caller.ts";
+import { errorToHttpAnswer } from "../../../io/http/http-caller.ts";
 import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
 import type { Admission } from "../../../io/listener/admission.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
@@ -21,7 +21,7 @@ import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
 import type { ServerConfig } from "../config.ts";
-import { closingWhileCutOff } from "./closing-while-cut-off.ts";
+import { closeConnectionsWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
 import type { DnsCode } from "./dns/core/dns-answer.ts";
 import { startDns } from "./dns/io/dns-server.ts";
@@ -65,7 +65,7 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
     const memory = stateFiles?.document("consul", CONSUL_FILE);
     const listener = openConsulListener({ ...baseDeps, ...deps, memory, advertise });
     const port = { name: "the Consul API", flag: "--consul", security, hostNames };
-    const api = closingWhileCutOff(listener.api, deps.contact, failed);
+    const api = closeConnectionsWhileCutOff(listener.api, deps.contact, errorToHttpAnswer);
     const http = await startRegistryHttp(listen, api, port).catch(async (error: unknown) => {
       await listener.stop();
       throw error;
@@ -76,7 +76,7 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
     const port = { name: "the Eureka API", flag: "--eureka", security, hostNames };
     return startRegistryHttp(
       listen,
-      closingWhileCutOff(eurekaApi(registry), contact, failed),
+      closeConnectionsWhileCutOff(eurekaApi(registry), contact, errorToHttpAnswer),
       port,
     );
   },
@@ -90,7 +90,11 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   },
   nacosHttp(listen, { registry, security, contact }, { registryHosts: hostNames }) {
     const port = { name: "Nacos' HTTP API", flag: "--nacos-http", security, hostNames };
-    const api = closingWhileCutOff(nacosHttpApi(registry, systemClock), contact, failed);
+    const api = closeConnectionsWhileCutOff(
+      nacosHttpApi(registry, systemClock),
+      contact,
+      errorToHttpAnswer,
+    );
     return startRegistryHttp(listen, api, port);
   },
 };

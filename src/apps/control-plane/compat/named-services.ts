@@ -7,12 +7,12 @@ import type { RegistryService, ServiceState } from "../../../ports/registry-serv
 import { newestVersion } from "../discovery/change-waits.ts";
 
 /** The service keys to which another registry's name can map: the plain label (if valid), then the hashed name. */
-export type Candidates = readonly [ServiceKey, ServiceKey?];
+export type ServiceKeyCandidates = readonly [ServiceKey, ServiceKey?];
 
 /** Selects the service for a new instance: the plain label, unless another name of the same registry uses it. */
 export function serviceFor(
   registry: Pick<RegistryService, "holderOf">,
-  [plain, hashed = plain]: Candidates,
+  [plain, hashed = plain]: ServiceKeyCandidates,
   isOfOtherName: (holder: InstanceRecord) => boolean,
 ): ServiceKey {
   if (registry.holderOf(hashed) !== undefined) return hashed;
@@ -38,7 +38,7 @@ type States = readonly (ServiceState | undefined)[];
 export async function viewsSince(
   registry: RegistryService,
   caller: Principal,
-  candidates: Candidates,
+  candidates: ServiceKeyCandidates,
   known: number,
   signal: AbortSignal,
 ): Promise<NamedViews> {

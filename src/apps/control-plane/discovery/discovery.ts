@@ -101,7 +101,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
    * Sets the operator's policy, which overrides registered defaults; `undefined` removes it. `publish` sends the
    * change.
    */
-  overrule(key: ServiceKey, overrides: PolicyOverrides | undefined): void {
+  setPolicyOverrides(key: ServiceKey, overrides: PolicyOverrides | undefined): void {
     if (overrides === undefined) this.#overrides.delete(key);
     else this.#overrides.set(key, overrides);
     const service = this.#services.get(key);
@@ -141,7 +141,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
       this.#resources.set(key, { list: resources.length === 0 ? undefined : resources, position });
     if (isVirtual) this.#virtual.add(this.#stage(key).view.key);
     else if (this.#virtual.delete(key) && !this.#stage(key).isRegistered) this.forgotten(key);
-    this.overrule(key, this.#overrides.get(key));
+    this.setPolicyOverrides(key, this.#overrides.get(key));
   }
 
   /** Sends staged changes: at once, or within 2 ms together with later ones. Removals never wait. */
@@ -162,7 +162,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
   }
 
   /** Clears `awaitsPeers` and notifies the followers. */
-  metPeers(): void {
+  stopAwaitingPeers(): void {
     this.commit();
     this.awaitsPeers = false;
     for (const follower of this.#followers) follower.restored?.();

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
@@ -43,7 +46,7 @@ test("a custom follower receives every change, and delays a drain until its agen
   clock.advance(10);
   const follower = new OneAgent(discovery);
   for (const id of ["a", "b"])
-    replica.register(anInput({ id, registrationId: `r-${id}` as never }));
+    replica.register(aRegisterInput({ id, registrationId: `r-${id}` as never }));
   clock.advance(10);
   const ends: string[] = [];
   const drain = replica.drain(aLease("a"), 60_000, new AbortController().signal);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { XdsTestClient } from "../../../../test/support/control-plane/xds-client.ts";
@@ -16,7 +16,7 @@ function aMesh() {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { retentionMs: RETENTION_MS });
   const comeAndGo = async (registrationId: string, policy = ""): Promise<void> => {
-    const input = anInput({ id: "a", registrationId: registrationId as RegistrationId });
+    const input = aRegisterInput({ id: "a", registrationId: registrationId as RegistrationId });
     plane.replica.register(policy ? { ...input, defaults: { protocol: "http1", policy } } : input);
     clock.advance(10);
     const instanceId = "a" as InstanceId;

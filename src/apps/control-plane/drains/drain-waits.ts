@@ -1,9 +1,9 @@
 import {
-  isSafe,
+  isDrainSafe,
   type PendingAgent,
   pendingAgents,
+  pendingWhileUnsettled,
   type ServiceAgent,
-  unsettled,
 } from "../../../core/drains/drain-barrier.ts";
 import type {
   DeliveryQuestion,
@@ -18,7 +18,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { DrainResult } from "../../../ports/registry-service.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Peers } from "../peers.ts";
-import type { Delivery } from "../resources/delivery.ts";
+import type { ResourceDelivery } from "../resources/delivery.ts";
 import { DrainPolls } from "./drain-polls.ts";
 
 /** The interval of the checks that poll peers and detect timed conditions (agent lost for 30 s, replica settled). */
@@ -39,7 +39,7 @@ export interface DrainWaitsOptions {
   readonly settlesAtMs: number;
   /** The other replicas: a drain waits for their agents as well. */
   readonly peers: Peers;
-  readonly delivery: Pick<Delivery, "pending">;
+  readonly delivery: Pick<ResourceDelivery, "pending">;
 }
 
 /** Waits until the agents of all replicas have completed a drain or received a resource. */
@@ -97,7 +97,7 @@ export class DrainWaits {
           const waitedMs = clock.nowMs() - startedMs;
           // A call with a deadline of 0 still returns the other replicas' answers.
           const isOver = (waitedMs >= deadlineMs && polls.hasAsked) || signal.aborted;
-          const outcome = isSafe(pending) ? "safe" : "deadline";
+          const outcome = isDrainSafe(pending) ? "safe" : "deadline";
           if (outcome === "safe" || isOver) finish({ outcome, pending, waitedMs, agentCount });
         },
       };
@@ -135,7 +135,7 @@ export class DrainWaits {
   #undelivered({ resource }: DeliveryQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
     const { delivery, replicaId } = this.#options;
     const pending = delivery.pending(resource, agents, replicaId);
-    return [...pending, ...unsettled(replicaId, this.#settlesInMs())];
+    return [...pending, ...pendingWhileUnsettled(replicaId, this.#settlesInMs())];
   }
 
   #settlesInMs(): number {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -36,8 +36,8 @@ beforeEach(() => {
   clock = new FakeClock();
   plane = aControlPlane(clock);
   clock.advance(10);
-  plane.replica.register(anInput({ id: "a", registrationId: "ra" as never }));
-  plane.replica.register(anInput({ id: "b", registrationId: "rb" as never }));
+  plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+  plane.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
 });
 
 describe("a drain", () => {
@@ -50,7 +50,7 @@ describe("a drain", () => {
     await drain(0);
     agent.ack();
     agent.inFlight("a", "ra", 0);
-    plane.discovery.overrule("default/orders" as ServiceKey, { balancing: "random" });
+    plane.discovery.setPolicyOverrides("default/orders" as ServiceKey, { balancing: "random" });
     plane.discovery.commit();
     agent.ack();
     expect((await drain(0)).answer).toMatchObject({ outcome: "safe", pending: [] });
@@ -59,7 +59,7 @@ describe("a drain", () => {
   test("a drain waits until every agent has acknowledged it and is idle", async () => {
     const agents = ["x", "y"].map((id) => new TestAgent(plane, id).watch());
     const box = await drain();
-    for (const agent of agents) expect(agent.told.at(-1)).toContain("+a:draining");
+    for (const agent of agents) expect(agent.updateLines.at(-1)).toContain("+a:draining");
     agents[0]?.ack();
     agents[0]?.inFlight("a", "ra", 0);
     agents[1]?.inFlight("a", "ra", 3);
@@ -129,8 +129,8 @@ describe("a drain", () => {
 
   test("a drain waits for an agent whose first update is delayed until the replica catches up", async () => {
     plane = aControlPlane(clock, { whenCaughtUp: () => new Promise(() => undefined) });
-    plane.replica.register(anInput({ id: "a", registrationId: "ra" as never }));
-    plane.replica.register(anInput({ id: "b", registrationId: "rb" as never }));
+    plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+    plane.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
     clock.advance(10);
     const seen = [{ replicaId: "elsewhere", epoch: 5, sequence: 9 }];
     const agent = new TestAgent(plane, "agent", true, seen).watch();
@@ -159,7 +159,7 @@ describe("a drain", () => {
     agent.ack();
     agent.inFlight("a", "ra", 0);
     expect(reasons((await drain(0)).answer)).toEqual(["cp last-endpoint"]);
-    plane.replica.register(anInput({ id: "c", registrationId: "rc" as never }));
+    plane.replica.register(aRegisterInput({ id: "c", registrationId: "rc" as never }));
     clock.advance(300);
     await settlePromises();
     // The agent has not acknowledged the new instance, so it still has no other endpoint.
@@ -197,7 +197,7 @@ describe("a drain", () => {
   test("a drain is not safe before the replica has settled", async () => {
     clock = new FakeClock();
     plane = aControlPlane(clock, { settleAfterMs: 30_000 });
-    plane.replica.register(anInput({ id: "a", registrationId: "ra" as never }));
+    plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
     expect(reasons((await drain(0)).answer)).toEqual(["cp not-settled"]);
     const box = await drain(60_000);
     clock.advance(14_000);

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
@@ -9,14 +12,14 @@ test("each change of an instance's state produces one event, and a renewal produ
   const clock = new FakeClock();
   const { replica, admin } = aControlPlane(clock);
   const said = () => admin.events(100).map(({ instance, kind }) => `${instance} ${kind}`);
-  replica.register(anInput({ id: "a" }));
-  replica.register(anInput({ id: "a", generation: 2 }));
-  replica.register(anInput({ id: "b" }));
-  replica.register(anInput({ id: "a", generation: 3, health: "unhealthy" }));
-  replica.register(anInput({ id: "a", generation: 4 }));
+  replica.register(aRegisterInput({ id: "a" }));
+  replica.register(aRegisterInput({ id: "a", generation: 2 }));
+  replica.register(aRegisterInput({ id: "b" }));
+  replica.register(aRegisterInput({ id: "a", generation: 3, health: "unhealthy" }));
+  replica.register(aRegisterInput({ id: "a", generation: 4 }));
   const next = "r2" as RegistrationId;
   clock.advance(10);
-  replica.register(anInput({ id: "a", registrationId: next }));
+  replica.register(aRegisterInput({ id: "a", registrationId: next }));
   await replica.deregister(aLease("a"));
   expect(said().reverse()).toEqual([
     ...["a joined", "b joined", "a unhealthy", "a healthy"],

@@ -19,7 +19,7 @@ const CHANGES: Readonly<Record<EndpointState, MeshEventKind>> = {
 };
 
 /** The stored form of an event. Its strings are formatted when the event is read. */
-interface Happened {
+interface StoredMeshEvent {
   readonly number: number;
   readonly atMs: number;
   readonly kind: MeshEventKind;
@@ -32,7 +32,7 @@ export class MeshEvents implements RegistryObserver {
   readonly #clock: Clock;
   readonly #startedAtMs: number;
   /** A ring buffer: event `n` is at index `n % MAX_EVENTS`. */
-  readonly #events: Happened[] = [];
+  readonly #events: StoredMeshEvent[] = [];
   #count = 0;
   #frozen: ReadonlyMap<string, FrozenScope> = new Map();
 
@@ -77,7 +77,7 @@ export class MeshEvents implements RegistryObserver {
     this.#put({ kind, instance });
   }
 
-  #put(what: Pick<Happened, "kind" | "instance" | "scope">): void {
+  #put(what: Pick<StoredMeshEvent, "kind" | "instance" | "scope">): void {
     this.#events[this.#count % MAX_EVENTS] = {
       ...what,
       number: this.#count,
@@ -87,7 +87,7 @@ export class MeshEvents implements RegistryObserver {
   }
 }
 
-function asEvent({ number, atMs, kind, instance, scope }: Happened): MeshEvent {
+function asEvent({ number, atMs, kind, instance, scope }: StoredMeshEvent): MeshEvent {
   if (instance !== undefined) {
     const { namespace, service, id, address, ports, leaseMs } = instance;
     const at = formatAddress(address, ports[0]?.port ?? 0);

@@ -69,26 +69,29 @@ test.each([
   ["acme:a.example.com", 6, 2, []],
   ["acme:a.example.com", 6, 0.5, ["expires"]],
   ["acme:a.example.com", 0, undefined, ["unusable"]],
-])("certificate %s, valid for %d days with %s left, raises the findings %j once for all gateways", (name, days, left, ids) => {
-  const { clock, a, b } = twoReplicas();
-  const wallMs = clock.wallMs();
-  const expiresAtMs = left === undefined ? 0 : wallMs + left * DAY_MS;
-  const validFromMs = expiresAtMs - days * DAY_MS;
-  const one: CertificateState = { name, validFromMs, expiresAtMs, problem: "no address" };
-  for (const runId of ["one", "two"]) a.report(EDGE, aReport(runId, { certificates: [one] }));
-  clock.advance(100);
-  const facts = { gatewayCertificates: b.certificates(), wallMs } as unknown as MeshFacts;
-  const found = GATEWAY_RULES.flatMap(({ id, find }) =>
-    find(facts, 14)?.map((f) => ({ id, ...f })),
-  );
-  expect(found).toMatchObject(
-    ids.map((id) => ({
-      id: `gateway-certificate-${id}`,
-      subject: `${name} of gateway shop/edge`,
-      what: expect.stringContaining("No address."),
-    })),
-  );
-});
+])(
+  "certificate %s, valid for %d days with %s left, raises the findings %j once for all gateways",
+  (name, days, left, ids) => {
+    const { clock, a, b } = twoReplicas();
+    const wallMs = clock.wallMs();
+    const expiresAtMs = left === undefined ? 0 : wallMs + left * DAY_MS;
+    const validFromMs = expiresAtMs - days * DAY_MS;
+    const one: CertificateState = { name, validFromMs, expiresAtMs, problem: "no address" };
+    for (const runId of ["one", "two"]) a.report(EDGE, aReport(runId, { certificates: [one] }));
+    clock.advance(100);
+    const facts = { gatewayCertificates: b.certificates(), wallMs } as unknown as MeshFacts;
+    const found = GATEWAY_RULES.flatMap(({ id, find }) =>
+      find(facts, 14)?.map((f) => ({ id, ...f })),
+    );
+    expect(found).toMatchObject(
+      ids.map((id) => ({
+        id: `gateway-certificate-${id}`,
+        subject: `${name} of gateway shop/edge`,
+        what: expect.stringContaining("No address."),
+      })),
+    );
+  },
+);
 
 test.each([
   ["HTTP-01 cannot prove a wildcard; add a file for it to certificates", /^certbot certonly/],

@@ -4,7 +4,7 @@ import type { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { WaitingFeature } from "../../../core/replication/feature-gate.ts";
 import { ETAG_OF_NONE, resourceKey } from "../../../core/resources/resource.ts";
-import { countOf, isGuard, totalCount } from "../resources/core/guards.ts";
+import { changeCountOf, isGuard, totalGuardChanges } from "../resources/core/guards.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 import type { ResourceStore, SharedStore } from "../resources/ports/resource-store.ts";
@@ -27,7 +27,7 @@ const NAME = serviceKey("default", "mesh");
 export const AUTHORITY_KEY = resourceKey(AUTHORITY_KIND, NAME);
 
 /** Lists the replicas that lack a capability. Returns `undefined` if all replicas are known to have it. */
-export type Lacking = (capability: ReplicaCapability) => readonly string[] | undefined;
+export type FindReplicasLacking = (capability: ReplicaCapability) => readonly string[] | undefined;
 
 async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Revision) {
   const expected = spec === undefined ? ETAG_OF_NONE : etag;
@@ -39,15 +39,21 @@ async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Rev
     });
 }
 
-function sharedGuards(store: ResourceStore, shared: SharedStore, lacking: Lacking): SharedGuards {
+function sharedGuards(
+  store: ResourceStore,
+  shared: SharedStore,
+  lacking: FindReplicasLacking,
+): SharedGuards {
   let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
   /** Counts access-control changes. Cached, because it runs every second and there may be thousands of resources. */
   const poll = (): typeof seen => {
     const { history } = store;
     const at = `${shared.identity} ${history.lastRevision}`;
     if (seen?.at === at) return seen;
-    const uncounted = history.latest().filter((one) => isGuard(one.key) && countOf(one) === 0);
-    seen = { at, count: totalCount(history), uncounted };
+    const uncounted = history
+      .latest()
+      .filter((one) => isGuard(one.key) && changeCountOf(one) === 0);
+    seen = { at, count: totalGuardChanges(history), uncounted };
     return seen;
   };
   return {
@@ -62,18 +68,18 @@ function sharedGuards(store: ResourceStore, shared: SharedStore, lacking: Lackin
   };
 }
 
-export function lackingIn({
+export function missingCapabilityFinder({
   admin,
 }: {
   readonly admin: { cluster(): { waiting: readonly WaitingFeature[] } | undefined };
-}): Lacking {
+}): FindReplicasLacking {
   return (name) =>
     admin.cluster()?.waiting.find(({ capability }) => capability === name)?.replicaIds;
 }
 
 export function authorityStore(
   resources: Resources,
-  lacking: Lacking = () => undefined,
+  lacking: FindReplicasLacking = () => undefined,
 ): AuthorityStore {
   const { store } = resources;
   return {

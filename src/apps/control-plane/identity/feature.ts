@@ -2,7 +2,7 @@ import type { Log } from "../../../ports/log.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
-import { AUTHORITY, authorityStore, lackingIn } from "./authority-store.ts";
+import { AUTHORITY, authorityStore, missingCapabilityFinder } from "./authority-store.ts";
 import { identityService } from "./io/api/identity-server.ts";
 import type { IdentityContext, StartedIdentity } from "./main.ts";
 import type { IdentityGuard } from "./ports/identity-guard.ts";
@@ -26,7 +26,7 @@ export const identity = {
     const { ca, unjoined, resources, guard, log, fenced = () => undefined } = parts;
     unjoined?.follow(resources.store, log, fenced);
     ca?.whenRevoked(fenced);
-    ca?.start(authorityStore(resources, lackingIn(parts)), () => replicasOf(parts));
+    ca?.start(authorityStore(resources, missingCapabilityFinder(parts)), () => replicasOf(parts));
     return { api: undefined, grpc: () => [identityService({ ca, guard, log })] };
   },
 };

@@ -3,9 +3,9 @@ import { readJoinToken } from "../../../core/identity/token-text.ts";
 import type { Trust } from "../../../core/identity/trust.ts";
 import { hostOf } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { restoreMarkIn } from "../../../io/file/restore-mark.ts";
+import { findRestoreMark } from "../../../io/file/restore-mark.ts";
 import { publicKeyOf } from "../../../io/identity/keys.ts";
-import { redeem } from "../../../io/member/enrol.ts";
+import { redeemJoinCredential } from "../../../io/member/enrol.ts";
 import { credentialOf } from "../../../io/member/join-credential.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
@@ -22,17 +22,17 @@ import { AuthenticatedBus } from "./io/bus/authenticated-bus.ts";
 import { natsPinOf } from "./io/bus/nats-keys.ts";
 import { ThreadSigner } from "./io/certificates/thread-signer.ts";
 import { ClusterCa, type ClusterCaOptions } from "./io/cluster-ca.ts";
-import { keepRecalled } from "./io/revocation/recalled-refusals.ts";
+import { persistRecoveredRevocations } from "./io/revocation/recalled-refusals.ts";
 import {
   newReplicaKey,
   nextReplicaKey,
+  parseVerifiedAuthority,
   type ReplicaFiles,
   readReplicaFiles,
   saveAuthority,
-  verified,
 } from "./io/state/signed-authority.ts";
 import type { ReplicaKubernetes } from "./kubernetes/main.ts";
-import { Unjoined } from "./unjoined.ts";
+import { UnjoinedReplicaGate } from "./unjoined.ts";
 
 /** The join timeout. Replicas that start together must wait for the first replica and for NATS. */
 const JOIN_PATIENCE_MS = 60_000;
@@ -43,7 +43,7 @@ const REFUSAL_LOG_MS = 60_000;
 /** What the replica needs from the CA, or from its stand-in on a replica without a CA. */
 export interface StartedIdentity {
   readonly ca: ClusterCa | undefined;
-  readonly unjoined: Unjoined | undefined;
+  readonly unjoined: UnjoinedReplicaGate | undefined;
   readonly authorizer: Authorizer;
   readonly valueSigner: ValueSigner;
   readonly trust: () => Trust | undefined;
@@ -66,7 +66,7 @@ export async function startIdentity(context: IdentityContext): Promise<StartedId
     () => openClusterCa(config, env, log, cleanup.signal),
     (open) => open?.stop(),
   );
-  const standIn = new Unjoined();
+  const standIn = new UnjoinedReplicaGate();
   return {
     ca,
     unjoined: ca === undefined ? standIn : undefined,
@@ -93,10 +93,11 @@ async function openClusterCa(
   let ca: ClusterCa | undefined;
   try {
     const files =
-      readReplicaFiles(stateDir) ?? (await firstFiles(stateDir, config, kubernetes, log, signal));
+      readReplicaFiles(stateDir) ??
+      (await obtainInitialCaFiles(stateDir, config, kubernetes, log, signal));
     if (files === undefined) return undefined;
     ca = newCa(stateDir, config, { files, log, accounts: kubernetes?.accounts });
-    ca.onStop(keepRecalled(ca.shared, stateDir, log));
+    ca.onStop(persistRecoveredRevocations(ca.shared, stateDir, log));
     await ca.prepare();
   } catch (error) {
     ca?.stop();
@@ -119,7 +120,7 @@ function newCa(
   return new ClusterCa({
     ...{ ...own, clock, replicaId, hosts: hostsOf(config) },
     signer: new ThreadSigner(),
-    restoreMark: restoreMarkIn(stateDir),
+    restoreMark: findRestoreMark(stateDir),
     allowsStrangers: insecure || tls.cert !== undefined,
     newKey: () => writes.run(() => nextReplicaKey(stateDir)),
     save: (state) => writes.run(() => saveAuthority(stateDir, state)),
@@ -127,7 +128,7 @@ function newCa(
 }
 
 /** Obtains the CA files at the first start, by joining with a token or service account, or by creating the CA. */
-async function firstFiles(
+async function obtainInitialCaFiles(
   stateDir: string,
   config: ServerConfig,
   kubernetes: ReplicaKubernetes | undefined,
@@ -139,7 +140,8 @@ async function firstFiles(
     join === undefined
       ? await kubernetes?.awaitPin(kubernetesFounder === replicaId, signal)
       : undefined;
-  if (kubernetesFounder !== undefined && joinPin === undefined) return found(stateDir, log);
+  if (kubernetesFounder !== undefined && joinPin === undefined)
+    return createFounderCa(stateDir, log);
   const token = credentialOf({ join, joinTokenFile, joinPin });
   if (token === undefined) return undefined;
   const addresses = join === undefined ? kubernetesPeers : readJoinToken(join).addresses;
@@ -148,8 +150,8 @@ async function firstFiles(
   const { advertise: address = "" } = config;
   const isOwn = join !== undefined && config.nats === undefined;
   const nats = isOwn ? { address, pin: natsPinOf(key) } : undefined;
-  const { authority } = await redeem(token, { key, replicaId, nats }, enrolling);
-  const state = verified(authority, token.pin);
+  const { authority } = await redeemJoinCredential(token, { key, replicaId, nats }, enrolling);
+  const state = parseVerifiedAuthority(authority, token.pin);
   if (state === undefined)
     throw new MeshError("PROTOCOL_VIOLATION", "the CA that the replica sent is not the pinned one");
   // A replica of an earlier release ignores the request for a NATS member.
@@ -158,7 +160,7 @@ async function firstFiles(
   return { key, state };
 }
 
-async function found(stateDir: string, log: Log): Promise<ReplicaFiles | undefined> {
+async function createFounderCa(stateDir: string, log: Log): Promise<ReplicaFiles | undefined> {
   const { LocalAuthority } = await import("./io/state/local-authority.ts");
   const params = {
     trustDomain: "weir",

@@ -11,7 +11,7 @@ const NOT_JOINED =
  * Replaces the CA on a replica that has none, such as after a disk loss. If the cluster is strict, it rejects all calls
  * and stops the replica.
  */
-export class Unjoined implements Authorizer, ValueSigner {
+export class UnjoinedReplicaGate implements Authorizer, ValueSigner {
   #isStrict = false;
 
   follow(store: ResourceStore, log: Log, end: (reason: string) => void): void {

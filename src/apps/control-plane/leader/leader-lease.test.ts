@@ -159,10 +159,10 @@ test("a long outage of the lease store is logged once, and a later outage is log
   await pass(3 * TTL_MS);
   expect(a.log.lines).toHaveLength(1);
   await pass(20 * TTL_MS);
-  expect(a.log.saying("no replica leads")).toHaveLength(1);
+  expect(a.log.linesWith("no replica leads")).toHaveLength(1);
   a.reach.isCut = false;
   await pass(TTL_MS);
   a.reach.isCut = true;
   await pass(6 * TTL_MS);
-  expect(a.log.saying("no replica leads")).toHaveLength(2);
+  expect(a.log.linesWith("no replica leads")).toHaveLength(2);
 });

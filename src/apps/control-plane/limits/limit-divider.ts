@@ -5,7 +5,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import { SUSPECT_AFTER_MS } from "../../../core/replication/membership.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { repeat } from "../../../timing/repeat.ts";
-import type { Delivery } from "../resources/delivery.ts";
+import type { ResourceDelivery } from "../resources/delivery.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
 import { LIMITS } from "./limits-kind.ts";
 
@@ -65,7 +65,7 @@ export class LimitDivider {
     this.#topic = new Topic("limits", message, options);
   }
 
-  follow(delivery: Delivery): void {
+  follow(delivery: ResourceDelivery): void {
     delivery.follow(LIMITS, (service, spec) => {
       if (spec === undefined) this.#specs.delete(service);
       else this.#specs.set(service, spec);

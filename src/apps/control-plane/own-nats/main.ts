@@ -5,7 +5,7 @@ import { hostOf, isWildcard, joinHostPort, splitHostPort } from "../../../core/m
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { bucketsOf } from "../../../io/cluster-bus.ts";
 import { lockFolder } from "../../../io/file/folder-lock.ts";
-import { refuseLaterState } from "../../../io/file/formats.ts";
+import { assertSupportedStateDir } from "../../../io/file/formats.ts";
 import { makeFolder } from "../../../io/file/make-folder.ts";
 import { storageFailed } from "../../../io/file/storage-error.ts";
 import { systemNetwork } from "../../../io/local-network.ts";
@@ -20,7 +20,7 @@ import { isInitialised, ownNatsMemberIn } from "../identity/io/state/signed-auth
 import { foundingResources, refuseOwnResources } from "../resources/io/open-store.ts";
 import { hasRunInCluster } from "./io/cluster-history.ts";
 import { credentialsOf } from "./io/credentials.ts";
-import { noteAddress, sourceTo } from "./io/own-address.ts";
+import { noteAddress, sourceAddressToPeers } from "./io/own-address.ts";
 import { type SelfManagedReplica, startSelfManaged } from "./io/self-managed-replica.ts";
 import { contentOfFile } from "./io/stream-copy.ts";
 
@@ -70,7 +70,7 @@ function configuredAddress({ advertise, listen }: ServerConfig, stored = ""): st
 }
 
 async function joiningAddress({ join: token = "", listen }: ServerConfig): Promise<string> {
-  const host = await sourceTo(readJoinToken(token).addresses, systemNetwork).catch(
+  const host = await sourceAddressToPeers(readJoinToken(token).addresses, systemNetwork).catch(
     (cause: Error) => {
       const message = `${cause.message}; this replica finds its own address once the network is up, or takes it from --advertise`;
       throw new MeshError("UNREACHABLE", message, { cause });
@@ -111,7 +111,7 @@ export async function startOwnNats({
     if (saved === undefined || saved.revisions.length === 0) return undefined;
     return contentOfFile(saved, bucketsOf(cluster).policies, ca.valueSigner);
   };
-  refuseLaterState(stateDir);
+  assertSupportedStateDir(stateDir);
   const folder = prepareFolder(stateDir, ca);
   cleanup.defer(lockFolder(folder));
   const options = { ...plan, ca, replicaId, folder, listen, clock, log, credentialsFor, founding };

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -34,7 +34,10 @@ async function overrule(balancing: string | undefined): Promise<void> {
 
 function register(id: string, policy?: string): void {
   const defaults = policy === undefined ? undefined : { protocol: "http2" as const, policy };
-  plane.replica.register({ ...anInput({ id, registrationId: `r-${id}` as never }), defaults });
+  plane.replica.register({
+    ...aRegisterInput({ id, registrationId: `r-${id}` as never }),
+    defaults,
+  });
   clock.advance(10);
 }
 
@@ -56,7 +59,7 @@ test("a policy applies from the first instance on, and creates no service by its
   expect(agent.updates.at(-1)?.exists).toBe(false);
   register("a");
   expect(agent.defaults).toEqual([{ protocol: "http1", policy: "peak_ewma" }]);
-  expect(agent.told.at(-1)).toContain("+a:healthy");
+  expect(agent.updateLines.at(-1)).toContain("+a:healthy");
 });
 
 test("defaults that change while a policy overrides them take effect when the policy is deleted", async () => {

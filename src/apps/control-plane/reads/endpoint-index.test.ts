@@ -1,8 +1,11 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
-import { EndpointIndex, listedIn } from "./endpoint-index.ts";
+import { EndpointIndex, iterateServiceEndpoints } from "./endpoint-index.ts";
 import { jsonList } from "./long-text.ts";
 import { Pace, SharedRuns } from "./pace.ts";
 
@@ -17,7 +20,12 @@ function aFleet() {
   });
   const put = (service: string, id: string, tags: string) =>
     plane.replica.register(
-      anInput({ service, id, registrationId: "" as never, metadata: new Map([["tags", tags]]) }),
+      aRegisterInput({
+        service,
+        id,
+        registrationId: "" as never,
+        metadata: new Map([["tags", tags]]),
+      }),
     );
   return {
     plane,
@@ -45,7 +53,7 @@ test("the endpoint index and state counts match a full scan, also after more cha
       catalog();
     }
     const all = [
-      ...listedIn(
+      ...iterateServiceEndpoints(
         catalog()
           .services()
           .sort((a, b) => a.key.localeCompare(b.key)),

@@ -5,12 +5,12 @@ import type { Catalog } from "../../../ports/registry-service.ts";
 import { Pace, SharedRuns } from "./pace.ts";
 
 /** An endpoint, and its service. */
-export interface Listed {
+export interface ServiceEndpointEntry {
   readonly view: ServiceView;
   readonly endpoint: Endpoint;
 }
 
-interface Indexed extends Listed {
+interface Indexed extends ServiceEndpointEntry {
   readonly id: string;
   /** The endpoint's terms. A single term, the usual case, is stored without an array, which would double the memory. */
   readonly terms: string | readonly string[];
@@ -41,7 +41,7 @@ export class EndpointIndex {
   }
 
   /** Returns the endpoints with this term, ordered by service and id. */
-  async find(catalog: Catalog, term: string): Promise<Listed[]> {
+  async find(catalog: Catalog, term: string): Promise<ServiceEndpointEntry[]> {
     if (this.#version < catalog.version) await this.#updates.run(catalog);
     const found = this.#byTerm.get(term) ?? new Set();
     return found instanceof Set ? new Pace().sorted([...found], isBefore) : [found];
@@ -103,7 +103,9 @@ export class EndpointIndex {
 }
 
 /** Yields all endpoints of these services, reading each service lazily. */
-export function* listedIn(views: Iterable<ServiceView>): Generator<Listed> {
+export function* iterateServiceEndpoints(
+  views: Iterable<ServiceView>,
+): Generator<ServiceEndpointEntry> {
   for (const view of views) for (const endpoint of view.endpoints()) yield { view, endpoint };
 }
 

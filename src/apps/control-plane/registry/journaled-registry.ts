@@ -3,7 +3,11 @@ import type { Health } from "../../../core/model/instance.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
 import { LeaseGroup } from "../../../core/registry/lease.ts";
 import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
-import { type LeaseFor, type LeaseKey, Registry } from "../../../core/registry/registry.ts";
+import {
+  type LeaseGroupProvider,
+  type LeaseKey,
+  Registry,
+} from "../../../core/registry/registry.ts";
 import type {
   RegistryListener,
   RegistryObserver,
@@ -51,7 +55,7 @@ export class JournaledRegistry {
   }
 
   /** Registers one instance; `publish` sends the change. @throws MeshError when it is refused */
-  register(input: RegisterInput, groupFor: LeaseFor): InstanceRecord {
+  register(input: RegisterInput, groupFor: LeaseGroupProvider): InstanceRecord {
     if (this.#isClosed) throw drainingError();
     const result = this.records.register(input, groupFor, this.#time);
     if (result.kind === "registered") return result.record;
@@ -154,7 +158,7 @@ export class JournaledRegistry {
    * Returns a lease for a sessionless registration. Reuses the current lease if possible: a replaced one stays in
    * memory until due.
    */
-  readonly #singleLease: LeaseFor = (leaseMs, present) => {
+  readonly #singleLease: LeaseGroupProvider = (leaseMs, present) => {
     const { nowMs } = this.#time;
     if (present?.group.leaseMs !== leaseMs || !this.records.hasSingleLease(present, nowMs))
       return this.newGroup(leaseMs);

@@ -8,7 +8,7 @@ import { notSynced } from "./find-record.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
 
 /** A lease in a renewal batch that this replica does not own. */
-interface Elsewhere {
+interface ForeignLease {
   /** The lease's index in the batch. */
   readonly at: number;
   readonly lease: LeaseKey;
@@ -33,7 +33,7 @@ export class Renewals {
   renew(leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]> {
     const { records } = this.#registry;
     const nowMs = this.#clock.nowMs();
-    let elsewhere: Elsewhere[] | undefined;
+    let elsewhere: ForeignLease[] | undefined;
     const results = leases.map((lease, at): LeaseResult => {
       const record = records.find(lease);
       if (record?.isOwn === true || (record === undefined && this.#isKnown(lease))) {
@@ -83,7 +83,7 @@ export class Renewals {
   }
 
   async #renewElsewhere(
-    elsewhere: readonly Elsewhere[],
+    elsewhere: readonly ForeignLease[],
     results: LeaseResult[],
   ): Promise<LeaseResult[]> {
     const moved = await this.#askOwners(elsewhere, results);
@@ -96,19 +96,19 @@ export class Renewals {
 
   /** @returns the leases that the asked owners no longer own. */
   async #askOwners(
-    elsewhere: readonly Elsewhere[],
+    elsewhere: readonly ForeignLease[],
     results: LeaseResult[],
-  ): Promise<readonly Elsewhere[]> {
+  ): Promise<readonly ForeignLease[]> {
     const { records } = this.#registry;
-    const byOwner = new Map<string, Elsewhere[]>();
-    const unknown: Elsewhere[] = [];
+    const byOwner = new Map<string, ForeignLease[]>();
+    const unknown: ForeignLease[] = [];
     for (const each of elsewhere) {
       const ownerId = records.find(each.lease)?.group.ownerId;
       if (ownerId === undefined) unknown.push(each);
       else if (ownerId === "") results[each.at] = this.#keep(each.lease);
       else if (!byOwner.get(ownerId)?.push(each)) byOwner.set(ownerId, [each]);
     }
-    const moved: Elsewhere[] = [];
+    const moved: ForeignLease[] = [];
     const asked = Array.from(byOwner, async ([ownerId, theirs]) => {
       const outcomes = await this.#peers.renew(ownerId, leasesOf(theirs));
       for (const [i, each] of theirs.entries()) {
@@ -124,7 +124,7 @@ export class Renewals {
   }
 
   /** Forwards renewals of unknown leases to all live peers, because this replica may lack records. */
-  async #askAllPeers(unknown: readonly Elsewhere[], results: LeaseResult[]): Promise<void> {
+  async #askAllPeers(unknown: readonly ForeignLease[], results: LeaseResult[]): Promise<void> {
     const live = this.#peers.members().filter(({ state }) => isLive(state));
     const leases = leasesOf(unknown);
     const answers = await Promise.all(
@@ -159,6 +159,6 @@ export function whyMissing(registry: Registry, lease: LeaseKey): LeaseOutcome {
   return hasEnded ? "not-found" : "not-owner";
 }
 
-function leasesOf(elsewhere: readonly Elsewhere[]): LeaseKey[] {
+function leasesOf(elsewhere: readonly ForeignLease[]): LeaseKey[] {
   return elsewhere.map(({ lease }) => lease);
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -42,7 +42,7 @@ class MemoryStore implements RegistryStore {
   async close(): Promise<void> {}
 }
 
-const input = (id: string) => anInput({ id, registrationId: `r-${id}` as never });
+const input = (id: string) => aRegisterInput({ id, registrationId: `r-${id}` as never });
 
 /** Runs a replica that registers a, b and c, writes a snapshot, drains a and deregisters b. Returns its epoch. */
 async function firstRun(store: MemoryStore, clock: FakeClock): Promise<number> {
@@ -77,7 +77,7 @@ test("a restart restores instances, and keeps acknowledged drains and deregistra
   const plane = aControlPlane(clock, { store, settleAfterMs: 30_000 });
   expect(plane.watches.epoch).toBeGreaterThan(firstEpoch);
   const agent = new TestAgent(plane, "agent").watch();
-  expect(agent.told).toEqual(["snapshot>1 +a:draining +c:healthy unsettled"]);
+  expect(agent.updateLines).toEqual(["snapshot>1 +a:draining +c:healthy unsettled"]);
   expect(() => plane.replica.register(input("b"))).toThrow(/deregistered and cannot come back/);
 });
 

@@ -5,7 +5,12 @@ import { LeaseGroup } from "../../../core/registry/lease.ts";
 import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
 import type { Registry, RegistryTime } from "../../../core/registry/registry.ts";
 import type { LoadedState, SnapshotRecord } from "../../../ports/registry-store.ts";
-import { type DrainEntry, decidedProcess, endedProcess, savedProcess } from "./saved-states.ts";
+import {
+  type DrainEntry,
+  processFromDrainEntry,
+  processFromSavedEnd,
+  processFromSnapshotRecord,
+} from "./saved-states.ts";
 
 /** The range of the clock-based epoch offset. Restarts within one minute get different epochs. */
 const EPOCH_SPREAD_MS = 60_000;
@@ -47,7 +52,7 @@ export function restore(
   // Apply tombstones first: the snapshot may still contain instances that the journal removed.
   const ends = journal.flatMap((entry) => ("fence" in entry ? [entry.fence] : []));
   for (const end of [...(header?.tombstones ?? []), ...ends]) {
-    const ended = endedProcess(end);
+    const ended = processFromSavedEnd(end);
     // The previous run kept this tombstone, so keep it even if a wrong clock makes it look expired.
     const then = { nowMs, wallMs: Math.min(time.wallMs, hlcWallMs(ended.end?.hlc ?? 0)) };
     registry.merge(end.serviceKey, end.instanceId, [ended], then);
@@ -76,7 +81,7 @@ function restoreInstances(
     const known = isUnowned ? registry.unowned.group : groups.get(leaseMs);
     const group = known ?? new LeaseGroup<InstanceRecord>(leaseMs, "", settlesAtMs - leaseMs);
     if (known === undefined) groups.set(leaseMs, group);
-    registry.merge(key, id, [savedProcess(registry.self, saved)], time, group);
+    registry.merge(key, id, [processFromSnapshotRecord(registry.self, saved)], time, group);
     const record = registry.find({ service: key, instanceId: id, registrationId });
     // The journal may be older than the snapshot.
     if (
@@ -94,5 +99,5 @@ function restoreDecision(registry: Registry, entry: DrainEntry, time: RegistryTi
   const known = state.find((process) => process.registrationId === registrationId);
   const firstHlc = entry.firstRegisteredHlc ?? known?.firstHlc;
   if (firstHlc === undefined) return;
-  registry.merge(key, instanceId, [decidedProcess(entry, firstHlc)], time);
+  registry.merge(key, instanceId, [processFromDrainEntry(entry, firstHlc)], time);
 }

@@ -2,14 +2,18 @@ import type { InstanceId, ServiceKey } from "../../../core/model/names.ts";
 import type { Origin } from "../../../core/model/origin.ts";
 import { isGuess } from "../../../core/registry/guesses.ts";
 import {
-  FOR_GOOD,
+  FINAL_GENERATION,
   type InstanceState,
   type ProcessState,
   UNDECIDED,
 } from "../../../core/registry/instance-state.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
-import type { JournalEntry, SavedEnd, SnapshotRecord } from "../../../ports/registry-store.ts";
+import type {
+  JournalEntry,
+  SavedTombstone,
+  SnapshotRecord,
+} from "../../../ports/registry-store.ts";
 
 export function savedRecord({ unowned, dates }: Registry, record: InstanceRecord): SnapshotRecord {
   const { owner, revision } = record.process.attachment;
@@ -29,7 +33,7 @@ export function savedRecord({ unowned, dates }: Registry, record: InstanceRecord
 }
 
 /** @param self this run's origin, which owns records that were saved without an epoch and revision */
-export function savedProcess(self: Origin, saved: SnapshotRecord): ProcessState {
+export function processFromSnapshotRecord(self: Origin, saved: SnapshotRecord): ProcessState {
   const { instance, defaults, adoption = 0, written, operatorRevision, isDraining } = saved;
   const { epoch, revision } = written ?? { epoch: self.epoch, revision: 0 };
   const owner = { replicaId: self.replicaId, epoch };
@@ -45,15 +49,15 @@ export function savedProcess(self: Origin, saved: SnapshotRecord): ProcessState 
 export type DrainEntry = Extract<JournalEntry, { kind: "drain" | "undrain" }>;
 
 /** Converts a journaled drain decision to a process state. The registration itself may arrive later from a peer. */
-export function decidedProcess(entry: DrainEntry, firstHlc: number): ProcessState {
+export function processFromDrainEntry(entry: DrainEntry, firstHlc: number): ProcessState {
   const { registrationId, operatorRevision } = entry;
   const decision = { revision: operatorRevision, isDraining: entry.kind === "drain" };
   return { registrationId, firstHlc, attachment: undefined, decision, end: undefined };
 }
 
 /** Returns the tombstones of all ended registrations, in their on-disk form. */
-export function savedEnds({ tombstones, services }: Registry): SavedEnd[] {
-  const ends: SavedEnd[] = [];
+export function savedEnds({ tombstones, services }: Registry): SavedTombstone[] {
+  const ends: SavedTombstone[] = [];
   const save = (serviceKey: ServiceKey, id: InstanceId, state: InstanceState) => {
     for (const process of state) {
       const saved = savedEnd(serviceKey, id, process);
@@ -70,9 +74,9 @@ export function savedEnd(
   service: ServiceKey,
   instanceId: InstanceId,
   { registrationId, firstHlc, decision, end }: ProcessState,
-): SavedEnd | undefined {
+): SavedTombstone | undefined {
   if (end === undefined) return undefined;
-  const isFinal = end.generation === FOR_GOOD;
+  const isFinal = end.generation === FINAL_GENERATION;
   return {
     ...{ serviceKey: service, instanceId, registrationId },
     kind: isFinal ? "registration" : "generation",
@@ -84,7 +88,7 @@ export function savedEnd(
   };
 }
 
-export function endedProcess(saved: SavedEnd): ProcessState {
+export function processFromSavedEnd(saved: SavedTombstone): ProcessState {
   const {
     registrationId,
     kind,
@@ -93,7 +97,7 @@ export function endedProcess(saved: SavedEnd): ProcessState {
     reason,
     firstRegisteredHlc: firstHlc = 0,
   } = saved;
-  const generation = kind === "registration" ? FOR_GOOD : saved.generation;
+  const generation = kind === "registration" ? FINAL_GENERATION : saved.generation;
   return {
     ...{ registrationId, firstHlc, attachment: undefined },
     decision: saved.operator ?? UNDECIDED,

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { anInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { LeaseResult } from "../../../core/registry/registry.ts";
@@ -51,8 +51,8 @@ beforeEach(async () => {
   planes = ["one", "two", "three"].map((id) => cluster.replica(id));
   [one, two, three] = planes as [ControlPlane, ControlPlane, ControlPlane];
   await cluster.pass(3_000);
-  one.replica.register(anInput({ id: "a", registrationId: "ra" as never }));
-  two.replica.register(anInput({ id: "b", registrationId: "rb" as never }));
+  one.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+  two.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
   await cluster.pass(50);
 });
 
@@ -122,7 +122,7 @@ describe("a drain at a replica that does not own the instance", () => {
     for (const agent of agents) agent.ack();
     const answer = drain(two);
     await cluster.pass(300);
-    for (const agent of agents) expect(agent.told.at(-1)).toContain("+a:draining");
+    for (const agent of agents) expect(agent.updateLines.at(-1)).toContain("+a:draining");
     for (const agent of agents.slice(1)) {
       agent.inFlight("a", "ra", 0);
       agent.ack();
@@ -207,7 +207,7 @@ describe("while a replica cannot be reached", () => {
   test("a partitioned replica never reports a drain as safe", async () => {
     cluster.network.partition(["two"], ["one", "three"]);
     await cluster.pass(40_000);
-    two.replica.register(anInput({ id: "a", registrationId: "rc" as never }));
+    two.replica.register(aRegisterInput({ id: "a", registrationId: "rc" as never }));
     const answer = await during(drain(two, 2_000));
     expect(answer.outcome).toBe("deadline");
     expect(reasons(answer)).toContain("two replica-unreachable");
@@ -255,7 +255,7 @@ test("any replica can deregister or evict an instance, and the instance's sessio
   const notices: string[] = [];
   const sink = { notice: (_: unknown, kind: string) => notices.push(kind), drain() {}, end() {} };
   const session = one.replica.attach("client", sink);
-  session.register(anInput({ id: "c", registrationId: "rc" as never }));
+  session.register(aRegisterInput({ id: "c", registrationId: "rc" as never }));
   session.flush();
   await cluster.pass(50);
   expect(await three.replica.deregister(aLease("a"))).toBe("ra");

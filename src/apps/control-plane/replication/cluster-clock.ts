@@ -1,4 +1,4 @@
-import { middleWallMs } from "../../../core/replication/middle-time.ts";
+import { medianWallMs } from "../../../core/replication/middle-time.ts";
 import type { Clock } from "../../../ports/clock.ts";
 
 /** The interval for recomputing the cluster time. Heartbeats report the peers' clocks only once a second. */
@@ -18,7 +18,7 @@ export function clusterClock(own: Clock, offsetsMs: () => readonly number[]): Cl
       const nowMs = own.nowMs();
       if (nowMs - reviewedAtMs >= REVIEW_MS) {
         reviewedAtMs = nowMs;
-        bootMs = middleWallMs(own.wallMs(), offsetsMs()) - nowMs;
+        bootMs = medianWallMs(own.wallMs(), offsetsMs()) - nowMs;
       }
       return bootMs + nowMs;
     },

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
@@ -20,7 +20,7 @@ async function three() {
 
 function attach({ replica }: ControlPlane) {
   const session = replica.attach("client", SINK);
-  const record = session.register(anInput({ id: "a" }));
+  const record = session.register(aRegisterInput({ id: "a" }));
   session.flush();
   replica.isAnnounced(record);
   return () => [session.isShared, replica.isAnnounced(record)];
@@ -113,7 +113,7 @@ test.each([
   if (isCut) cluster.network.outage();
   await cluster.pass(10_000, 100);
   const claimedMs = Math.floor(cluster.clock.wallMs() - 3_600_000);
-  const input = { ...anInput({ id: "a" }), firstRegisteredHlc: 1_024 * claimedMs };
+  const input = { ...aRegisterInput({ id: "a" }), firstRegisteredHlc: 1_024 * claimedMs };
   const ageMs = cluster.clock.wallMs() - one.replica.register(input).firstRegisteredHlc / 1_024;
   expect(Math.round(ageMs / 60_000)).toBe(isCut ? 60 : 1);
 });
@@ -166,8 +166,8 @@ test("an instance timestamped by a clock that is ahead is replicated, and does n
   expect(isAnnounced()).toEqual([false, false]);
   await cluster.pass(8_000, 100);
   expect([isAnnounced(), two.replica.registry.instanceCount]).toEqual([[true, true], 1]);
-  two.replica.register(anInput({ id: "a", registrationId: "next" as RegistrationId }));
-  one.replica.register(anInput({ id: "b" }));
+  two.replica.register(aRegisterInput({ id: "a", registrationId: "next" as RegistrationId }));
+  one.replica.register(aRegisterInput({ id: "b" }));
   await cluster.pass(500);
   const ids = ({ replica }: ControlPlane) =>
     ["a", "b"].map(

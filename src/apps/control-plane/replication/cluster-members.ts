@@ -3,7 +3,7 @@ import { isLive, type ReplicaState } from "../../../core/model/replica-state.ts"
 import { provenOffsetMs } from "../../../core/replication/clock-offset.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import { Membership, type MembershipChange } from "../../../core/replication/membership.ts";
-import type { Control, Heartbeat } from "../../../core/replication/messages.ts";
+import type { Heartbeat, ReplicaControlMessage } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -83,7 +83,7 @@ export class ClusterMembers {
   /** False while clients may be connected to a replica that this replica cannot reach. */
   get hearsAll(): boolean {
     if (this.membership.isIsolated) return false;
-    return this.list().every((one) => one.state === "left" || !isSilent(one) || isGivenUp(one));
+    return this.list().every((one) => one.state === "left" || !isSilent(one) || isLongSilent(one));
   }
 
   /** Whether any other replica is reachable. */
@@ -95,14 +95,14 @@ export class ClusterMembers {
     const { replicaId, epoch } = heartbeat.origin;
     // Measure the offset from the monotonic clock, because the wall clock may be adjusted before the next heartbeat.
     const nowMs = this.#clock.nowMs();
-    this.#apply(this.membership.heard(heartbeat, nowMs, nowMs));
+    this.#apply(this.membership.handleHeartbeat(heartbeat, nowMs, nowMs));
     if (!heartbeat.flags.isSettled || this.#ready.get(replicaId) === epoch) return;
     this.#ready.set(replicaId, epoch);
     this.#tell((listener) => listener.ready(this.membership.liveIds().length, heartbeat));
   }
 
-  left(control: Control): void {
-    this.#apply(this.membership.left(control));
+  left(control: ReplicaControlMessage): void {
+    this.#apply(this.membership.handleLeave(control));
   }
 
   busChanged(isConnected: boolean): void {
@@ -147,7 +147,7 @@ export function isSilent({ silentMs }: MemberView): boolean {
   return silentMs > SILENT_AFTER_MS;
 }
 
-export function isGivenUp({ silentMs }: { readonly silentMs: number }): boolean {
+export function isLongSilent({ silentMs }: { readonly silentMs: number }): boolean {
   return silentMs > GIVEN_UP_AFTER_MS;
 }
 

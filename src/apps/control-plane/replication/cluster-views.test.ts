@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { serverMetrics } from "../admin/metrics.ts";
 
@@ -7,7 +10,7 @@ test("replicas report each other's state and lag, and whether their records agre
   const pair = new ReplicaPair();
   const one = pair.start("one");
   const two = pair.start("two");
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   one.replica.publish();
   await pair.pass(5_000);
   const seen = two.admin.cluster();

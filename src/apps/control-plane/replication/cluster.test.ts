@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { anInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import { aHeartbeat } from "../../../../test/support/replication/replication.ts";
@@ -30,7 +30,7 @@ test("an agent receives the registration, health change and removal of an instan
   await pass(3_000);
   const agent = new TestAgent(other, "agent-1").watch();
   const session = one.replica.attach("client", { notice() {}, drain() {}, end() {} });
-  const { instance } = session.register(anInput({ id: "a" }));
+  const { instance } = session.register(aRegisterInput({ id: "a" }));
   session.flush();
   await pass(50);
   agent.ack();
@@ -51,7 +51,7 @@ test("an agent receives the registration, health change and removal of an instan
     registrationId: instance.registrationId,
   });
   await pass(50);
-  const changes = agent.told.flatMap((line) => line.match(/[+-]a:\w+/g) ?? []);
+  const changes = agent.updateLines.flatMap((line) => line.match(/[+-]a:\w+/g) ?? []);
   expect(changes).toEqual(["+a:healthy", "+a:unhealthy", "-a:deregistered"]);
 });
 
@@ -59,25 +59,25 @@ test("an instance whose client moves to another replica is not removed when its 
   const { pass, one, other } = two();
   await pass(3_000);
   const agent = new TestAgent(one, "agent-1").watch();
-  one.replica.register(anInput({ id: "a", generation: 1 }));
+  one.replica.register(aRegisterInput({ id: "a", generation: 1 }));
   await pass(50);
   agent.ack();
-  const before = agent.told.length;
+  const before = agent.updateLines.length;
   const session = other.replica.attach("client", { notice() {}, drain() {}, end() {} });
-  session.register(anInput({ id: "a", generation: 2 }));
+  session.register(aRegisterInput({ id: "a", generation: 2 }));
   session.flush();
   for (let i = 0; i < 30; i++) {
     await pass(1_000);
     session.beat();
   }
-  expect(agent.told.slice(before).filter((line) => line.includes(" -a"))).toEqual([]);
+  expect(agent.updateLines.slice(before).filter((line) => line.includes(" -a"))).toEqual([]);
   expect(one.admin.status().instanceCount).toBe(1);
 });
 
 test("a joining replica does not settle before it has its peer's instances", async () => {
   const { network, pass, one, other } = two();
   network.outage();
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await pass(1_000);
   network.restore();
   await pass(5_000);
@@ -100,21 +100,21 @@ test("an update carries a version vector, and another replica catches up to it b
   const { network, pass, one, other } = two();
   await pass(3_000);
   const first = new TestAgent(one, "agent-1").watch();
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   first.ack();
   await pass(50);
   const seen = first.updates.at(-1)?.positions ?? [];
   expect(seen.map(({ replicaId }) => replicaId).sort()).toEqual(["one", "two"]);
   network.outage();
-  one.replica.register(anInput({ id: "b" }));
+  one.replica.register(aRegisterInput({ id: "b" }));
   await pass(20);
   first.ack();
   const ahead = first.updates.at(-1)?.positions ?? [];
   network.restore();
   const moved = new TestAgent(other, "agent-1", true, ahead).watch();
-  expect(moved.told).toEqual([]);
+  expect(moved.updateLines).toEqual([]);
   await pass(2_000);
-  expect(moved.told.join()).toContain("+b:healthy");
+  expect(moved.updateLines.join()).toContain("+b:healthy");
 });
 
 test("an agent is still served if no replica has the changes that it has seen", async () => {
@@ -123,9 +123,9 @@ test("an agent is still served if no replica has the changes that it has seen", 
   const moved = new TestAgent(other, "agent-1", true, [
     { replicaId: "one", epoch: 1e15, sequence: 7 },
   ]).watch();
-  expect(moved.told).toEqual([]);
+  expect(moved.updateLines).toEqual([]);
   await pass(2_500);
-  expect(moved.told).toHaveLength(1);
+  expect(moved.updateLines).toHaveLength(1);
 });
 
 test("when two processes have the same replica id, the older process stops", async () => {
@@ -143,7 +143,7 @@ test("a replica that joins after a peer has died receives that peer's records fr
   const { cluster, network, pass, one, other } = two();
   cluster.replica("three");
   await pass(3_000);
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await pass(100);
   network.kill("one");
   await pass(20_000);
@@ -164,7 +164,11 @@ test("a survivor keeps a dead replica's responsive instances and removes the res
     ["c", 8083],
   ] as const) {
     one.replica.register(
-      anInput({ id, address: PROBE_ADDRESS, ports: [{ name: "http", port, protocol: "http1" }] }),
+      aRegisterInput({
+        id,
+        address: PROBE_ADDRESS,
+        ports: [{ name: "http", port, protocol: "http1" }],
+      }),
     );
   }
   cluster.refused.add("10.0.0.1:8082");
@@ -176,7 +180,7 @@ test("a survivor keeps a dead replica's responsive instances and removes the res
   expect(statesAt(other)).toEqual(["a:suspect", "c:suspect"]);
   expect(statesAt(third)).toEqual(statesAt(other));
   // A client that reconnects later reclaims its registration.
-  other.replica.register(anInput({ id: "a", address: PROBE_ADDRESS, generation: 2 }));
+  other.replica.register(aRegisterInput({ id: "a", address: PROBE_ADDRESS, generation: 2 }));
   await pass(100);
   expect(statesAt(third)).toEqual(["a:healthy", "c:suspect"]);
 });
@@ -184,13 +188,13 @@ test("a survivor keeps a dead replica's responsive instances and removes the res
 test("a replica whose clock was set back raises its epoch until peers accept it", async () => {
   const { cluster, network, pass, one, other } = two();
   await pass(3_000);
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await pass(3_000);
   network.kill("one");
   cluster.clock.wallStepMs -= 3_600_000;
   await pass(2_000);
   const again = cluster.replica("one", "elsewhere");
-  again.replica.register(anInput({ id: "b" }));
+  again.replica.register(aRegisterInput({ id: "b" }));
   await pass(2_000);
   expect(other.admin.status().instanceCount).toBe(1);
   await pass(6_000);
@@ -203,7 +207,7 @@ test("a replica that cannot reach a peer receives that peer's records through a 
   const third = cluster.replica("three");
   await pass(3_000);
   network.partition(["one"], ["three"]);
-  one.replica.register(anInput({ id: "a", registrationId: "ra" as never }));
+  one.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
   await cluster.pass(10_000, 100);
   expect(other.admin.status().instanceCount).toBe(1);
   expect(third.admin.status().instanceCount).toBe(1);
@@ -215,11 +219,11 @@ test("a replica that cannot reach a peer receives that peer's records through a 
 test("registrations replicate immediately after all wall clocks are set back", async () => {
   const { cluster, pass, one, other } = two();
   await pass(3_000);
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await pass(1_000);
   cluster.clock.wallStepMs -= 1_500_000;
   await pass(3_000);
-  one.replica.register(anInput({ id: "b" }));
+  one.replica.register(aRegisterInput({ id: "b" }));
   await pass(1_000);
   expect(other.admin.status().instanceCount).toBe(2);
 });
@@ -227,7 +231,7 @@ test("registrations replicate immediately after all wall clocks are set back", a
 test("a restarted replica raises its epoch above that of an earlier run that peers saw only briefly", async () => {
   const { cluster, network, pass, one, other } = two();
   await pass(3_000);
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await pass(3_000);
   network.kill("one");
   cluster.clock.wallStepMs += 20_000;
@@ -238,7 +242,7 @@ test("a restarted replica raises its epoch above that of an earlier run that pee
   await pass(1_000);
   cluster
     .replica("one", "again")
-    .replica.register(anInput({ id: "b", address: { kind: "ip", value: "10.0.0.2" } }));
+    .replica.register(aRegisterInput({ id: "b", address: { kind: "ip", value: "10.0.0.2" } }));
   await pass(8_000);
   expect(other.admin.status().instanceCount).toBe(2);
 });
@@ -270,7 +274,7 @@ test("an agent keeps its endpoints after moving to a partitioned replica that la
   cluster.replica("three");
   await cluster.pass(15_000, 100);
   network.partition(["one"], ["two", "three"]);
-  other.replica.register(anInput({ id: "a" }));
+  other.replica.register(aRegisterInput({ id: "a" }));
   const there = new TestAgent(other, "agent-1").watch();
   await cluster.pass(1_000, 100);
   const { positions } = there.updates.at(-1) ?? {};
@@ -287,7 +291,7 @@ test("an agent keeps its endpoints after moving to a partitioned replica that la
   const back = new TestAgent(one, "agent-1", true, positions ?? []).watch();
   await cluster.pass(1_000, 100);
   expect(back.updates.at(-1)).toMatchObject({ settled: true });
-  expect(back.told.join(" ")).toContain("+a:");
+  expect(back.updateLines.join(" ")).toContain("+a:");
 });
 
 test("a heartbeat with an implausible epoch is ignored by the named replica and by its peers", async () => {
@@ -301,7 +305,7 @@ test("a heartbeat with an implausible epoch is ignored by the named replica and 
   stranger.publish(subject, codec.encode(heartbeat));
   await pass(3_000);
   expect(cluster.fenced).toEqual([]);
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await pass(100);
   expect(other.admin.status().instanceCount).toBe(1);
 });

@@ -86,7 +86,7 @@ export interface ClusterContext {
 }
 
 /** The callbacks that the cluster layer invokes on the rest of the replica. */
-export interface ClusterDuties extends CallHandlers {
+export interface ClusterCallbacks extends CallHandlers {
   /** Asks a fraction (0..1) of the streams to move to other replicas. */
   rebalance(share: number, reason?: string, moveTo?: string): void;
   /** Called each second: whether all clients should look for another replica, because this one is cut off. */
@@ -118,7 +118,7 @@ export class Cluster {
   readonly #formerPeers: readonly ReplicaAddress[] | undefined;
   readonly #newerEpoch = new NewerEpoch(TWIN_HEARD_WITHIN_MS);
   readonly #ends: (() => void)[] = [];
-  #duties: ClusterDuties | undefined;
+  #duties: ClusterCallbacks | undefined;
   #startedAtMs = 0;
   #isLeaving = false;
 
@@ -196,7 +196,7 @@ export class Cluster {
     this.#copies = context.store.peerCopies && this.#peerCopies(context.store.peerCopies);
   }
 
-  start(duties: ClusterDuties): void {
+  start(duties: ClusterCallbacks): void {
     const { bus } = this.#options;
     const { clock, clusterClock, registry } = this.#context;
     this.#duties = duties;
@@ -300,12 +300,12 @@ export class Cluster {
     const { discovery, clock } = this.#context;
     this.#restoreCopies();
     if (discovery.awaitsPeers && clock.nowMs() - this.#startedAtMs >= WAIT_FOR_PEERS_MS)
-      discovery.metPeers();
+      discovery.stopAwaitingPeers();
     if (this.contact.isCutOff) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);
       const hasMet = this.members.hearsAny || isAlone(this.#formerPeers, this.#options.leadership);
-      if (discovery.awaitsPeers && hasMet) discovery.metPeers();
+      if (discovery.awaitsPeers && hasMet) discovery.stopAwaitingPeers();
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
   }
@@ -344,7 +344,7 @@ export class Cluster {
     return this.members.list();
   }
 
-  #memberEvents(duties: ClusterDuties): MemberEvents {
+  #memberEvents(duties: ClusterCallbacks): MemberEvents {
     return {
       ready: (liveCount, { streams, origin }) => {
         // A replica of release 0.1 reports no stream counts, and is assumed to have no streams.
@@ -378,7 +378,7 @@ export class Cluster {
     const epoch = this.#newerEpoch.epochAbove(nowMs);
     if (epoch === undefined || this.members.membership.identity(nowMs) !== "sole") return;
     log.warn({ epoch }, "peers know a later run of this replica: was its clock set back?");
-    this.members.membership.raised(epoch);
+    this.members.membership.setOwnEpoch(epoch);
     this.replicator.raise(epoch);
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
-import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
@@ -51,7 +51,9 @@ test.each([
   async (_, isAfter, count) => {
     const { cluster, caller, one, two } = await withOneCutOff();
     const register = () =>
-      one.register(caller, () => anInput({ id: "a", registrationId: NO_ID, leaseMs: 300_000 }));
+      one.register(caller, () =>
+        aRegisterInput({ id: "a", registrationId: NO_ID, leaseMs: 300_000 }),
+      );
     if (!isAfter) register();
     await cluster.pass(1_000, 250);
     const lease = { ...aLease("a"), registrationId: NO_ID };
@@ -70,7 +72,7 @@ test.each([true, false])(
     const cluster = new FakeCluster();
     const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];
     await cluster.pass(10_000, 100);
-    two.replica.register(anInput({ id: "a", leaseMs: 300_000 }));
+    two.replica.register(aRegisterInput({ id: "a", leaseMs: 300_000 }));
     const decide = ({ replica }: typeof one, drains: boolean) =>
       drains ? replica.drain(aLease("a"), 0, AbortSignal.abort()) : replica.undrain(aLease("a"));
     await decide(two, isDraining);

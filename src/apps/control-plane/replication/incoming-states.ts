@@ -14,7 +14,10 @@ const MAX_EARLY = 10_000;
  */
 const MAX_WAIT_MS = 10_000;
 
-type Early = StateEntry & { readonly sinceMs: number; readonly senders: ReadonlySet<string> };
+type FutureDatedEntry = StateEntry & {
+  readonly sinceMs: number;
+  readonly senders: ReadonlySet<string>;
+};
 
 const NOTHING = { isNews: false, isOutdated: false };
 
@@ -24,7 +27,7 @@ export class IncomingStates {
   readonly #clock: Clock;
   readonly #isHeard: (replicaId: string) => boolean;
   /** Entries held back because their registration time is too far in the future, and would win every conflict. */
-  readonly #early = new Map<string, Early>();
+  readonly #early = new Map<string, FutureDatedEntry>();
 
   /** @param clock a clock with the cluster's agreed wall time, for checking other replicas' timestamps */
   constructor(registry: Registry, clock: Clock, isHeard: (replicaId: string) => boolean) {
@@ -47,7 +50,7 @@ export class IncomingStates {
 
   /** Whether a change from the given replica is held back, possibly behind another replica's future-dated entry. */
   holdsBack(replicaId: string): boolean {
-    const isSender = ({ senders }: Early): boolean => senders.has(replicaId);
+    const isSender = ({ senders }: FutureDatedEntry): boolean => senders.has(replicaId);
     return this.earlyOf(replicaId) > 0 || [...this.#early.values()].some(isSender);
   }
 

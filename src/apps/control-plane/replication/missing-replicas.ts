@@ -11,7 +11,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
-import { type ClusterMembers, isGivenUp, isSilent } from "./cluster-members.ts";
+import { type ClusterMembers, isLongSilent, isSilent } from "./cluster-members.ts";
 import { ReplicaPorts } from "./replica-ports.ts";
 
 /** A revoked replica cannot sign its leave message, so one missed heartbeat is taken to mean that it has left. */
@@ -116,11 +116,11 @@ export class MissingReplicas {
 
   /** Returns the peers to save for the next run, which may start without contact with them. */
   peers(): ReplicaAddress[] {
-    const members = this.#members().filter((one) => one.state !== "left" && !isGivenUp(one));
+    const members = this.#members().filter((one) => one.state !== "left" && !isLongSilent(one));
     return [
       ...members.map(({ origin: { replicaId }, address }) => ({ replicaId, address })),
       ...this.#unmetPeers()
-        .filter((one) => !isGivenUp(one))
+        .filter((one) => !isLongSilent(one))
         .map(({ replicaId, address }) => ({ replicaId, address })),
     ];
   }
@@ -136,7 +136,7 @@ export class MissingReplicas {
     this.#ports.probe(
       [...silent, ...this.#unmetPeers()].filter(
         (one) =>
-          (!isGivenUp(one) || this.#isOpen(one.replicaId)) &&
+          (!isLongSilent(one) || this.#isOpen(one.replicaId)) &&
           !taken.has(one.address) &&
           this.#canProbe(one.address),
       ),
@@ -162,7 +162,7 @@ export class MissingReplicas {
 
   #missing(replicaId: string, address: string, silentMs: number, isUnmet: boolean): MissingReplica {
     const port = this.#ports.stateOf(replicaId);
-    const mayServe = port === "open" || (port === undefined && !isGivenUp({ silentMs }));
+    const mayServe = port === "open" || (port === undefined && !isLongSilent({ silentMs }));
     return { replicaId, address, silentMs, isUnmet, mayServe };
   }
 
@@ -173,7 +173,7 @@ export class MissingReplicas {
       .filter(({ replicaId }) => members.membership.stateOf(replicaId) === undefined)
       .map(({ replicaId, address }) => this.#missing(replicaId, address, silentMs, true))
       .filter(
-        ({ mayServe }) => silentMs < FORGET_AFTER_MS && (mayServe || !isGivenUp({ silentMs })),
+        ({ mayServe }) => silentMs < FORGET_AFTER_MS && (mayServe || !isLongSilent({ silentMs })),
       );
   }
 
@@ -183,7 +183,7 @@ export class MissingReplicas {
    */
   #mentioned(members: readonly MemberView[]): MissingReplica[] {
     return knownReplicas(members, this.#options.selfId)
-      .filter((one) => one.state === "unheard" && !isGivenUp(one))
+      .filter((one) => one.state === "unheard" && !isLongSilent(one))
       .map(({ replicaId, silentMs }) => ({
         ...{ replicaId, address: "", silentMs, isUnmet: true },
         mayServe: silentMs < SUSPECT_AFTER_MS,

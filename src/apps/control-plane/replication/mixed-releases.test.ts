@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   quietLog,
 } from "../../../../test/support/control-plane/control-plane.ts";
-import { otherRelease } from "../../../../test/support/replication/other-release.ts";
+import { sendOtherReleaseHeartbeats } from "../../../../test/support/replication/other-release.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import { RETIRED_AFTER_MS } from "../../../core/replication/feature-gate.ts";
@@ -39,7 +39,7 @@ test("no gated feature is enabled while the replica may not know all its peers",
 test("a feature waits until an older replica is upgraded, and logs the wait once", async () => {
   const pair = new ReplicaPair();
   const one = start(pair, "one");
-  const stop = otherRelease(pair, "old");
+  const stop = sendOtherReleaseHeartbeats(pair, "old");
   await pair.pass(5_000);
   expect(one.waitsFor()).toEqual(each("old"));
   expect(one.lines.filter((line) => /format-guard.* waits .*: old$/.test(line))).toHaveLength(1);
@@ -54,7 +54,7 @@ test("each feature waits only for its own capability, and unknown capabilities a
   const pair = new ReplicaPair();
   const { plane } = start(pair, "one");
   const capabilities = [...REPLICA_CAPABILITIES.slice(1), "of-a-later-release", "not\na name"];
-  otherRelease(pair, "other", { capabilities });
+  sendOtherReleaseHeartbeats(pair, "other", { capabilities });
   await pair.pass(3_000);
   const cluster = plane.admin.cluster();
   expect(cluster?.waiting.map(({ capability }) => capability)).toEqual([REPLICA_CAPABILITIES[0]]);
@@ -65,7 +65,7 @@ test("features wait for a stopped older replica until it counts as retired", asy
   const pair = new ReplicaPair();
   const one = start(pair, "one");
   start(pair, "two");
-  const stop = otherRelease(pair, "old");
+  const stop = sendOtherReleaseHeartbeats(pair, "old");
   await pair.pass(3_000);
   stop();
   await pair.pass(RETIRED_AFTER_MS - 5_000);
@@ -81,8 +81,8 @@ test.each([1, 3])(
     const one = start(pair, "one");
     const two = start(pair, "two");
     await pair.pass(5_000);
-    otherRelease(pair, "stray", { protocolVersion });
-    two.plane.replica.register(anInput({ id: "a", leaseMs: 300_000 }));
+    sendOtherReleaseHeartbeats(pair, "stray", { protocolVersion });
+    two.plane.replica.register(aRegisterInput({ id: "a", leaseMs: 300_000 }));
     two.plane.replica.publish();
     const stopped = one.plane.stop();
     await pair.pass(2_000);
@@ -105,7 +105,7 @@ test.each([1, 3])(
 
 test("replicas that start beside an incompatible cluster settle only when it is gone", async () => {
   const pair = new ReplicaPair();
-  const stop = otherRelease(pair, "old", { protocolVersion: 1 });
+  const stop = sendOtherReleaseHeartbeats(pair, "old", { protocolVersion: 1 });
   const planes = [start(pair, "one").plane, start(pair, "two").plane];
   const settled = () => planes.map(({ discovery }) => discovery.isSettled);
   await pair.pass(40_000);
@@ -120,8 +120,8 @@ test("replicas that start beside an incompatible cluster settle only when it is 
 test("alarms are still sent while an incompatible replica holds the leader lease", async () => {
   const pair = new ReplicaPair();
   const { plane } = start(pair, "one");
-  otherRelease(pair, "stray", { protocolVersion: 1 });
+  sendOtherReleaseHeartbeats(pair, "stray", { protocolVersion: 1 });
   const sender = new SendingReplica(pair.clock, { leader: "stray", term: () => undefined });
   await pair.pass(61_000);
-  expect(sender.isThis(plane.admin.cluster())).toBe(true);
+  expect(sender.shouldSend(plane.admin.cluster())).toBe(true);
 });

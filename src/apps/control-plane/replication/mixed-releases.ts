@@ -1,10 +1,14 @@
 import { REPLICA_CAPABILITIES, type ReplicaCapability } from "../../../core/model/capabilities.ts";
 import {
+  findWaitingFeature,
   type GateFacts,
   type WaitingFeature,
-  waitingFor,
 } from "../../../core/replication/feature-gate.ts";
-import { type Stray, Strays, strayText } from "../../../core/replication/strays.ts";
+import {
+  describeIncompatibleReplica,
+  type IncompatibleReplica,
+  IncompatibleReplicas,
+} from "../../../core/replication/strays.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 
@@ -13,7 +17,7 @@ export class MixedReleases {
   readonly #facts: () => GateFacts;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #strays = new Strays();
+  readonly #strays = new IncompatibleReplicas();
   /** The last message of each feature that was logged as waiting. */
   readonly #logged = new Map<string, string>();
 
@@ -28,20 +32,20 @@ export class MixedReleases {
    * a replica may return with an older release.
    */
   waitingFor(capability: ReplicaCapability): WaitingFeature | undefined {
-    return waitingFor(capability, this.#facts());
+    return findWaitingFeature(capability, this.#facts());
   }
 
   get waiting(): WaitingFeature[] {
     return REPLICA_CAPABILITIES.flatMap((capability) => this.waitingFor(capability) ?? []);
   }
 
-  get strays(): Stray[] {
+  get strays(): IncompatibleReplica[] {
     return this.#strays.list(this.#clock.nowMs());
   }
 
-  heardStray(stray: Stray): void {
+  heardStray(stray: IncompatibleReplica): void {
     if (this.#strays.heard(stray, this.#clock.nowMs()))
-      this.#log.warn({ ...stray }, strayText(stray));
+      this.#log.warn({ ...stray }, describeIncompatibleReplica(stray));
   }
 
   /** Logs when a feature starts or stops waiting for particular replicas. */

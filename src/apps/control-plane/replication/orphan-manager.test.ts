@@ -1,8 +1,12 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { anInput, quietLog } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput, quietLog } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import type { anInstance } from "../../../../test/support/registry/builders.ts";
-import { aProcess, aRegistry, merged } from "../../../../test/support/registry/registry.ts";
+import {
+  aProcess,
+  aRegistry,
+  mergeInstanceState,
+} from "../../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import type { ReplicaState } from "../../../core/model/replica-state.ts";
 import { expireDue } from "../../../core/registry/expiry.ts";
@@ -76,7 +80,7 @@ function theirRecord(
 ): InstanceRecord {
   const registrationId = `r-${id}` as RegistrationId;
   const address = { kind: "ip" as const, value: "10.0.0.7" };
-  return merged(registry, aProcess({ registrationId, address, ...of, id }, { owner }));
+  return mergeInstanceState(registry, aProcess({ registrationId, address, ...of, id }, { owner }));
 }
 
 describe("an orphan", () => {
@@ -244,7 +248,7 @@ test.each([
     const { address } = theirRecord("a").instance;
     await pass(60_000);
     const now = () => ({ nowMs: clock.nowMs(), wallMs: clock.wallMs() });
-    const input = anInput({ id: "b", service: "metrics", address });
+    const input = aRegisterInput({ id: "b", service: "metrics", address });
     registry.register(input, (leaseMs) => new LeaseGroup(leaseMs, "", 0), now());
     await pass(aliveMs);
     ownerState = "dead";
@@ -258,12 +262,15 @@ test.each([
 test.each([
   ["is down", true, 45_000],
   ["may only be cut off", false, 0],
-])("an adopted instance's last contact time is estimated for an owner that %s", async (_, isDown, silentMs) => {
-  hasNoClients = isDown;
-  const record = theirRecord("a", { leaseMs: 30_000 });
-  await pass(15_000);
-  const missedAtMs = clock.nowMs();
-  ownerState = "dead";
-  await pass(70_000);
-  expect(registry.unowned.heardAtMs.get(record)).toBe(missedAtMs - silentMs);
-});
+])(
+  "an adopted instance's last contact time is estimated for an owner that %s",
+  async (_, isDown, silentMs) => {
+    hasNoClients = isDown;
+    const record = theirRecord("a", { leaseMs: 30_000 });
+    await pass(15_000);
+    const missedAtMs = clock.nowMs();
+    ownerState = "dead";
+    await pass(70_000);
+    expect(registry.unowned.heardAtMs.get(record)).toBe(missedAtMs - silentMs);
+  },
+);

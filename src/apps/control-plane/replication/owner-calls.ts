@@ -8,10 +8,10 @@ import type { Origin } from "../../../core/model/origin.ts";
 import type { LeaseKey } from "../../../core/registry/registry.ts";
 import { BusRequestError } from "../../../core/replication/bus-request-error.ts";
 import {
-  type Answer,
-  type Ask,
   type LeaseOutcome,
-  MAX_RENEWED,
+  MAX_LEASES_PER_CALL,
+  type ReplicaCallAnswer,
+  type ReplicaCallRequest,
 } from "../../../core/replication/calls.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
@@ -86,8 +86,8 @@ export class OwnerCalls implements Peers {
     leases: readonly LeaseKey[],
   ): Promise<readonly LeaseOutcome[] | undefined> {
     const outcomes: LeaseOutcome[] = [];
-    for (let from = 0; from < leases.length; from += MAX_RENEWED) {
-      const some = leases.slice(from, from + MAX_RENEWED);
+    for (let from = 0; from < leases.length; from += MAX_LEASES_PER_CALL) {
+      const some = leases.slice(from, from + MAX_LEASES_PER_CALL);
       const answer = await this.#askOwner(replicaId, { kind: "renew", leases: some });
       if (answer?.kind !== "renew" || answer.outcomes.length !== some.length) return undefined;
       outcomes.push(...answer.outcomes);
@@ -103,7 +103,10 @@ export class OwnerCalls implements Peers {
   }
 
   /** @returns the owner's answer, or `undefined` if the owner is unreachable */
-  async #askOwner(replicaId: string, ask: Ask): Promise<Answer | undefined> {
+  async #askOwner(
+    replicaId: string,
+    ask: ReplicaCallRequest,
+  ): Promise<ReplicaCallAnswer | undefined> {
     const owner = this.members().find(({ origin }) => origin.replicaId === replicaId);
     if (owner === undefined || owner.state === "dead" || owner.state === "left") return undefined;
     const answer = await this.#ask(replicaId, ask, OWNER_TIMEOUT_MS);
@@ -113,7 +116,11 @@ export class OwnerCalls implements Peers {
   }
 
   /** Never rejects. @returns the reason when there is no answer */
-  async #ask(replicaId: string, ask: Ask, timeoutMs: number): Promise<Answer | string> {
+  async #ask(
+    replicaId: string,
+    ask: ReplicaCallRequest,
+    timeoutMs: number,
+  ): Promise<ReplicaCallAnswer | string> {
     const { bus, codec, subjects, origin } = this.#options;
     const subject = subjects.of("call", replicaId);
     try {
@@ -132,7 +139,7 @@ export class OwnerCalls implements Peers {
     try {
       const { ask } = call;
       if (ask.kind === "renew") {
-        const outcomes = handlers.renew(ask.leases.slice(0, MAX_RENEWED));
+        const outcomes = handlers.renew(ask.leases.slice(0, MAX_LEASES_PER_CALL));
         this.#reply(message, { kind: "renew", outcomes });
       } else this.#tellPending(message, handlers.pending(ask.question));
     } catch (error) {
@@ -155,7 +162,7 @@ export class OwnerCalls implements Peers {
     this.#reply(message, { kind: "failure", message: text });
   }
 
-  #reply(message: BusMessage, answer: Answer): boolean {
+  #reply(message: BusMessage, answer: ReplicaCallAnswer): boolean {
     const { codec, origin } = this.#options;
     return message.reply(codec.encode({ type: "call-reply", origin, answer }));
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
@@ -33,7 +33,7 @@ async function three() {
   const planes = (["one", "two", "three"] as const).map((id) => start(id, id));
   const [one, two, owner] = planes as [ControlPlane, ControlPlane, ControlPlane];
   await cluster.pass(35_000, 250);
-  owner.replica.register(anInput({ id: "a", leaseMs: 300_000 }));
+  owner.replica.register(aRegisterInput({ id: "a", leaseMs: 300_000 }));
   await cluster.pass(5_000, 250);
   const stop = async (...stopped: ControlPlane[]) => {
     for (const plane of stopped) void plane.stop();
@@ -47,22 +47,25 @@ const countAt = ({ replica }: ControlPlane) => replica.registry.instanceCount;
 test.each([
   ["a minute", 60_000],
   ["a night", 30_000_000],
-])("after all replicas were down for %s, the instances of a replica that stays down are served", async (_, ms) => {
-  const { cluster, start, stop, one, two, owner } = await three();
-  await stop(one, two, owner);
-  cluster.refused.add("three:7400");
-  cluster.clock.advance(ms);
-  const again = [start("one"), start("two")];
-  await cluster.pass(4_000, 250);
-  expect(again.map(countAt)).toEqual([1, 1]);
-  await cluster.pass(120_000, 250);
-  expect(again.map(countAt)).toEqual([1, 1]);
-  expect(again[0]?.admin.cluster()?.members).toMatchObject([
-    { id: "one" },
-    { id: "three", state: "dead" },
-    { id: "two", state: "alive", clockOffsetMs: expect.closeTo(0, -2) },
-  ]);
-});
+])(
+  "after all replicas were down for %s, the instances of a replica that stays down are served",
+  async (_, ms) => {
+    const { cluster, start, stop, one, two, owner } = await three();
+    await stop(one, two, owner);
+    cluster.refused.add("three:7400");
+    cluster.clock.advance(ms);
+    const again = [start("one"), start("two")];
+    await cluster.pass(4_000, 250);
+    expect(again.map(countAt)).toEqual([1, 1]);
+    await cluster.pass(120_000, 250);
+    expect(again.map(countAt)).toEqual([1, 1]);
+    expect(again[0]?.admin.cluster()?.members).toMatchObject([
+      { id: "one" },
+      { id: "three", state: "dead" },
+      { id: "two", state: "alive", clockOffsetMs: expect.closeTo(0, -2) },
+    ]);
+  },
+);
 
 test("after a full restart, an owner that lost its disk recovers its instances from its peers", async () => {
   const { cluster, start, stop, one, two, owner } = await three();
@@ -75,15 +78,18 @@ test("after a full restart, an owner that lost its disk recovers its instances f
 test.each([
   ["a minute", 60_000, 1],
   ["hours, whose ends are forgotten", 8_000_000, 0],
-])("a replica that starts cut off restores peer copies only if they are recent: down for %s", async (_, ms, count) => {
-  const { cluster, start, stop, one } = await three();
-  await stop(one);
-  cluster.clock.wallStepMs = ms;
-  const again = start("one");
-  cluster.network.disconnect("one again");
-  await cluster.pass(12_000, 250);
-  expect(countAt(again)).toBe(count);
-});
+])(
+  "a replica that starts cut off restores peer copies only if they are recent: down for %s",
+  async (_, ms, count) => {
+    const { cluster, start, stop, one } = await three();
+    await stop(one);
+    cluster.clock.wallStepMs = ms;
+    const again = start("one");
+    cluster.network.disconnect("one again");
+    await cluster.pass(12_000, 250);
+    expect(countAt(again)).toBe(count);
+  },
+);
 
 test("a restarted replica never serves an instance that was deregistered while it was down", async () => {
   const { cluster, start, stop, one, owner } = await three();
@@ -112,8 +118,8 @@ test("one slow snapshot write does not delay later writes in a small fleet", asy
   await cluster.pass(8_000, 250);
   delayMs = 0;
   await cluster.pass(6_000, 250);
-  one.replica.register(anInput({ id: "a" }));
-  two.replica.register(anInput({ id: "b" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
+  two.replica.register(aRegisterInput({ id: "b" }));
   await cluster.pass(5_000, 250);
   expect([[...disk.load().records].length, disk.load().peerCopies?.messages.length]).toEqual([
     1, 1,
@@ -122,7 +128,11 @@ test("one slow snapshot write does not delay later writes in a small fleet", asy
 
 test("a registration repeated after its deregistration at another replica survives a restart", async () => {
   const { cluster, start, stop, one, owner } = await three();
-  const manual = anInput({ id: "m", leaseMs: 300_000, registrationId: "" as RegistrationId });
+  const manual = aRegisterInput({
+    id: "m",
+    leaseMs: 300_000,
+    registrationId: "" as RegistrationId,
+  });
   const { id, registrationId } = owner.replica.register(manual).instance;
   await cluster.pass(1_000, 250);
   cluster.network.disconnect("three");

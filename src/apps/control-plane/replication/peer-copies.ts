@@ -1,4 +1,4 @@
-import { served } from "../../../core/registry/instance-state.ts";
+import { servedProcessOf } from "../../../core/registry/instance-state.ts";
 import { MAX_FORMER } from "../../../core/registry/record.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import type { StateEntry } from "../../../core/replication/messages.ts";
@@ -76,7 +76,7 @@ export class PeerCopies {
     const missing = entries.filter(({ service, id, state }) => {
       // So many processes have used this id that the saved process's tombstone may have been dropped.
       if (registry.records.stateOf(service, id).length > MAX_FORMER) return false;
-      const owner = served(state)?.attachment.owner.replicaId;
+      const owner = servedProcessOf(state)?.attachment.owner.replicaId;
       return !knowing.some(({ origin }) => origin.replicaId === owner);
     });
     this.#merge(missing);

@@ -6,7 +6,7 @@ import type {
   ChangeBatch,
   PullChunk,
   PullRequest,
-  PullWant,
+  PullSelection,
 } from "../../../core/replication/messages.ts";
 import type { PullSession } from "../../../core/replication/pull-session.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
@@ -66,14 +66,14 @@ export class PeerPulls {
     }
   }
 
-  #requestOf(peer: Peer, kind: PullWant["kind"], session: number): PullRequest | undefined {
+  #requestOf(peer: Peer, kind: PullSelection["kind"], session: number): PullRequest | undefined {
     const { registry, selfId: requester, absence } = this.#options;
     const { received } = peer;
     // The missing changes have arrived in the meantime.
     if (kind === "changes" && received.lag === 0) return undefined;
     const { sequence: afterSeq, ...origin } = received.position;
     const sums = absence.isOpen ? new Int32Array(2 * BUCKET_COUNT) : registry.digest.sums;
-    const want: PullWant = kind === "changes" ? { kind, afterSeq } : { kind, sums };
+    const want: PullSelection = kind === "changes" ? { kind, afterSeq } : { kind, sums };
     return { type: "pull-request", origin, requester, session, want, chunk: 0 };
   }
 
@@ -122,7 +122,7 @@ export class PeerPulls {
 
   #cover(position: OriginPosition): void {
     const peer = this.#options.peerOf(position.replicaId);
-    if (peer !== undefined) this.#options.apply(peer.received.covered(position));
+    if (peer !== undefined) this.#options.apply(peer.received.markMergedUpTo(position));
   }
 
   #failed(peer: Peer, error: unknown): void {

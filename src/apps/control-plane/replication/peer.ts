@@ -1,6 +1,6 @@
 import type { Random } from "../../../core/model/random.ts";
 import { CatchUp } from "../../../core/replication/catch-up.ts";
-import type { ChangeBatch, PullWant } from "../../../core/replication/messages.ts";
+import type { ChangeBatch, PullSelection } from "../../../core/replication/messages.ts";
 import type { PullSlots } from "../../../core/replication/pull-slots.ts";
 import { ReceivedChanges } from "../../../core/replication/received-changes.ts";
 import type { PullCounts } from "../../../ports/cluster-view.ts";
@@ -79,7 +79,7 @@ export class Peer {
     const isNew = epoch > this.received.epoch;
     if (isNew) this.catchUp.cancel();
     if (isNew || !this.received.isLoaded) this.want("differences", nowMs);
-    return this.received.heardOf(epoch, seq);
+    return this.received.recordReportedPosition(epoch, seq);
   }
 
   /** @returns the batches to apply now */
@@ -102,8 +102,8 @@ export class Peer {
     return this.#echo?.epoch === this.received.epoch ? nowMs + this.#echo.aheadMs : undefined;
   }
 
-  want(kind: PullWant["kind"], dueMs: number): void {
-    this.catchUp.want(kind, dueMs + GAP_WAIT_MS * (1 + this.#random()));
+  want(kind: PullSelection["kind"], dueMs: number): void {
+    this.catchUp.schedulePull(kind, dueMs + GAP_WAIT_MS * (1 + this.#random()));
   }
 
   /** Schedules a full comparison, at least `COMPARE_AGAIN_MS` after the previous one. */

@@ -10,17 +10,17 @@ import { differencesFrom } from "../../../core/replication/differences.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "../../../core/replication/entry-size.ts";
 import type {
   ChangeBatch,
-  Control,
   Heartbeat,
   MemberFlags,
-  PullWant,
+  PullSelection,
   ReceivedPosition,
+  ReplicaControlMessage,
   ReplicationMessage,
   StateEntry,
 } from "../../../core/replication/messages.ts";
 import { DEFAULT_CHUNK_BYTES, PullServer } from "../../../core/replication/pull-server.ts";
 import { PullSlots } from "../../../core/replication/pull-slots.ts";
-import type { Stray } from "../../../core/replication/strays.ts";
+import type { IncompatibleReplica } from "../../../core/replication/strays.ts";
 import type { ClusterSubjects, SubjectKind } from "../../../core/replication/subjects.ts";
 import type { Bus, BusMessage } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -62,9 +62,9 @@ export interface ReplicatorOptions {
   /** Returns the stream counts to report in heartbeats. By default, none are reported. */
   readonly streams?: () => Heartbeat["streams"];
   /** Called before each heartbeat or leave message is processed, including those with this replica's id. */
-  readonly heard: (message: Heartbeat | Control) => void;
+  readonly heard: (message: Heartbeat | ReplicaControlMessage) => void;
   /** Called for each heartbeat of an incompatible replica. */
-  readonly heardStray: (stray: Stray) => void;
+  readonly heardStray: (stray: IncompatibleReplica) => void;
 }
 
 /**
@@ -180,7 +180,7 @@ export class Replicator {
   learn({ replicaId, epoch, seq }: ReceivedPosition, from: string): void {
     const peer = this.#peer(replicaId);
     const nowMs = this.#options.clock.nowMs();
-    if (peer?.received.heardOf(epoch, seq) !== true || peer.isSynced) return;
+    if (peer?.received.recordReportedPosition(epoch, seq) !== true || peer.isSynced) return;
     if (peer.isHeard(nowMs) && !peer.catchUp.isFailing) peer.want("changes", nowMs);
     else this.peers.get(from)?.compare(nowMs);
   }
@@ -293,7 +293,7 @@ export class Replicator {
     if (isDifferent) this.peers.get(request.requester)?.compare(nowMs);
   }
 
-  #entriesFor(want: PullWant): readonly StateEntry[] | undefined {
+  #entriesFor(want: PullSelection): readonly StateEntry[] | undefined {
     if (want.kind === "changes") return this.own.log.since(want.afterSeq);
     const { registry, origin } = this.#options;
     const entries = differencesFrom(registry, want.sums);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
-import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import { nacosApi } from "../compat/nacos/nacos-api.ts";
 import type { ControlPlane } from "../start.ts";
@@ -26,7 +26,7 @@ async function listsAt(cluster: FakeCluster, plane: ControlPlane): Promise<strin
 
 async function withOrders(options = {}): Promise<FakeCluster> {
   const cluster = new FakeCluster();
-  cluster.replica("one", "one", options).replica.register(anInput({ leaseMs: 300_000 }));
+  cluster.replica("one", "one", options).replica.register(aRegisterInput({ leaseMs: 300_000 }));
   await cluster.pass(5_000);
   return cluster;
 }
@@ -75,7 +75,7 @@ test("a replica serves no partial list to Consul or Nacos clients before it has 
   const cluster = await withOrders(SLOW);
   cluster.network.outage();
   const fresh = cluster.replica("two", "two", SLOW);
-  fresh.replica.register(anInput({ id: "own", leaseMs: 300_000 }));
+  fresh.replica.register(aRegisterInput({ id: "own", leaseMs: 300_000 }));
   const consul = new TestConsul(fresh, cluster.clock);
   const nacos = nacosApi(fresh.access.registry, cluster.clock);
   const pushed: unknown[] = [];
@@ -98,7 +98,7 @@ test("a replica that starts while all are cut off serves its own instances after
   const cluster = await withOrders(SLOW);
   cluster.network.outage();
   const fresh = cluster.replica("two", "two", SLOW);
-  fresh.replica.register(anInput({ id: "own", leaseMs: 300_000 }));
+  fresh.replica.register(aRegisterInput({ id: "own", leaseMs: 300_000 }));
   const consul = new TestConsul(fresh, cluster.clock);
   await cluster.pass(32_000);
   expect((await consul.get("/v1/health/service/orders")).body).toHaveLength(1);

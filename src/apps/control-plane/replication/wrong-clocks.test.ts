@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FakeLog } from "../../../../test/support/client/fake-streams.ts";
-import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../start.ts";
@@ -15,7 +15,7 @@ async function afterWrongStart(offsetMs: number) {
   const one = cluster.replica("one");
   cluster.clock.wallStepMs -= offsetMs;
   await cluster.pass(4_000);
-  one.replica.register(anInput({ id: "a" }));
+  one.replica.register(aRegisterInput({ id: "a" }));
   await cluster.pass(1_000);
   return { cluster, log, two };
 }
@@ -26,23 +26,29 @@ function recordAt({ replica }: ControlPlane) {
   return record;
 }
 
-test.each([MONTHS_MS, -MONTHS_MS])("a replica that starts with its clock %d ms off still replicates its instances", async (ms) => {
-  const { two } = await afterWrongStart(ms);
-  expect(two.admin.status().instanceCount).toBe(1);
-});
+test.each([MONTHS_MS, -MONTHS_MS])(
+  "a replica that starts with its clock %d ms off still replicates its instances",
+  async (ms) => {
+    const { two } = await afterWrongStart(ms);
+    expect(two.admin.status().instanceCount).toBe(1);
+  },
+);
 
 test("messages of a lower epoch are discarded with one warning, until the sender raises it", async () => {
   const { cluster, log, two } = await afterWrongStart(MONTHS_MS);
   cluster.network.kill("one");
-  cluster.replica("one", "empty-disk").replica.register(anInput({ id: "b" }));
+  cluster.replica("one", "empty-disk").replica.register(aRegisterInput({ id: "b" }));
   await cluster.pass(8_000);
-  expect(log.saying("a higher epoch of its sender is known")).toHaveLength(1);
+  expect(log.linesWith("a higher epoch of its sender is known")).toHaveLength(1);
   expect(two.admin.status().instanceCount).toBe(2);
 });
 
 test.each<[string, (plane: ControlPlane) => unknown]>([
   ["a health report", (plane) => plane.replica.registry.setHealth(recordAt(plane), "unhealthy")],
-  ["a registration", (plane) => plane.replica.register(anInput({ id: "a", health: "unhealthy" }))],
+  [
+    "a registration",
+    (plane) => plane.replica.register(aRegisterInput({ id: "a", health: "unhealthy" })),
+  ],
 ])("%s replaces the state of a forgotten run with a higher epoch", async (_, change) => {
   const { service, id, state } = recordAt((await afterWrongStart(MONTHS_MS)).two);
   const cluster = new FakeCluster();

@@ -10,7 +10,7 @@ import {
 } from "../../../core/resources/resource.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import { pendingDelivery } from "./core/delivery.ts";
-import { described, POLICY_KIND } from "./core/revision.ts";
+import { describeResourceKey, POLICY_KIND } from "./core/revision.ts";
 import type { ResourceKind } from "./kind.ts";
 import type { ResourceStore } from "./ports/resource-store.ts";
 
@@ -20,7 +20,7 @@ const MAX_REMEMBERED = 10_000;
 type Listener = (service: ServiceKey, spec: unknown) => void;
 
 /** Delivers stored resources to this replica's subscribers of each kind, and to the agents of their service. */
-export class Delivery {
+export class ResourceDelivery {
   readonly stop: () => void;
   readonly #store: ResourceStore;
   readonly #kinds: readonly ResourceKind[];
@@ -104,7 +104,10 @@ export class Delivery {
     this.#refused.delete(key);
     if (parsed?.success === false) {
       const why = parsed.error.issues[0]?.message.slice(0, 200);
-      this.#refused.set(key, `${described(key)} is not in force (${why}); apply it again`);
+      this.#refused.set(
+        key,
+        `${describeResourceKey(key)} is not in force (${why}); apply it again`,
+      );
     } else for (const listener of listeners) listener(serviceOfResource(key), parsed?.data);
   }
 

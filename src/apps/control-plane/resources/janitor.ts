@@ -1,7 +1,7 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
-import { clearable } from "./core/clearable.ts";
+import { findClearable } from "./core/clearable.ts";
 import type { ResourceStore, SharedStore } from "./ports/resource-store.ts";
 
 /** Hourly is often enough, because history is kept for a month. */
@@ -54,7 +54,7 @@ export class Janitor {
     const { leadership, store, clock, log } = this.#options;
     if (leadership.term() === undefined) return;
     let clearedCount = 0;
-    for (const over of clearable(store.history.latest(), clock.wallMs())) {
+    for (const over of findClearable(store.history.latest(), clock.wallMs())) {
       // Checked before each write, because leadership may be lost during a slow write.
       const term = leadership.term();
       if (term === undefined || this.#isStopped) break;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { z } from "zod";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { policyChange } from "../../../../test/support/control-plane/policy-changes.ts";
@@ -49,11 +49,14 @@ test.each([
   [note("b", {}, { kind: "Memo" }), /"Memo" is unknown; use one of Policy, .*Note/],
   [note("b", {}, { etag: "stale" }), /no longer exists/],
   [note("a"), /given twice/],
-])("one invalid resource prevents all others in the request from being written: %#", async (bad, message) => {
-  const resources = open();
-  await expect(resources.apply([note("a"), bad], ANY)).rejects.toThrow(message);
-  expect(resources.store.history.usage.count).toBe(0);
-});
+])(
+  "one invalid resource prevents all others in the request from being written: %#",
+  async (bad, message) => {
+    const resources = open();
+    await expect(resources.apply([note("a"), bad], ANY)).rejects.toThrow(message);
+    expect(resources.store.history.usage.count).toBe(0);
+  },
+);
 
 test("a spec with reordered keys creates no revision, and a repeated request is applied once", async () => {
   const resources = open();
@@ -122,7 +125,7 @@ test("only balancing policies are accepted while an older replica is running", a
 test("a wait reports the agent that cannot read a resource kind, and ends when the others have acknowledged", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { kinds: [...RESOURCE_KINDS, NOTE] });
-  plane.replica.register(anInput({ id: "a" }));
+  plane.replica.register(aRegisterInput({ id: "a" }));
   clock.advance(10);
   const agent = new TestAgent(plane, "old").watch();
   const pending = async (kind: string, revision: number) => {
@@ -154,7 +157,7 @@ test("a wait reports the agent that cannot read a resource kind, and ends when t
 
 test("a stored spec that fails the schema is reported, and the previous spec still applies", async () => {
   const plane = aControlPlane(new FakeClock());
-  plane.replica.register(anInput({ id: "a" }));
+  plane.replica.register(aRegisterInput({ id: "a" }));
   await plane.resources.store.write(policyChange(orders, "random"));
   await plane.resources.store.write(policyChange(orders, "of_a_later_release"));
   expect(plane.replica.resolve(orders).defaults?.policy).toBe("random");

@@ -15,14 +15,14 @@ import {
 } from "../../../core/resources/resource.ts";
 import type { PolicyChangeRequest } from "../../../ports/policy-service.ts";
 import {
-  described,
+  describeResourceKey,
   etagMismatch,
-  isExpected,
   isPlainPolicy,
+  matchesExpectedEtag,
   type Revision,
 } from "./core/revision.ts";
 import type { ResourceKind } from "./kind.ts";
-import type { Changed, WantedResource } from "./ports/resource-service.ts";
+import type { ResourceChangeResult, SubmittedResource } from "./ports/resource-service.ts";
 import type { ResourceStore } from "./ports/resource-store.ts";
 import { checkSpec } from "./specs.ts";
 
@@ -79,7 +79,10 @@ export class Resources {
   }
 
   /** Validates all resources before writing any. */
-  async apply(wanted: readonly WantedResource[], request: Request): Promise<Changed[]> {
+  async apply(
+    wanted: readonly SubmittedResource[],
+    request: Request,
+  ): Promise<ResourceChangeResult[]> {
     const changes = new Map<ResourceKey, Change>();
     let found: Violations;
     for (const one of wanted) {
@@ -87,7 +90,8 @@ export class Resources {
       const kind = this.kindOf(one.kind, `${place}: kind`);
       const key = keyOfName({ ...one, kind: kind.name });
       const spec = checkSpec(kind, one.spec);
-      if (changes.has(key)) found = violation(found, place, `${described(key)} is given twice`);
+      if (changes.has(key))
+        found = violation(found, place, `${describeResourceKey(key)} is given twice`);
       if (typeof spec === "string") changes.set(key, { key, spec, etag: one.etag });
       for (const { field, description } of typeof spec === "string" ? [] : spec) {
         found = violation(found, `${place}: ${field}`, description);
@@ -104,7 +108,7 @@ export class Resources {
   }
 
   /** Skips changes of state that the control plane manages, because applying a saved copy would rewind it. */
-  #kept({ key, spec, etag }: Change): Changed | undefined {
+  #kept({ key, spec, etag }: Change): ResourceChangeResult | undefined {
     const { name, writtenBy } = this.kindOf(splitResourceKey(key).kind);
     const revision = this.store.history.newest(key);
     if (writtenBy === undefined || revision === undefined) return undefined;
@@ -122,13 +126,16 @@ export class Resources {
     service: ServiceKey,
     change: (spec: Spec | undefined) => Spec | undefined,
     request: PolicyChangeRequest,
-  ): Promise<Changed> {
+  ): Promise<ResourceChangeResult> {
     const key = resourceKey(kind.name, service);
     for (let attempt = 1; ; attempt++) {
       const repeated = this.#repeated(key, request);
       if (repeated !== undefined) return repeated;
       const present = this.store.history.get(key);
-      const spec = validated(kind, change(JSON.parse(present?.spec ?? "null") ?? undefined));
+      const spec = validateSpecValue(
+        kind,
+        change(JSON.parse(present?.spec ?? "null") ?? undefined),
+      );
       try {
         const etag = request.etag || (present?.etag ?? ETAG_OF_NONE);
         return await this.#writeOne({ key, spec, etag }, request);
@@ -160,16 +167,16 @@ export class Resources {
   checkMissing(key: ResourceKey): void {
     this.checkWhole();
     if (this.store.state.problemKind !== "disconnected") return;
-    const message = `${described(key)} is not in this replica's copy, which may be out of date because it cannot reach NATS; ask another replica, or try again later`;
+    const message = `${describeResourceKey(key)} is not in this replica's copy, which may be out of date because it cannot reach NATS; ask another replica, or try again later`;
     throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
   }
 
   #missing(key: ResourceKey): never {
     this.checkMissing(key);
-    return notFound(`${described(key)} does not exist`);
+    return notFound(`${describeResourceKey(key)} does not exist`);
   }
 
-  async delete(key: ResourceKey, request: PolicyChangeRequest): Promise<Changed> {
+  async delete(key: ResourceKey, request: PolicyChangeRequest): Promise<ResourceChangeResult> {
     if (this.#repeated(key, request) === undefined) this.get(key);
     return this.#writeOne({ key, spec: undefined, etag: request.etag }, request);
   }
@@ -178,7 +185,7 @@ export class Resources {
     key: ResourceKey,
     revision: number,
     request: PolicyChangeRequest,
-  ): Promise<Changed> {
+  ): Promise<ResourceChangeResult> {
     const kind = this.kindOf(splitResourceKey(key).kind);
     if (kind.writtenBy !== undefined) {
       const description = `a ${kind.name} is state that only \`${kind.writtenBy}\` changes`;
@@ -188,10 +195,10 @@ export class Resources {
     if (found?.spec === undefined) {
       const what = found === undefined ? "is not kept" : "deleted it";
       return notFound(
-        `revision ${revision} of ${described(key)} ${what}; its history lists those that are there`,
+        `revision ${revision} of ${describeResourceKey(key)} ${what}; its history lists those that are there`,
       );
     }
-    const spec = validated(kind, JSON.parse(found.spec));
+    const spec = validateSpecValue(kind, JSON.parse(found.spec));
     return this.#writeOne({ key, spec, etag: request.etag }, request);
   }
 
@@ -201,7 +208,7 @@ export class Resources {
     if (message !== undefined) throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
   }
 
-  async #write(changes: readonly Change[], request: Request): Promise<Changed[]> {
+  async #write(changes: readonly Change[], request: Request): Promise<ResourceChangeResult[]> {
     this.#admit(changes, request);
     // Await all writes, so that none is still in flight when the caller receives a failure.
     const results = await Promise.allSettled(changes.map((one) => this.#store(one, request)));
@@ -211,7 +218,7 @@ export class Resources {
     });
   }
 
-  async #writeOne(change: Change, request: Request): Promise<Changed> {
+  async #writeOne(change: Change, request: Request): Promise<ResourceChangeResult> {
     this.#admit([change], request);
     return this.#store(change, request);
   }
@@ -230,7 +237,8 @@ export class Resources {
       this.#checkConflicts(change);
       // Only the store checks the etag of a single write, because it may know a newer etag than this replica.
       const isJudgedHere = request.isValidateOnly || changes.length > 1;
-      const isStale = !isExpected(change.etag, present) && !this.#repeated(change.key, request);
+      const isStale =
+        !matchesExpectedEtag(change.etag, present) && !this.#repeated(change.key, request);
       if (isJudgedHere && isStale) throw etagMismatch(change.key, change.etag, present);
       after.count += Number(change.spec !== undefined) - Number(present !== undefined);
       after.bytes += utf8Length(change.spec ?? "") - utf8Length(present?.spec ?? "");
@@ -261,7 +269,7 @@ export class Resources {
     return kind?.capabilityOf?.(spec) ?? kind?.capability;
   }
 
-  async #store({ key, spec, etag }: Change, request: Request): Promise<Changed> {
+  async #store({ key, spec, etag }: Change, request: Request): Promise<ResourceChangeResult> {
     const repeated = this.#repeated(key, request);
     if (repeated !== undefined) return repeated;
     const { isValidateOnly, requestId, changedBy } = request;
@@ -269,7 +277,7 @@ export class Resources {
     const formerSpec = present?.spec;
     // An unchanged resource gets no revision: applying the same files every hour would fill the history.
     const isCovered = this.store.shared?.isCovered(key) ?? false;
-    const isSame = formerSpec === spec && isExpected(etag, present) && !isCovered;
+    const isSame = formerSpec === spec && matchesExpectedEtag(etag, present) && !isCovered;
     if (isSame && present !== undefined) return { revision: present, formerSpec };
     if (isSame || isValidateOnly) {
       const unstored = { revision: 0, changedAtMs: 0, changeId: "", etag: present?.etag ?? "" };
@@ -281,9 +289,9 @@ export class Resources {
   }
 
   /** Returns the result of the first attempt if this request is a retry. */
-  #repeated(key: ResourceKey, { requestId }: Request): Changed | undefined {
+  #repeated(key: ResourceKey, { requestId }: Request): ResourceChangeResult | undefined {
     const { history } = this.store;
-    const revision = history.madeBy({ key, changeId: requestId });
+    const revision = history.findByChangeId({ key, changeId: requestId });
     if (revision === undefined) return undefined;
     const former = history.of(key).find((one) => one.revision < revision.revision);
     return { revision, formerSpec: former?.spec };
@@ -291,7 +299,7 @@ export class Resources {
 }
 
 /** @throws MeshError INVALID_ARGUMENT */
-function validated(kind: ResourceKind, value: unknown): string | undefined {
+function validateSpecValue(kind: ResourceKind, value: unknown): string | undefined {
   const spec = value === undefined ? undefined : checkSpec(kind, JSON.stringify(value));
   if (typeof spec === "object") throw invalidArgument(spec);
   return spec;

@@ -26,7 +26,7 @@ export function isAddressPattern(text: string): boolean {
 }
 
 /** The default address check. It rejects only dangerous hosts, because NAT and load balancers hide a caller's address. */
-export const isOrdinaryHost: HostTest = (given, peerHost) => {
+export const isHostAllowedByDefault: HostTest = (given, peerHost) => {
   const host = normalised(given);
   const isLocalCaller = (): boolean => contains(LOOPBACK, peerHost);
   if (isIP(host) !== 0)

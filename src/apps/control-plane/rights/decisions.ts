@@ -2,7 +2,7 @@ import type { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Guard } from "./guard.ts";
-import type { JudgedStream } from "./rights.ts";
+import type { AuthorizedStream } from "./rights.ts";
 
 /** The number of services tracked per stream. A stream with more is closed at any change of the rules. */
 const MAX_NAMES = 20_000;
@@ -11,15 +11,15 @@ const MAX_NAMES = 20_000;
  * Records which services a stream was allowed or denied to watch. If a decision changes, the stream is closed and its
  * client reconnects.
  */
-export class Decisions implements JudgedStream {
+export class WatchAccessDecisions implements AuthorizedStream {
   readonly caller: Principal;
-  readonly end: JudgedStream["end"];
+  readonly end: AuthorizedStream["end"];
   readonly #guard: Guard;
   #wasAllowed: Map<ServiceKey, boolean> | undefined;
   /** The rules that applied when `MAX_NAMES` was first exceeded. */
   #overflowedIn: object | undefined;
 
-  constructor(guard: Guard, caller: Principal, end: JudgedStream["end"]) {
+  constructor(guard: Guard, caller: Principal, end: AuthorizedStream["end"]) {
     this.#guard = guard;
     this.caller = caller;
     this.end = end;

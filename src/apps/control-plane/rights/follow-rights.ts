@@ -1,12 +1,12 @@
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
-import type { Delivery } from "../resources/delivery.ts";
+import type { ResourceDelivery } from "../resources/delivery.ts";
 import { Rights, type RightsOptions } from "./rights.ts";
 import { RIGHTS } from "./rights-kind.ts";
 
 /** Creates a `Rights` object that tracks `Rights` resources and the owners of registered instances. */
 export function followRights(
   options: RightsOptions,
-  delivery: Delivery,
+  delivery: ResourceDelivery,
   registry: JournaledRegistry,
 ): Rights {
   const rights = new Rights(options);

@@ -1,5 +1,5 @@
 import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { unsureOfCaller } from "../../../core/model/missing-service.ts";
+import { callerUnverifiableError } from "../../../core/model/missing-service.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { Tally } from "../../../core/model/tally.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
@@ -7,7 +7,7 @@ import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { LeaseKey, Registry } from "../../../core/registry/registry.ts";
 import type { Authorizer, Principal, Verb } from "../../../ports/authorizer.ts";
 import type { PermissionRequest } from "./core/rulebook.ts";
-import type { JudgedStream, Rights } from "./rights.ts";
+import type { AuthorizedStream, Rights } from "./rights.ts";
 
 export interface GuardOptions {
   readonly rights: Rights;
@@ -43,7 +43,7 @@ export class Guard {
     try {
       const input = read();
       const { namespace, service } = input.instance;
-      if (!isRepeated) this.checkSure(caller);
+      if (!isRepeated) this.checkCanAuthorize(caller);
       this.#check(caller, { verb: "register", namespace, service });
       return register(this.rights.rules ? this.#owned(caller, input, isRepeated) : input);
     } catch (error) {
@@ -54,13 +54,13 @@ export class Guard {
 
   /** @param action describes a change in the audit log, and must not include its content */
   allow(caller: Principal, verb: Verb, key: ServiceKey, action?: string, kind?: string): void {
-    this.checkSure(caller);
+    this.checkCanAuthorize(caller);
     this.#check(caller, { verb, ...splitServiceKey(key), ...(kind && { kind }) }, action);
   }
 
   /** Authorizes `verb` on all services of one namespace, or of all namespaces if `namespace` is `""`. */
   allowAll(caller: Principal, verb: Verb, namespace = "", action?: string): void {
-    this.checkSure(caller);
+    this.checkCanAuthorize(caller);
     this.#check(caller, { verb, namespace: namespace || "*", service: "*" }, action);
   }
 
@@ -73,9 +73,9 @@ export class Guard {
   }
 
   /** @throws MeshError NOT_SYNCED while this replica may lack data that would deny the caller access */
-  checkSure(caller: Principal): void {
+  checkCanAuthorize(caller: Principal): void {
     const why = this.#options.authorizer?.whyUnsure?.(caller);
-    if (why !== undefined) throw unsureOfCaller(why);
+    if (why !== undefined) throw callerUnverifiableError(why);
   }
 
   /** Call before serving routing data. @throws MeshError NOT_SYNCED while this replica lacks resources */
@@ -110,11 +110,11 @@ export class Guard {
    * @returns the session, and a function to call when the stream has closed
    */
   hold<Session>(
-    stream: JudgedStream,
+    stream: AuthorizedStream,
     open: () => Session,
     isCounted = true,
   ): [session: Session, release: () => void] {
-    if (isCounted) this.checkSure(stream.caller);
+    if (isCounted) this.checkCanAuthorize(stream.caller);
     const release = this.rights.hold(stream, isCounted);
     try {
       return [open(), release];

@@ -5,7 +5,7 @@ import { invalidArgument } from "../../../core/model/violations.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { GRANTED_VERBS, type PermissionRequest, QUOTA_NAMES } from "./core/rulebook.ts";
-import { idOf } from "./core/subject.ts";
+import { idOfRuleName } from "./core/subject.ts";
 import type { Guard } from "./guard.ts";
 import type { RightsService } from "./ports/rights-service.ts";
 import type { Rights } from "./rights.ts";
@@ -73,7 +73,7 @@ function describe(
 }
 
 function idIn({ rules }: Rights, text: string): string {
-  const id = text.startsWith("spiffe://") ? text : idOf(rules?.trustDomain ?? "weir", text);
+  const id = text.startsWith("spiffe://") ? text : idOfRuleName(rules?.trustDomain ?? "weir", text);
   if (parseSpiffeId(id) !== undefined || /^caller\/[!-~]{1,256}$/.test(text)) return id;
   const description = `${echo(text)} is not an identity; write service/NAMESPACE/NAME, reader/NAME, operator/NAME, caller/NAME or a SPIFFE ID`;
   throw invalidArgument([{ field: "identity", description }]);

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
@@ -10,15 +13,18 @@ import { instanceFromWire, instanceToWire } from "../../../io/wire/instance.ts";
 import { entryFromWire, entryToWire } from "../../../io/wire/state-entry.ts";
 import { EVERYTHING } from "../page.ts";
 import type { ControlPlane } from "../start.ts";
-import { hostTestOf, isOrdinaryHost } from "./addresses.ts";
+import { hostTestOf, isHostAllowedByDefault } from "./addresses.ts";
 
 const ORDERS = "spiffe://weir/ns/default/svc/orders";
 
 const verdict = (plane: ControlPlane, name: string, verb: string, target: string) =>
   plane.access.rights.verdict(aCaller(name), { verb, target, identity: "" });
 
-const register = (plane: ControlPlane, name: string, more: Parameters<typeof anInput>[0] = {}) =>
-  plane.access.registry.register(aCaller(name), () => anInput(more));
+const register = (
+  plane: ControlPlane,
+  name: string,
+  more: Parameters<typeof aRegisterInput>[0] = {},
+) => plane.access.registry.register(aCaller(name), () => aRegisterInput(more));
 
 test.each([
   ["default/orders", "register", "default/orders", true],
@@ -150,7 +156,7 @@ test.each([
   ["169.254.0.1", "127.0.0.1", false],
   ["fe80::1", "127.0.0.1", false],
 ])("by default, %s may be registered from %s: %s", (host, peer, is) => {
-  expect(isOrdinaryHost(host, peer)).toBe(is);
+  expect(isHostAllowedByDefault(host, peer)).toBe(is);
 });
 
 test("address rules replace the default address restrictions", async () => {

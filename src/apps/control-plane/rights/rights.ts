@@ -9,13 +9,18 @@ import type { Principal, Verb } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { repeat } from "../../../timing/repeat.ts";
-import { isOrdinaryHost } from "./addresses.ts";
+import { isHostAllowedByDefault } from "./addresses.ts";
 import { AuditLog } from "./audit-log.ts";
-import { NOT_INITIALISED, refusalText, strangerText, targetOf } from "./core/refusal-text.ts";
+import {
+  NOT_INITIALISED,
+  refusalText,
+  targetOf,
+  unidentifiedCallerText,
+} from "./core/refusal-text.ts";
 import type { PermissionRequest, RightsSpec } from "./core/rulebook.ts";
 import { type UnidentifiedCall, UnidentifiedCalls } from "./core/unidentified-calls.ts";
 import { type Profile, RulesInForce } from "./rules-in-force.ts";
-import { overQuota, Usage } from "./usage.ts";
+import { QuotaUsage, quotaExceededError } from "./usage.ts";
 
 /** Open streams are authorized again within this time after a change of mode or rules. */
 const REVIEW_MS = 500;
@@ -37,7 +42,7 @@ export interface RightsOptions {
 }
 
 /** An open stream, whose authorization must be checked again when the rules change. */
-export interface JudgedStream {
+export interface AuthorizedStream {
   readonly caller: Principal;
   /** Repeats all of the stream's permission checks. @returns false if any result has changed */
   isUnchanged(): boolean;
@@ -47,12 +52,12 @@ export interface JudgedStream {
 
 /** Authorizes callers by security mode, role and `Rights` resources. The `check*` methods throw MeshError. */
 export class Rights {
-  readonly usage = new Usage();
+  readonly usage = new QuotaUsage();
   readonly audit: AuditLog;
   readonly #unidentified = new UnidentifiedCalls();
   readonly #options: RightsOptions;
   readonly #specs = new Map<string, RightsSpec>();
-  readonly #streams = new Set<JudgedStream>();
+  readonly #streams = new Set<AuthorizedStream>();
   /** The principals already counted against the request rate. Each call or stream has its own principal. */
   readonly #charged = new WeakSet<Principal>();
   #rules: RulesInForce | undefined;
@@ -134,7 +139,7 @@ export class Rights {
       throw this.#refusal(
         caller,
         CONNECT,
-        `${profile.id} is refused: ${strangerText(caller.port)}`,
+        `${profile.id} is refused: ${unidentifiedCallerText(caller.port)}`,
       );
   }
 
@@ -173,7 +178,7 @@ export class Rights {
     const [own, peerHost] = [kind === "unix" ? "unix" : value, peerHostOf(caller)];
     const isAllowed = (host: string): boolean =>
       addresses?.allows(host, peerHost) ??
-      ((host === own || host === peerHost) && isOrdinaryHost(host, peerHost));
+      ((host === own || host === peerHost) && isHostAllowedByDefault(host, peerHost));
     const refused = [own, ...probed].find((host) => !isAllowed(host));
     if (refused === undefined) return;
     const request = { verb: "register", ...splitServiceKey(key) };
@@ -204,7 +209,7 @@ export class Rights {
     const owner = this.#ownerName(rules, profile, key);
     const limit = profile.quotas.instances;
     if (present?.instance.registeredBy !== owner && this.usage.instancesOf(owner) >= limit)
-      throw this.#limited(caller, overQuota(profile, "instances", limit));
+      throw this.#limited(caller, quotaExceededError(profile, "instances", limit));
     return owner;
   }
 
@@ -215,7 +220,7 @@ export class Rights {
     const limit = profile.quotas.requestsPerSecond;
     const waitMs = this.usage.takeRequest(profile.id, limit, this.#options.clock.nowMs());
     if (waitMs > 0)
-      throw this.#limited(caller, overQuota(profile, "requestsPerSecond", limit, waitMs));
+      throw this.#limited(caller, quotaExceededError(profile, "requestsPerSecond", limit, waitMs));
   }
 
   /**
@@ -223,7 +228,7 @@ export class Rights {
    * @param isCounted false for an in-process stream, which is exempt from quotas
    * @returns a function to call when the stream has closed
    */
-  hold(stream: JudgedStream, isCounted = true): () => void {
+  hold(stream: AuthorizedStream, isCounted = true): () => void {
     if (this.#options.trust === undefined) return () => undefined;
     const { caller } = stream;
     this.checkKnown(caller);
@@ -231,7 +236,7 @@ export class Rights {
     if (profile !== undefined) {
       const limit = profile.quotas.streams;
       if (this.usage.streamsOf(profile.id) >= limit)
-        throw this.#limited(caller, overQuota(profile, "streams", limit));
+        throw this.#limited(caller, quotaExceededError(profile, "streams", limit));
       this.#chargeOnce(caller);
       this.usage.countStream(profile.id, 1);
     }
@@ -271,7 +276,7 @@ export class Rights {
     }
   }
 
-  #verdictOn(stream: JudgedStream): boolean | MeshError {
+  #verdictOn(stream: AuthorizedStream): boolean | MeshError {
     try {
       this.checkKnown(stream.caller);
       return stream.isUnchanged();

@@ -2,7 +2,7 @@ import type { SecurityMode, Trust } from "../../../core/identity/trust.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import { type HostTest, hostTestOf } from "./addresses.ts";
 import { type Quotas, type RightsSpec, Rulebook } from "./core/rulebook.ts";
-import { idOf, type Subject, subjectOf } from "./core/subject.ts";
+import { idOfRuleName, type Subject, subjectOf } from "./core/subject.ts";
 
 /** The size of the profile cache, which exceeds the number of streams that a replica accepts. */
 const MAX_PROFILES = 50_000;
@@ -40,7 +40,9 @@ export class RulesInForce {
     if (known !== undefined) return known;
     const own = subjectOf(this.trustDomain, name, isPlain ? [] : services);
     const actsAs = own.role === undefined && port ? this.rulebook.nameOfPort(port) : undefined;
-    const named = actsAs ? subjectOf(this.trustDomain, idOf(this.trustDomain, actsAs)) : own;
+    const named = actsAs
+      ? subjectOf(this.trustDomain, idOfRuleName(this.trustDomain, actsAs))
+      : own;
     const subject = this.#controllers.includes(own.names[0])
       ? { ...own, isController: true }
       : named;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
-import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { XdsTestClient } from "../../../../test/support/control-plane/xds-client.ts";
 import { aCaller, aSecuredPlane } from "../../../../test/support/security/rights.ts";
 import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
@@ -45,7 +45,7 @@ function attach(plane: ControlPlane, name: string) {
     drain() {},
     end,
   });
-  session.register([0], () => anInput({ id: name.replace("/", "-") }));
+  session.register([0], () => aRegisterInput({ id: name.replace("/", "-") }));
   return seen;
 }
 
@@ -109,13 +109,13 @@ test("a registration session ends when its grant is revoked or its address is no
 
 test("a blocking query fails if its caller loses the right while it waits", async () => {
   const { plane, setMode, clock } = aSecuredPlane("permissive");
-  plane.replica.register(anInput());
+  plane.replica.register(aRegisterInput());
   clock.advance(10);
   const known = newestVersion(plane.replica.resolve(ORDERS));
   const { signal } = new AbortController();
   const waiting = plane.access.registry.changedSince(aCaller("anonymous"), ORDERS, known, signal);
   setMode("strict");
-  plane.replica.register(anInput({ id: "b" }));
+  plane.replica.register(aRegisterInput({ id: "b" }));
   clock.advance(10);
   await expect(waiting).rejects.toThrow("lacks the right watch");
 });
@@ -132,7 +132,7 @@ test("the stream quota counts the open streams of all protocols", async () => {
 
 test("an agent with another identity does not count as a disconnected agent's reconnection", () => {
   const { plane, clock } = aSecuredPlane("strict");
-  plane.replica.register(anInput());
+  plane.replica.register(aRegisterInput());
   clock.advance(10);
   const lostCount = () => plane.watches.agentStates().get("disconnected");
   watch(plane, "default/web", ORDERS).session.closed(false);
@@ -144,7 +144,7 @@ test("an agent with another identity does not count as a disconnected agent's re
 
 test("an agent reports traffic as its own service only", () => {
   const { plane, clock } = aSecuredPlane("strict");
-  plane.replica.register(anInput());
+  plane.replica.register(aRegisterInput());
   clock.advance(10);
   const sums: string[] = [];
   plane.traffic.listen((sum) => sums.push(sum.isServed ? "served" : sum.source));

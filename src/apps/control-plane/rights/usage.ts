@@ -12,7 +12,7 @@ const MAX_BUCKETS = 50_000;
 const BURST_SECONDS = 2;
 
 /** Tracks each identity's quota usage: instances in the whole mesh, and streams and requests at this replica. */
-export class Usage implements RegistryObserver {
+export class QuotaUsage implements RegistryObserver {
   readonly #owners = new Map<InstanceRecord, string>();
   readonly #instances = new Map<string, number>();
   readonly #streams = new Map<string, number>();
@@ -58,7 +58,7 @@ export class Usage implements RegistryObserver {
   }
 }
 
-export function overQuota(
+export function quotaExceededError(
   { id, names }: Subject,
   name: keyof Quotas,
   limit: number,

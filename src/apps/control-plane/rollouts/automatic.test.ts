@@ -1,10 +1,13 @@
 import { expect, test } from "vitest";
-import { aService, EQUAL } from "../../../../test/support/control-plane/rolled-out-service.ts";
+import {
+  aRolloutService,
+  EQUAL_TRAFFIC,
+} from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 const AUTOMATIC = { rollout: { label: "version", steps: [10, 100], stepTime: "5s" } };
 
 test("under a Policy, a new version has no weight until its rollout starts automatically", async () => {
-  const service = aService("v1");
+  const service = aRolloutService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);
   expect(await service.status()).toMatchObject({ state: "adopted", to: "version=v1" });
@@ -14,7 +17,7 @@ test("under a Policy, a new version has no weight until its rollout starts autom
   await service.runs("v1", "v2");
   expect(await service.status()).toMatchObject({ to: "version=v2", percent: 10 });
   expect(service.weights()).toEqual({ v1: true, v2: true });
-  await service.run(20, EQUAL);
+  await service.run(20, EQUAL_TRAFFIC);
   expect(service.spec()).toMatchObject({ state: "promoted", retired: [{ version: "v1" }] });
   await service.runs("v1", "v2", "v3");
   await service.runs("v1", "v2", "v3", "v4");
@@ -29,7 +32,7 @@ test("under a Policy, a new version has no weight until its rollout starts autom
 });
 
 test("a version that replaces the old version at once is adopted, and is the baseline for the next rollout", async () => {
-  const service = aService("v1");
+  const service = aRolloutService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);
   await service.runs("v2");
@@ -45,7 +48,7 @@ test("a version that replaces the old version at once is adopted, and is the bas
 test.each([true, false])(
   "a version that appears right after the Policy is applied also gets a rollout (settled: %s)",
   async (isSettled) => {
-    const service = aService("v1");
+    const service = aRolloutService("v1");
     await service.run(1);
     service.plane.discovery.isSettled = isSettled;
     await service.apply("Policy", AUTOMATIC);
@@ -63,7 +66,7 @@ test.each([true, false])(
 );
 
 test("a version that serves while the old version is down does not become the next rollout's baseline", async () => {
-  const service = aService("v1");
+  const service = aRolloutService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);
   await service.runs("v1", "v2");
@@ -79,12 +82,12 @@ test("a version that serves while the old version is down does not become the ne
 });
 
 test("a passing version is adopted when the old one has left and the traffic has stopped", async () => {
-  const service = aService("v1");
+  const service = aRolloutService("v1");
   const rollout = { ...AUTOMATIC.rollout, stepTime: "10s", stepTimeout: "90s" };
   await service.apply("Policy", { rollout });
   await service.run(3);
   await service.runs("v1", "v2");
-  await service.run(16, EQUAL);
+  await service.run(16, EQUAL_TRAFFIC);
   await service.runs("v2");
   await service.run(20);
   expect(await service.status()).toMatchObject({

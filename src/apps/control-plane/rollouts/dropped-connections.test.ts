@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aService } from "../../../../test/support/control-plane/rolled-out-service.ts";
+import { aRolloutService } from "../../../../test/support/control-plane/rolled-out-service.ts";
 import { aReport, latenciesOf } from "../../../../test/support/telemetry/traffic-reports.ts";
 import {
   type ConnectionCounts,
@@ -28,7 +28,7 @@ async function outcomeOf(
   fresh: ConnectionCounts,
   freshAlone = fresh,
 ): Promise<string> {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", { steps: [50, 100] });
   for (let i = 0; i < 60; i++) {

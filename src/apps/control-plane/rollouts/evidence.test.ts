@@ -1,8 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { aService, EQUAL } from "../../../../test/support/control-plane/rolled-out-service.ts";
+import {
+  aRolloutService,
+  EQUAL_TRAFFIC,
+} from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 async function aRollout(plan: object = {}) {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", plan);
   await service.run(3);
@@ -15,7 +18,7 @@ describe("a step does not pass", () => {
     ["the new version's traffic", { v1: [100] }],
   ] as const)("a step does not pass after %s has stopped", async (_, rest) => {
     const service = await aRollout({ stepTimeMs: 20_000, stepTimeoutMs: 30_000 });
-    await service.run(4, EQUAL);
+    await service.run(4, EQUAL_TRAFFIC);
     await service.run(40, rest);
     expect(await service.status()).toMatchObject({
       state: "too-few-requests",
@@ -23,15 +26,15 @@ describe("a step does not pass", () => {
       isStalled: true,
       detail: expect.stringContaining("traffic has stopped"),
     });
-    await service.run(2, EQUAL);
+    await service.run(2, EQUAL_TRAFFIC);
     expect(await service.status()).toMatchObject({ step: 0, isStalled: false });
-    await service.run(12, EQUAL);
+    await service.run(12, EQUAL_TRAFFIC);
     expect((await service.status()).step).toBe(1);
   });
 
   test("the last step does not pass when the traffic stops at 100 %", async () => {
     const service = await aRollout({ steps: [50, 100] });
-    await service.run(16, EQUAL);
+    await service.run(16, EQUAL_TRAFFIC);
     await service.run(60);
     expect(await service.status()).toMatchObject({ state: "too-few-requests", percent: 100 });
   });
@@ -63,20 +66,23 @@ describe("an outage of both versions", () => {
     ["every request is retried at the other version", DOWN],
     ["a part of the requests fails and is retried", { v1: [97, 40], v2: [45, 18] }],
     ["callers eject the old version", { v1: [0, 0, 0, 0, 1], v2: [100, 100] }],
-  ] as const)("an outage of both versions is not blamed on the new version if %s", async (_, outage) => {
-    const service = await aRollout(PLAN);
-    await service.run(30, USUAL);
-    // The new version's failures are reported both before and after the old version's.
-    await service.run(1, { v1: [50], v2: [50, 45] });
-    await service.run(90, outage);
-    expect(await service.status()).toMatchObject({
-      step: 0,
-      detail: expect.stringContaining("both versions are failing"),
-    });
-    await service.run(1, { v1: [50], v2: [50, 45] });
-    await service.run(40, USUAL);
-    expect(await service.status()).toMatchObject({ isOver: false, step: 1 });
-  });
+  ] as const)(
+    "an outage of both versions is not blamed on the new version if %s",
+    async (_, outage) => {
+      const service = await aRollout(PLAN);
+      await service.run(30, USUAL);
+      // The new version's failures are reported both before and after the old version's.
+      await service.run(1, { v1: [50], v2: [50, 45] });
+      await service.run(90, outage);
+      expect(await service.status()).toMatchObject({
+        step: 0,
+        detail: expect.stringContaining("both versions are failing"),
+      });
+      await service.run(1, { v1: [50], v2: [50, 45] });
+      await service.run(40, USUAL);
+      expect(await service.status()).toMatchObject({ isOver: false, step: 1 });
+    },
+  );
 
   test("an outage of both versions is not blamed on the new version if only the old version's health check fails", async () => {
     const service = await aRollout(PLAN);
@@ -89,7 +95,7 @@ describe("an outage of both versions", () => {
   });
 
   test("an outage is not blamed on a new version that starts during the outage, or cannot start", async () => {
-    const service = aService("v1");
+    const service = aRolloutService("v1");
     await service.run(1);
     await service.start("v2", { ...PLAN, stepTimeoutMs: 100_000 });
     await service.runs();
@@ -125,14 +131,14 @@ describe("the status names a retired version", () => {
       0,
       "version=v2 is retired but still has open connections",
     ],
-    ["promote", EQUAL, 100, "version=v1 is retired but still receives traffic"],
+    ["promote", EQUAL_TRAFFIC, 100, "version=v1 is retired but still receives traffic"],
   ] as const)(
     "the status reports a retired version for as long as it is in use after %s: %j",
     async (action, traffic, servedPercent, text) => {
       const service = await aRollout();
-      await service.run(5, EQUAL);
+      await service.run(5, EQUAL_TRAFFIC);
       const { detail, percent } = await service.change(action);
-      await service.run(2, EQUAL);
+      await service.run(2, EQUAL_TRAFFIC);
       expect((await service.status()).detail).toBe(detail);
       await service.run(10, traffic);
       expect(await service.status()).toMatchObject({

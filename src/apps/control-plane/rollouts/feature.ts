@@ -1,6 +1,6 @@
 import type { AdminRequest } from "../../../ports/admin-http.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { serviceIn } from "../page.ts";
+import { serviceFromQuery } from "../page.ts";
 import type { Guard } from "../rights/guard.ts";
 import { rolloutService } from "./io/rollout-server.ts";
 import { rolloutAccess } from "./rollout-access.ts";
@@ -14,7 +14,7 @@ export const rollouts = {
     const running = new Rollouts({ ...parts, clock: parts.sharedClock });
     const api = rolloutAccess({ ...parts, rollouts: running });
     const page = (request: AdminRequest) =>
-      routesPage(api, parts.traffic, request.caller, serviceIn(request));
+      routesPage(api, parts.traffic, request.caller, serviceFromQuery(request));
     const grpc = () => [rolloutService(api)];
     return { api, running, grpc, pages: { "/routes": page }, stop: running.start() };
   },

@@ -1,20 +1,20 @@
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { Labels } from "../../../core/routing/route-spec.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
-import { type Counted, OutageFilter } from "./core/outage-filter.ts";
+import { type InstanceSamples, OutageFilter } from "./core/outage-filter.ts";
 import { RecentUse } from "./core/recent-use.ts";
 import { type Absences, comparisonOf } from "./core/rollout.ts";
-import { isOver, type RolloutSpec } from "./core/rollout-spec.ts";
+import { isRolloutFinished, type RolloutSpec } from "./core/rollout-spec.ts";
 import { samplesOf } from "./core/samples.ts";
 import { StepTraffic } from "./core/step-traffic.ts";
 import {
-  distinct,
+  distinctVersions,
+  hasHealthyInstance,
   isHealthy,
   type Role,
   roleOf,
   versionsOf,
   withRole,
-  works,
 } from "./core/versions.ts";
 
 /** The number of old versions remembered. Bounded because a label may have a different value for each instance. */
@@ -36,7 +36,7 @@ export class FollowedRollout {
   /** Roles by instance id. Removed instances are kept for the step, because their reports arrive late. */
   #roles = new Map<string, Role>();
   /** The samples reported since the last poll. */
-  #counted: Counted[] = [];
+  #counted: InstanceSamples[] = [];
   readonly #ejected = new Set<string>();
   #outages = new OutageFilter();
   #wasHealthy = false;
@@ -58,7 +58,7 @@ export class FollowedRollout {
       this.#countInto(new StepTraffic(spec.stepTimeMs, nowMs));
       this.#countsFromMs = nowMs + LATE_REPORTS_MS;
     } else if (isBegun || spec.step > this.spec.step) this.#countInto(this.traffic.next(nowMs));
-    if (isOver(spec) && spec.state !== this.spec.state)
+    if (isRolloutFinished(spec) && spec.state !== this.spec.state)
       this.use = new RecentUse(nowMs + LATE_REPORTS_MS);
     if (spec.step !== this.spec.step) this.#roles = new Map();
     this.spec = spec;
@@ -69,9 +69,12 @@ export class FollowedRollout {
     const { spec } = this;
     for (const { id, metadata } of endpoints) this.#roles.set(id, roleOf(spec, metadata));
     const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", endpoints));
-    this.seen = distinct([...this.seen, ...present]).slice(-MAX_SEEN);
-    const [isFresh, isOld] = [works(spec, "fresh", endpoints), works(spec, "old", endpoints)];
-    if (!isOver(spec)) {
+    this.seen = distinctVersions([...this.seen, ...present]).slice(-MAX_SEEN);
+    const [isFresh, isOld] = [
+      hasHealthyInstance(spec, "fresh", endpoints),
+      hasHealthyInstance(spec, "old", endpoints),
+    ];
+    if (!isRolloutFinished(spec)) {
       this.#commit(endpoints, nowMs);
       if (isOld) this.#alignPeriods(isFresh, nowMs);
     }
@@ -91,7 +94,7 @@ export class FollowedRollout {
   count(traffic: ServiceTraffic, nowMs: number): void {
     const side = traffic.isServed ? "served" : "callers";
     this.use.add(side, traffic.endpoints, nowMs);
-    if (isOver(this.spec) || nowMs < this.#countsFromMs) return;
+    if (isRolloutFinished(this.spec) || nowMs < this.#countsFromMs) return;
     for (const { id, ejectedBy } of traffic.endpoints) if (ejectedBy > 0) this.#ejected.add(id);
     const byId = new Map(traffic.endpoints.map(({ id, connections }) => [id, connections]));
     for (const [id, samples] of samplesOf(traffic)) {

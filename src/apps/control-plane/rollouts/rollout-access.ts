@@ -11,14 +11,14 @@ import type { Discovery } from "../discovery/discovery.ts";
 import { rulesOf } from "../discovery/view-rules.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
-import { commanded } from "./core/commands.ts";
-import { isOver, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
-import { type RolloutContext, started } from "./core/transitions.ts";
+import { applyRolloutCommand } from "./core/commands.ts";
+import { isRolloutFinished, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
+import { type RolloutContext, toStartedRollout } from "./core/transitions.ts";
 import { versionsOf, withRole } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import type { RolloutService } from "./ports/rollout-service.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
-import { named, statusOf, statusWithAgents } from "./rollout-status.ts";
+import { statusOf, statusWithAgents, truncateStatusLines } from "./rollout-status.ts";
 import type { Rollouts } from "./rollouts.ts";
 
 interface Parts {
@@ -37,10 +37,10 @@ export function rolloutAccess(parts: Parts): RolloutService {
     async start(caller, service, { to, ...given }, requestId) {
       guard.allow(caller, "policy", service, "start a rollout");
       return write(parts, { caller, service, requestId }, (former, context) => {
-        if (former !== undefined && !isOver(former)) throw underWay(service, former);
+        if (former !== undefined && !isRolloutFinished(former)) throw underWay(service, former);
         checkPlan(parts, service, to);
         const plan = { to, ...settingsOf(given, rollouts.policies.get(service)) };
-        const next = started(plan, former, context);
+        const next = toStartedRollout(plan, former, context);
         const hasOld = withRole(next, "old", context.members).length > 0;
         if (!hasOld && Object.keys(to).length > 0) throw onlyRetired(service);
         return next;
@@ -52,7 +52,7 @@ export function rolloutAccess(parts: Parts): RolloutService {
         if (spec === undefined) throw noRollout(resources, service);
         // An abort is safe even on an unsettled replica, because a retired version serves when no other version does.
         if (action === "promote" || action === "undo") checkSettled(parts);
-        const next = commanded(spec, {
+        const next = applyRolloutCommand(spec, {
           ...{ ...context, action, service, by: caller.name },
           beforeEnd: beforeEnd(resources, service, spec),
           whyOverruled: rollouts.whyOverruled(service, spec.to),
@@ -112,7 +112,10 @@ function exceptionsOf(
   const waiting = withRole(spec, "waiting", rollouts.endpointsOf(service));
   const { label = "" } = rollouts.policies.get(service) ?? {};
   const versions = versionsOf([label], waiting).map(labelsText);
-  return named([...versions.map((text) => `${text} waits for its rollout`), ...lines]);
+  return truncateStatusLines([
+    ...versions.map((text) => `${text} waits for its rollout`),
+    ...lines,
+  ]);
 }
 
 function beforeEnd(
@@ -123,7 +126,7 @@ function beforeEnd(
   return store.history
     .of(resourceKey(ROLLOUT.name, service))
     .flatMap(({ spec }): RolloutSpec[] => (spec === undefined ? [] : [JSON.parse(spec)]))
-    .find((spec) => spec.startedAtMs === startedAtMs && !isOver(spec));
+    .find((spec) => spec.startedAtMs === startedAtMs && !isRolloutFinished(spec));
 }
 
 /** A replica that has just started would assume that versions it has not learned of yet have no instances. */

@@ -3,8 +3,8 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import { labelsText } from "../../../core/routing/label-subset.ts";
 import type { Verdict } from "./core/analysis.ts";
 import { isLongLived } from "./core/recent-use.ts";
-import { isOver } from "./core/rollout-spec.ts";
-import { isHealthy, membersOf, works } from "./core/versions.ts";
+import { isRolloutFinished } from "./core/rollout-spec.ts";
+import { hasHealthyInstance, isHealthy, membersOf } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
 
 /** The inputs for explaining a rollout's state. */
@@ -20,13 +20,15 @@ export interface DetailFacts {
 export function progressOf(facts: DetailFacts): string {
   const { rollout, verdict, members, nowMs } = facts;
   const { spec } = rollout;
-  if (isOver(spec)) return spec.reason ?? "";
-  const isAlone = works(spec, "fresh", members) && !works(spec, "old", members);
+  if (isRolloutFinished(spec)) return spec.reason ?? "";
+  const isAlone =
+    hasHealthyInstance(spec, "fresh", members) && !hasHealthyInstance(spec, "old", members);
   if (isAlone && verdict.kind === "fail")
     return `${verdict.why}; the versions are compared again as soon as the old version has a healthy instance`;
   if (spec.state === "delivering") return "waiting until every agent has this share";
   if (spec.state === "paused") return "the share stays, and a failing version is still rolled back";
-  if (!works(spec, "fresh", members)) return `no healthy instance has ${labelsText(spec.to)}`;
+  if (!hasHealthyInstance(spec, "fresh", members))
+    return `no healthy instance has ${labelsText(spec.to)}`;
   if (isAlone && spec.percent !== 100) return "the old version has no healthy instance";
   if (rollout.isInOutage(nowMs))
     return "both versions are failing, so the comparison is suspended until one of them recovers";

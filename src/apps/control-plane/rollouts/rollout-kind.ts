@@ -1,18 +1,18 @@
 import { z } from "zod";
 import {
-  between,
   errorIncreaseField,
   latencyRatioField,
+  numberBetween,
   STEP_TIME,
   STEP_TIMEOUT,
   stepsField,
 } from "../../../config/rollout-schema.ts";
 import { labelsField, rolloutTrafficShape } from "../../../config/route-schema.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { whyOverruled } from "../../../core/routing/pinned-versions.ts";
+import { explainRolloutOverride } from "../../../core/routing/pinned-versions.ts";
 import { ROLLOUT_KIND, ROUTE_KIND } from "../../../core/routing/route-spec.ts";
 import type { ResourceKind } from "../resources/kind.ts";
-import { isOver, ROLLOUT_STATES, type RolloutSpec } from "./core/rollout-spec.ts";
+import { isRolloutFinished, ROLLOUT_STATES, type RolloutSpec } from "./core/rollout-spec.ts";
 
 const count = z.number().min(0);
 const sample = z.strictObject({ requests: count, failed: count, latency: z.array(count) });
@@ -20,8 +20,8 @@ const sample = z.strictObject({ requests: count, failed: count, latency: z.array
 const schema = z.strictObject({
   ...rolloutTrafficShape,
   steps: stepsField,
-  stepTimeMs: between(STEP_TIME.minMs, STEP_TIME.maxMs, " ms"),
-  stepTimeoutMs: between(STEP_TIMEOUT.minMs, STEP_TIMEOUT.maxMs, " ms"),
+  stepTimeMs: numberBetween(STEP_TIME.minMs, STEP_TIME.maxMs, " ms"),
+  stepTimeoutMs: numberBetween(STEP_TIMEOUT.minMs, STEP_TIMEOUT.maxMs, " ms"),
   errorIncrease: errorIncreaseField,
   latencyRatio: latencyRatioField,
   state: z.enum(ROLLOUT_STATES),
@@ -42,8 +42,8 @@ export const ROLLOUT: ResourceKind<RolloutSpec> = {
   capability: "routes",
   writtenBy: "weir rollout",
   conflictWith(spec, { service, kind, json }) {
-    if (kind !== ROUTE_KIND || isOver(spec)) return undefined;
-    const why = whyOverruled(service, JSON.parse(json), spec);
+    if (kind !== ROUTE_KIND || isRolloutFinished(spec)) return undefined;
+    const why = explainRolloutOverride(service, JSON.parse(json), spec);
     const advice = `${why}, or end the rollout with \`weir rollout abort ${service}\``;
     return why === undefined ? undefined : new MeshError("ROLLOUT_CONFLICT", advice);
   },

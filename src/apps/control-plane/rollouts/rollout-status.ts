@@ -6,10 +6,10 @@ import type {
   VersionFigures,
 } from "../../../gen/weir/v1/route.ts";
 import { comparisonOf, lacksEvidence } from "./core/rollout.ts";
-import { hasArrived, isOver } from "./core/rollout-spec.ts";
+import { isPromotedOrAdopted, isRolloutFinished } from "./core/rollout-spec.ts";
 import { NO_SAMPLE, quantileMs, type Sample, successesOf, totalOf } from "./core/sample.ts";
 import type { Comparison } from "./core/step-traffic.ts";
-import { withRole, works } from "./core/versions.ts";
+import { hasHealthyInstance, withRole } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
 import { type DetailFacts, progressOf, retiredInUse } from "./rollout-detail.ts";
 import type { Rollouts } from "./rollouts.ts";
@@ -35,21 +35,27 @@ export function statusOf(
   const isDue = spec.state === "observing" && nowMs - traffic.sinceMs >= spec.stepTimeMs;
   const isLacking = lacksEvidence(verdict, traffic, nowMs);
   const state = isDue && isLacking ? "too-few-requests" : spec.state;
-  const isStuck = isDue && (isLacking || verdict.kind === "fail" || !works(spec, "fresh", members));
-  const overruled = isOver(spec) ? undefined : rollouts.whyOverruled(service, spec.to);
+  const isStuck =
+    isDue && (isLacking || verdict.kind === "fail" || !hasHealthyInstance(spec, "fresh", members));
+  const overruled = isRolloutFinished(spec) ? undefined : rollouts.whyOverruled(service, spec.to);
   const isLate = clock.wallMs() - spec.changedAtMs >= spec.stepTimeoutMs;
-  const isHeld = !isOver(spec) && verdict.kind === "fail" && !works(spec, "old", members);
-  const percent = spec.percent ?? (hasArrived(spec) ? 100 : 0);
+  const isHeld =
+    !isRolloutFinished(spec) &&
+    verdict.kind === "fail" &&
+    !hasHealthyInstance(spec, "old", members);
+  const percent = spec.percent ?? (isPromotedOrAdopted(spec) ? 100 : 0);
   return {
     ...splitServiceKey(service),
     to: labelsText(spec.to),
     state,
-    detail: [overruled ?? progressOf(facts), ...named(retiredInUse(facts))].join("; "),
+    detail: [overruled ?? progressOf(facts), ...truncateStatusLines(retiredInUse(facts))].join(
+      "; ",
+    ),
     steps: [...spec.steps],
     step: spec.step,
     percent,
     servedPercent: servedPercentOf(facts, percent),
-    isOver: isOver(spec),
+    isOver: isRolloutFinished(spec),
     isStalled: isHeld || (isLate && (isStuck || state === "delivering" || overruled !== undefined)),
     startedAtMs: spec.startedAtMs,
     changedAtMs: spec.changedAtMs,
@@ -70,12 +76,14 @@ export async function statusWithAgents(
   const status = statusOf(service, rollout, rollouts);
   const stored = rollouts.storedOf(service);
   if (stored === undefined) return status;
-  const lacking = await rollouts.lacking(service, stored, 0);
-  const waitsFor = named(lacking.map(({ agentId, detail }) => `${agentId}: ${detail}`));
+  const lacking = await rollouts.waitForAgentsToApply(service, stored, 0);
+  const waitsFor = truncateStatusLines(
+    lacking.map(({ agentId, detail }) => `${agentId}: ${detail}`),
+  );
   return { ...status, waitsFor };
 }
 
-export function named(lines: readonly string[]): string[] {
+export function truncateStatusLines(lines: readonly string[]): string[] {
   const more = lines.length - MAX_NAMED;
   return more > 0 ? [...lines.slice(0, MAX_NAMED), `${more} more`] : [...lines];
 }
@@ -85,8 +93,8 @@ function servedPercentOf(
   { rollout: { spec, use }, members, nowMs }: DetailFacts,
   percent: number,
 ): number {
-  if (!works(spec, "fresh", members)) return 0;
-  if (!works(spec, "old", members)) return 100;
+  if (!hasHealthyInstance(spec, "fresh", members)) return 0;
+  if (!hasHealthyInstance(spec, "old", members)) return 100;
   const ended = percent === 0 ? use.of(withRole(spec, "fresh", members), nowMs).ended : 0;
   return ended === 0 ? percent : Math.ceil((100 * ended) / use.of(members, nowMs).ended);
 }

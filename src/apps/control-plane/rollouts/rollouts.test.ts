@@ -1,15 +1,19 @@
 import { expect, test } from "vitest";
-import { ANN, aService, EQUAL } from "../../../../test/support/control-plane/rolled-out-service.ts";
+import {
+  ANN,
+  aRolloutService,
+  EQUAL_TRAFFIC,
+} from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 test.each([false, true])(
   "a good version passes each step after the step time (counted at the instances: %s)",
   async (isServed) => {
-    const service = aService("v1", "v2");
+    const service = aRolloutService("v1", "v2");
     await service.run(1);
     await service.start("v2");
-    await service.run(9, EQUAL, isServed);
+    await service.run(9, EQUAL_TRAFFIC, isServed);
     expect(await service.status()).toMatchObject({ state: "observing", percent: 1 });
-    await service.run(32, EQUAL, isServed);
+    await service.run(32, EQUAL_TRAFFIC, isServed);
     expect(await service.status()).toMatchObject({ state: "observing", percent: 100 });
     await service.run(15, { v2: [100] }, isServed);
     expect(await service.status()).toMatchObject({ state: "promoted", isOver: true });
@@ -18,7 +22,7 @@ test.each([false, true])(
 );
 
 test("a step with too few requests raises an alarm and reaches no verdict", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", { stepTimeoutMs: 30_000 });
   await service.run(40, { v1: [100], v2: [1] });
@@ -28,16 +32,16 @@ test("a step with too few requests raises an alarm and reaches no verdict", asyn
     isStalled: true,
   });
   expect(service.alarms()).toEqual([expect.stringMatching(/^rollout-stalled/)]);
-  await service.run(3, EQUAL);
+  await service.run(3, EQUAL_TRAFFIC);
   expect(await service.status()).toMatchObject({ percent: 10, isStalled: false });
 });
 
 test("a version that breaks late in a pause is rolled back, and an alarm gives the reason", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
   await service.change("pause");
-  await service.run(1_200, EQUAL);
+  await service.run(1_200, EQUAL_TRAFFIC);
   expect(await service.status()).toMatchObject({ state: "paused", percent: 1 });
   await service.run(30, { v1: [100], v2: [100, 10] });
   expect(await service.status()).toMatchObject({ state: "rolled-back", percent: 0 });
@@ -47,7 +51,7 @@ test("a version that breaks late in a pause is rolled back, and an alarm gives t
 });
 
 test("a fault that hits both versions alike rolls nothing back", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
   await service.run(20, { v1: [100, 30, 900], v2: [100, 30, 900] });
@@ -55,26 +59,26 @@ test("a fault that hits both versions alike rolls nothing back", async () => {
 });
 
 test("at 100 % the new version is compared with the old version's earlier requests", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", { steps: [50, 100] });
-  await service.run(14, EQUAL);
+  await service.run(14, EQUAL_TRAFFIC);
   await service.run(5, { v2: [200, 0, 60] });
   expect(await service.status()).toMatchObject({
     percent: 50,
     detail: expect.stringMatching(/compared again.*latency/),
   });
   // The new version is slow only under the full load.
-  await service.run(14, EQUAL);
+  await service.run(14, EQUAL_TRAFFIC);
   await service.run(5, { v2: [200, 0, 60] });
   expect(await service.status()).toMatchObject({ state: "rolled-back", step: 1 });
 });
 
 test("a dependency that fails at 100 % rolls nothing back", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", { steps: [50, 100] });
-  await service.run(14, EQUAL);
+  await service.run(14, EQUAL_TRAFFIC);
   await service.run(3, { v2: [200, 60] });
   await service.run(16, { v1: [200, 60], v2: [200, 60] });
   await service.run(14, { v2: [200, 60] });
@@ -82,7 +86,7 @@ test("a dependency that fails at 100 % rolls nothing back", async () => {
 });
 
 test("a rollout waits for the new version's first instance, and is rolled back when its last instance is removed", async () => {
-  const service = aService("v1");
+  const service = aRolloutService("v1");
   await service.run(1);
   await service.start("v2");
   await service.run(100, { v1: [100] });
@@ -98,7 +102,7 @@ test("a rollout waits for the new version's first instance, and is rolled back w
 });
 
 test("a retired version stays retired in the next rollout, unless it is that rollout's target", async () => {
-  const service = aService("v1", "v2", "v3");
+  const service = aRolloutService("v1", "v2", "v3");
   await service.run(1);
   await service.start("v2");
   await expect(service.start("v3")).rejects.toThrow("under way");
@@ -112,7 +116,7 @@ test("a retired version stays retired in the next rollout, unless it is that rol
 });
 
 test("versions stay retired while they are down, including a version that was down at the promotion", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
   await service.change("abort");
@@ -124,7 +128,7 @@ test("versions stay retired while they are down, including a version that was do
 });
 
 test("no command retires the only healthy version, and undo reverts a promotion", async () => {
-  const service = aService("v1");
+  const service = aRolloutService("v1");
   await service.run(1);
   await service.start("v2");
   await expect(service.change("promote")).rejects.toThrow("no healthy instance");
@@ -140,10 +144,10 @@ test("no command retires the only healthy version, and undo reverts a promotion"
 });
 
 test("a failing version keeps serving while the old version is down, and the status shows its real share", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
-  await service.run(5, EQUAL);
+  await service.run(5, EQUAL_TRAFFIC);
   await service.runs("v2");
   await service.run(20, { v2: [100, 50] });
   expect(await service.status()).toMatchObject({
@@ -157,7 +161,7 @@ test("a failing version keeps serving while the old version is down, and the sta
 });
 
 test("a version that never becomes healthy is rolled back, but not during an outage of both versions", async () => {
-  const service = aService("v1");
+  const service = aRolloutService("v1");
   await service.run(1);
   await service.start("v2", { stepTimeoutMs: 30_000 });
   await service.run(32);
@@ -173,7 +177,7 @@ test("a version that never becomes healthy is rolled back, but not during an out
 });
 
 test("a saved Rollout resource cannot be applied, and its old revisions cannot be restored", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
   const saved = service.spec() ?? {};
@@ -192,7 +196,7 @@ test("a saved Rollout resource cannot be applied, and its old revisions cannot b
 });
 
 test("a Route that overrides the rollout's share is rejected, and the status lists rules that pin a version", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
   const subset = { version: "v2" };
@@ -211,7 +215,7 @@ test("a Route that overrides the rollout's share is rejected, and the status lis
 });
 
 test("a replaced version that runs alone becomes the next rollout's old version, but an aborted version does not", async () => {
-  const service = aService("v1", "v2");
+  const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
   await service.change("promote");

@@ -4,7 +4,7 @@ import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { ETAG_OF_NONE, resourceKey } from "../../../core/resources/resource.ts";
 import { labelsText } from "../../../core/routing/label-subset.ts";
-import { whyOverruled } from "../../../core/routing/pinned-versions.ts";
+import { explainRolloutOverride } from "../../../core/routing/pinned-versions.ts";
 import type { Labels } from "../../../core/routing/route-spec.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
@@ -15,12 +15,12 @@ import { rulesOf } from "../discovery/view-rules.ts";
 import type { DrainWaits } from "../drains/drain-waits.ts";
 import { POLICY, type PolicySpec } from "../policies/policy-kind.ts";
 import type { Revision } from "../resources/core/revision.ts";
-import type { Delivery } from "../resources/delivery.ts";
+import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Traffic } from "../traffic/traffic.ts";
-import { byPolicy, isWaiting, type RolloutPolicy } from "./core/automatic.ts";
-import { advanced } from "./core/rollout.ts";
-import { isOver, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
+import { isWaiting, nextRolloutUnderPolicy, type RolloutPolicy } from "./core/automatic.ts";
+import { advanceRollout } from "./core/rollout.ts";
+import { isRolloutFinished, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
 import { versionsOf } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
@@ -36,7 +36,7 @@ export interface RolloutsOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly discovery: Discovery;
-  readonly delivery: Delivery;
+  readonly delivery: ResourceDelivery;
   readonly resources: Resources;
   readonly drains: DrainWaits;
   readonly traffic: Traffic;
@@ -76,7 +76,9 @@ export class Rollouts {
   /** @returns a function that stops the polling */
   start(): () => void {
     const end = repeat(this.clock, POLL_MS, () => {
-      const open = [...this.followed].filter(([, { spec }]) => !isOver(spec) || spec.from);
+      const open = [...this.followed].filter(
+        ([, { spec }]) => !isRolloutFinished(spec) || spec.from,
+      );
       for (const service of new Set([...open.map(([key]) => key), ...this.policies.keys()]))
         this.#poll(service);
     });
@@ -92,7 +94,7 @@ export class Rollouts {
 
   whyOverruled(service: ServiceKey, to: Labels): string | undefined {
     const view = this.#options.discovery.find(service);
-    return view && whyOverruled(service, rulesOf(view).rules?.spec ?? {}, { to });
+    return view && explainRolloutOverride(service, rulesOf(view).rules?.spec ?? {}, { to });
   }
 
   storedOf(service: ServiceKey): Revision | undefined {
@@ -100,7 +102,7 @@ export class Rollouts {
   }
 
   /** Waits up to `waitMs` for the agents of all replicas to apply a revision, and returns those still pending. */
-  async lacking(
+  async waitForAgentsToApply(
     service: ServiceKey,
     { key, revision }: Revision,
     waitMs: number,
@@ -147,11 +149,11 @@ export class Rollouts {
     const isUnread = (stored === undefined) !== (rollout === undefined);
     if (!isLeader || !discovery.isComplete || isUnread || this.#writing.has(service)) return;
     const context = { wallMs: Math.round(this.clock.wallMs()), members, seen: rollout?.seen ?? [] };
-    const asked = byPolicy(rollout?.spec, this.policies.get(service), context);
+    const asked = nextRolloutUnderPolicy(rollout?.spec, this.policies.get(service), context);
     if (asked !== undefined) void this.#write(service, stored, asked);
-    if (asked || !rollout || !absences || !stored || isOver(rollout.spec)) return;
+    if (asked || !rollout || !absences || !stored || isRolloutFinished(rollout.spec)) return;
     const { spec, traffic } = rollout;
-    const next = advanced(spec, {
+    const next = advanceRollout(spec, {
       ...{ ...context, ...absences, nowMs, traffic },
       isDelivered: rollout.deliveredRevision === stored.revision,
       isOverruled: this.whyOverruled(service, spec.to) !== undefined,
@@ -163,7 +165,7 @@ export class Rollouts {
   async #ask(service: ServiceKey, rollout: FollowedRollout, stored: Revision): Promise<void> {
     if (rollout.isAsking) return;
     rollout.isAsking = true;
-    const lacking = await this.lacking(service, stored, DELIVERY_WAIT_MS);
+    const lacking = await this.waitForAgentsToApply(service, stored, DELIVERY_WAIT_MS);
     rollout.isAsking = false;
     if (lacking.length === 0) rollout.deliveredRevision = stored.revision;
   }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { aControlPlane } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import {
-  compiled,
+  compileRouteSpec,
   decisionFor,
   SAMPLE_REQUESTS,
   type SampleRequest,
@@ -23,7 +23,7 @@ const jwt = { issuer: "a", audiences: ["b"], jwksUri: "https://a.example/keys" }
 const ADMIN = { path: { prefix: "/admin" } };
 
 function requestsOf(matches: readonly MatchSpec[]): SampleRequest[] {
-  const alone = compiled({ rules: [{ matches }] });
+  const alone = compileRouteSpec({ rules: [{ matches }] });
   return SAMPLE_REQUESTS.filter((request) => decisionFor(alone, request).rule !== alone.fallback);
 }
 
@@ -43,7 +43,7 @@ test("whenever a request matches a guarded rule and is served without its guard,
   });
   let bypassCount = 0;
   const property = fc.property(fc.array(rule, { minLength: 2, maxLength: 5 }), (specs) => {
-    const rules = compiled({ rules: specs });
+    const rules = compileRouteSpec({ rules: specs });
     const { warnings } = routes.review(
       { name: "ann", peer: "" },
       serviceKey("default", "edge"),
@@ -71,9 +71,9 @@ test("a guard applies regardless of which rule routes a request, and clients tha
   const property = fc.property(someLocations, someRules, (matches, specs) => {
     const route = { guards: [{ matches, networks }], rules: specs };
     const [rules, earlier, earliest] = [
-      compiled(route),
-      compiled(formOf("FilteredRoute", route)),
-      compiled(formOf("Route", route)),
+      compileRouteSpec(route),
+      compileRouteSpec(formOf("FilteredRoute", route)),
+      compileRouteSpec(formOf("Route", route)),
     ];
     const servedBy = (
       form: ServiceRules,
@@ -112,7 +112,7 @@ test.each([
   ["/administrator", false],
 ])("a guard for /admin with two exceptions applies to %s: %s", (path, isGuarded) => {
   const except = [{ path: { prefix: "/admin/login" } }, { path: { regex: ".*\\.css" } }];
-  const rules = compiled({
+  const rules = compileRouteSpec({
     guards: [{ matches: [{ ...ADMIN, host: "a.test" }], except, networks }],
   });
   expect(guardsFor(rules, { host: "A.test.:443", path })).toEqual(isGuarded ? ["guard-1"] : []);
@@ -129,16 +129,19 @@ test.each<[MatchSpec, string | undefined]>([
   [{ path: { regex: "/api/(a|b)" } }, undefined],
   [{ host: "shop.test", path: { prefix: "/administrator" } }, undefined],
   [{}, undefined],
-])("a rule for %j bypasses the guarded /admin rule with this example request: %s", (match, example) => {
-  const rules = compiled({
-    rules: [
-      { name: "office", matches: [ADMIN], networks },
-      { name: "shop", matches: [match] },
-    ],
-  });
-  const warning = `rule shop takes requests from rule office without its networks, for example ${example}`;
-  expect(bypassedGuards(rules)).toEqual(example === undefined ? [] : [warning]);
-});
+])(
+  "a rule for %j bypasses the guarded /admin rule with this example request: %s",
+  (match, example) => {
+    const rules = compileRouteSpec({
+      rules: [
+        { name: "office", matches: [ADMIN], networks },
+        { name: "shop", matches: [match] },
+      ],
+    });
+    const warning = `rule shop takes requests from rule office without its networks, for example ${example}`;
+    expect(bypassedGuards(rules)).toEqual(example === undefined ? [] : [warning]);
+  },
+);
 
 test("neither a guard that is repeated for the host nor a catch-all response causes a warning", () => {
   const host = "shop.test";
@@ -147,7 +150,7 @@ test("neither a guard that is repeated for the host nor a catch-all response cau
     { matches: [{ host }] },
     { response: { status: 404 } },
   ];
-  expect(bypassedGuards(compiled({ rules }))).toEqual([]);
+  expect(bypassedGuards(compileRouteSpec({ rules }))).toEqual([]);
 });
 
 test("the Route form for an earlier release still serves the rules it can protect, and removes all issuers' claim headers", () => {
@@ -161,7 +164,7 @@ test("the Route form for an earlier release still serves the rules it can protec
       { matches: [{ host: "b" }], jwt: { ...jwt, requiredClaims: { role: "admin" } } },
     ],
   };
-  const earlier = compiled(formOf("FilteredRoute", route));
+  const earlier = compileRouteSpec(formOf("FilteredRoute", route));
   const { rule, changes } = decisionFor(earlier, { host: "a", path: "/" });
   expect([
     hasGuardFields(earlier.spec),
@@ -178,7 +181,9 @@ test("a Route that is too large to analyse fails closed and is reported", () => 
   expect(formOf("FilteredRoute", { guards: [guard], rules }).rules).toEqual([
     { name: "guard-1", response: { status: 503 } },
   ]);
-  expect(bypassedGuards(compiled({ rules: [guard, ...rules] })).at(-1)).toContain("too many");
+  expect(bypassedGuards(compileRouteSpec({ rules: [guard, ...rules] })).at(-1)).toContain(
+    "too many",
+  );
 });
 
 test.each<[object, string]>([
@@ -191,7 +196,7 @@ test.each<[object, string]>([
   [{ guards: [{ jwt: { ...jwt, requiredClaims: { a: {} } } }] }, "anyOf"],
   [{ errorPages: [{ statuses: [302], body: "" }] }, "400"],
 ])("the Route %j is refused", (route, message) => {
-  expect(() => compiled(route)).toThrow(message);
+  expect(() => compileRouteSpec(route)).toThrow(message);
 });
 
 test.each<[MatchSpec["path"], string]>([
@@ -204,8 +209,8 @@ test.each<[MatchSpec["path"], string]>([
 ])("a guard and a guarded rule for %j cover %s", (path, sent) => {
   const specs = [{ matches: [{ path }], networks }];
   const outcomes = [sent, `/open${sent}`].map((one) => [
-    guardsFor(compiled({ guards: specs }), { host: "a", path: one }),
-    decisionFor(compiled({ rules: specs }), { host: "a", path: one }).backend.status,
+    guardsFor(compileRouteSpec({ guards: specs }), { host: "a", path: one }),
+    decisionFor(compileRouteSpec({ rules: specs }), { host: "a", path: one }).backend.status,
   ]);
   expect(outcomes).toEqual([
     [["guard-1"], 400],
@@ -220,7 +225,7 @@ test.each([
   ["/[A-C]\\D", "/a1", false],
   ["/[A-C]\\D", "/dx", false],
 ])("a guard for the regular expression %s applies to %s: %s", (regex, path, isGuarded) => {
-  const rules = compiled({ guards: [{ matches: [{ path: { regex } }], networks }] });
+  const rules = compileRouteSpec({ guards: [{ matches: [{ path: { regex } }], networks }] });
   expect(guardsFor(rules, { host: "a", path })).toEqual(isGuarded ? ["guard-1"] : []);
 });
 
@@ -234,7 +239,7 @@ test.each<RouteSpec>([
   },
 ])("the forms of %j for earlier releases are valid and fail closed", (route) => {
   for (const kind of ["FilteredRoute", "Route"]) {
-    const { backend } = decisionFor(compiled(formOf(kind, route)), {
+    const { backend } = decisionFor(compileRouteSpec(formOf(kind, route)), {
       host: "a",
       path: "/admin",
       v: "z",

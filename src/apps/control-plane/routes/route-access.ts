@@ -3,7 +3,7 @@ import { SPEC_READERS } from "../../../config/route-schema.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
-import { type Decision, decide, stickyKeyOf } from "../../../core/routing/decide.ts";
+import { type Decision, decideRoute, stickyKeyOf } from "../../../core/routing/decide.ts";
 import { pinnedRules } from "../../../core/routing/pinned-versions.ts";
 import { fieldOf, type RouteRequest } from "../../../core/routing/request-match.ts";
 import { withoutQuery } from "../../../core/routing/request-target.ts";
@@ -23,7 +23,7 @@ import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import { bypassedGuards } from "./core/bypassed-guards.ts";
 import {
-  joinedScopes,
+  scopesWithSpaces,
   unknownPlaceholders,
   unreachablePages,
   unservedGuards,
@@ -36,11 +36,11 @@ import {
   ignoredParts,
   ineffectiveFields,
   isTcpOnly,
-  looseGuards,
   missingPorts,
   mistakenSyntax,
   skippedByTcp,
-  unreachable,
+  unreachableRules,
+  weakGuardWarnings,
 } from "./core/review.ts";
 import type { RouteService } from "./ports/route-service.ts";
 import { ROUTE } from "./route-kind.ts";
@@ -70,7 +70,7 @@ export function routeAccess(
           "SERVICE_NOT_FOUND",
           `${service} is not known; check the name with \`weir services\``,
         );
-      return explained(service, request, viewOf);
+      return explainRouteRequest(service, request, viewOf);
     },
     review(caller, service, json) {
       guard.allow(caller, "list", service);
@@ -96,13 +96,13 @@ export function routeAccess(
           return rollout === undefined ? [] : pinnedRules(service, rules.spec, key, rollout);
         }),
         ...mistakenSyntax(rules),
-        ...looseGuards(rules, (key) => viewOf(key)?.endpoints(), endpointsOf),
+        ...weakGuardWarnings(rules, (key) => viewOf(key)?.endpoints(), endpointsOf),
         ...ineffectiveFields(rules, (key) => viewOf(key)?.endpoints()),
         ...unservedGuards(rules, (key) => viewOf(key)?.endpoints()),
-        ...joinedScopes(rules),
+        ...scopesWithSpaces(rules),
         ...unreachablePages(rules, SPEC_READERS),
         ...unknownPlaceholders(rules),
-        ...unreachable(rules),
+        ...unreachableRules(rules),
         ...skippedByTcp(rules, endpointsOf),
         ...emptyBackends(rules, endpointsOf),
         ...missingPorts(rules, (key) => viewOf(key)?.endpoints()),
@@ -130,7 +130,7 @@ function bypassWarnings(rules: ServiceRules): string[] {
   return lines.length === 0 ? [] : [...lines, advice];
 }
 
-function explained(
+function explainRouteRequest(
   service: ServiceKey,
   asked: ExplainRouteRequest,
   viewOf: Discovery["find"],
@@ -153,7 +153,7 @@ function explained(
     if (field === "path") return withoutQuery(path);
     return field === "ip" ? asked.clientAddress : fieldOf(request, field);
   };
-  const decision = decide(
+  const decision = decideRoute(
     rules,
     request,
     isTcpOnly(endpointsOf(service)) ? undefined : { path, strippedPrefix: "" },

@@ -12,7 +12,7 @@ import {
   ROUTE_KIND,
   type RouteSpec,
 } from "../../../core/routing/route-spec.ts";
-import { namedGroups } from "../../../core/routing/rule-path.ts";
+import { referencedGroupNumbers } from "../../../core/routing/rule-path.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 export const ROUTE: ResourceKind<RouteSpec> = {
@@ -56,7 +56,8 @@ function earlierForm(route: RouteSpec): string {
 
 function usesGroups({ rules = [] }: RouteSpec): boolean {
   return rules.some(
-    (rule) => namedGroups(rule).length > 0 && rule.matches?.some(({ path }) => path?.regex),
+    (rule) =>
+      referencedGroupNumbers(rule).length > 0 && rule.matches?.some(({ path }) => path?.regex),
   );
 }
 

@@ -6,8 +6,8 @@ import {
   XdsTestClient,
 } from "../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { fencesIn } from "../../../../test/support/docs/text-fences.ts";
-import { otherRelease } from "../../../../test/support/replication/other-release.ts";
+import { markedCodeBlocksIn } from "../../../../test/support/docs/text-fences.ts";
+import { sendOtherReleaseHeartbeats } from "../../../../test/support/replication/other-release.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resourceKey } from "../../../core/resources/resource.ts";
@@ -129,7 +129,9 @@ test("a Route is rejected while a replica does not support the Route kind", asyn
     replicaId: "one",
     settleAfterMs: 3_000,
   });
-  otherRelease(pair, "old", { capabilities: ["format-guard", "stray-guard", "resources"] });
+  sendOtherReleaseHeartbeats(pair, "old", {
+    capabilities: ["format-guard", "stray-guard", "resources"],
+  });
   await pair.pass(5_000);
   await expect(apply(plane, {})).rejects.toThrow(/\(routes\) waits .*: old$/);
 });
@@ -141,7 +143,7 @@ test("a Route with newer fields is rejected while a replica does not support the
     replicaId: "one",
     settleAfterMs: 3_000,
   });
-  otherRelease(pair, "old", {
+  sendOtherReleaseHeartbeats(pair, "old", {
     capabilities: ["format-guard", "stray-guard", "resources", "routes"],
   });
   await pair.pass(5_000);
@@ -193,7 +195,7 @@ test("a Route review warns about fields that have less effect than they seem to"
 });
 
 const EXAMPLES = ["routes", "timeouts", "gateway", "gateway-rules", "gateway-tokens"].flatMap(
-  (page) => [...fencesIn(`docs/tasks/${page}.md`, "route")],
+  (page) => [...markedCodeBlocksIn(`docs/tasks/${page}.md`, "route")],
 );
 
 test.each(EXAMPLES)("the example %s is valid", async (_, text) => {

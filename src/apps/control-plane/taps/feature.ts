@@ -6,7 +6,7 @@ import type { Contact } from "../contact.ts";
 import type { TopicPeers } from "../topic.ts";
 import { tapCodec as codec } from "./io/tap-codec.ts";
 import { tapService } from "./io/tap-server.ts";
-import { OtherReplicas } from "./other-replicas.ts";
+import { TapPeerRelay } from "./other-replicas.ts";
 import { type OwnAgentsOptions, pollOwnAgents } from "./own-agents.ts";
 import { type TapAccessOptions, tapAccess } from "./tap-access.ts";
 import { tapPage } from "./tap-page.ts";
@@ -21,7 +21,7 @@ export const taps = {
   open(parts: TapParts) {
     const { cluster, admin } = parts;
     const members = () => admin.cluster()?.members ?? [];
-    const others = cluster && new OtherReplicas({ ...parts, ...cluster, codec, members });
+    const others = cluster && new TapPeerRelay({ ...parts, ...cluster, codec, members });
     const pollHere = (query: TapQuery): Promise<TapBatch> => pollOwnAgents(parts, query);
     const api = tapAccess(parts, async (query) => {
       const [own, theirs = []] = await Promise.all([pollHere(query), others?.poll(query)]);

@@ -30,7 +30,11 @@ export class OpenTaps {
    * @param poll receives whether the tap is new or has changed its target
    * @throws MeshError LIMIT_REACHED
    */
-  async paced<T>(tapId: string, target: string, poll: (isNew: boolean) => Promise<T>): Promise<T> {
+  async runRateLimited<T>(
+    tapId: string,
+    target: string,
+    poll: (isNew: boolean) => Promise<T>,
+  ): Promise<T> {
     const nowMs = this.#clock.nowMs();
     for (const [id, { startedAtMs, isLooking }] of this.#open)
       if (!isLooking && nowMs - startedAtMs > TAP_ENDS_AFTER_MS) this.#open.delete(id);

@@ -1,10 +1,15 @@
 import type { ClusterMember } from "../../../api/cluster.ts";
-import { COUNT_MS, missing, type TapBatch, type TapQuery } from "../../../core/tap/tap.ts";
+import {
+  TAP_COUNT_INTERVAL_MS,
+  type TapBatch,
+  type TapQuery,
+  tapBatchWithGap,
+} from "../../../core/tap/tap.ts";
 import type { BusMessage } from "../../../ports/bus.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { Contact } from "../contact.ts";
 import type { TopicPeers } from "../topic.ts";
-import { ANSWER_MS } from "./own-agents.ts";
+import { TAP_ANSWER_TIMEOUT_MS } from "./own-agents.ts";
 import type { TapCodec } from "./ports/tap-service.ts";
 
 /** The allowance for the bus round trip, added to the time that the other replica waits for its agents. */
@@ -13,7 +18,7 @@ const BUS_MS = 1_000;
 /** The limit on concurrent polls from other replicas: enough for all taps of five replicas. */
 const MAX_ANSWERING = 100;
 
-export interface OtherReplicasOptions extends TopicPeers {
+export interface TapPeerRelayOptions extends TopicPeers {
   readonly replicaId: string;
   readonly codec: TapCodec;
   readonly contact: Contact;
@@ -22,11 +27,11 @@ export interface OtherReplicasOptions extends TopicPeers {
 }
 
 /** Forwards tap polls to the other replicas, and answers their polls from this replica's agents. */
-export class OtherReplicas {
-  readonly #options: OtherReplicasOptions;
+export class TapPeerRelay {
+  readonly #options: TapPeerRelayOptions;
   #answering = 0;
 
-  constructor(options: OtherReplicasOptions) {
+  constructor(options: TapPeerRelayOptions) {
     this.#options = options;
   }
 
@@ -36,12 +41,12 @@ export class OtherReplicas {
     const others = members().filter(({ isSelf }) => !isSelf);
     const live = others.filter(({ state }) => state === "alive" || state === "suspect");
     const batches = await Promise.all(live.map((member) => this.#ask(member, query)));
-    if (contact.isCutOff) return [...batches, unseen(replicaId, CUT_OFF)];
+    if (contact.isCutOff) return [...batches, replicaGapBatch(replicaId, CUT_OFF)];
     if (contact.hearsAll) return batches;
     const silent = others.filter(({ state }) => state === "dead");
     return [
       ...batches,
-      ...silent.map(({ id }) => unseen(id, "is not heard, so its agents are missing")),
+      ...silent.map(({ id }) => replicaGapBatch(id, "is not heard, so its agents are missing")),
     ];
   }
 
@@ -58,14 +63,14 @@ export class OtherReplicas {
 
   async #ask({ id, capabilities }: ClusterMember, query: TapQuery): Promise<TapBatch> {
     if (!capabilities.includes("tap"))
-      return unseen(id, "is of an earlier release, so its agents cannot be tapped");
+      return replicaGapBatch(id, "is of an earlier release, so its agents cannot be tapped");
     const { bus, subjects, codec } = this.#options;
-    const timeoutMs = ANSWER_MS + BUS_MS + (query.counts ? COUNT_MS : 0);
+    const timeoutMs = TAP_ANSWER_TIMEOUT_MS + BUS_MS + (query.counts ? TAP_COUNT_INTERVAL_MS : 0);
     try {
       const reply = await bus.request(subjects.of("tap", id), codec.encodeQuery(query), timeoutMs);
       return codec.decodeBatch(reply);
     } catch {
-      return unseen(id, "does not answer over NATS, so its agents are missing");
+      return replicaGapBatch(id, "does not answer over NATS, so its agents are missing");
     }
   }
 
@@ -74,7 +79,8 @@ export class OtherReplicas {
     pollHere: (query: TapQuery) => Promise<TapBatch>,
   ): Promise<void> {
     const { codec, replicaId } = this.#options;
-    const refuse = (why: string) => message.reply(codec.encodeBatch(unseen(replicaId, why)));
+    const refuse = (why: string) =>
+      message.reply(codec.encodeBatch(replicaGapBatch(replicaId, why)));
     if (this.#answering >= MAX_ANSWERING) {
       refuse(`answers ${MAX_ANSWERING} taps already, so its agents are missing`);
       return;
@@ -89,6 +95,6 @@ export class OtherReplicas {
 
 const CUT_OFF = "is cut off, so the agents of other replicas are missing: ask another replica";
 
-function unseen(replicaId: string, why: string): TapBatch {
-  return missing(replicaId, "", `replica ${replicaId} ${why}`);
+function replicaGapBatch(replicaId: string, why: string): TapBatch {
+  return tapBatchWithGap(replicaId, "", `replica ${replicaId} ${why}`);
 }

@@ -1,13 +1,13 @@
-import { counted } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../core/model/counted.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { limited, mergeBatches } from "../../../core/tap/merge-batches.ts";
+import { mergeBatches, truncateTappedTraffic } from "../../../core/tap/merge-batches.ts";
 import {
-  COUNT_MS,
   MAX_REQUESTS,
   MAX_ROWS,
-  missing,
+  TAP_COUNT_INTERVAL_MS,
   type TapBatch,
   type TapQuery,
+  tapBatchWithGap,
 } from "../../../core/tap/tap.ts";
 import type { Follower } from "../../../ports/follower.ts";
 import type { WatchHello } from "../../../ports/watch-service.ts";
@@ -24,7 +24,7 @@ const MAX_NAMED_GAPS = 10;
 const LEAST_SHARE = 1 / 20;
 
 /** The timeout for an agent's response. With the bus hop and the poll interval, it stays below a tap's expiry. */
-export const ANSWER_MS = 1_500;
+export const TAP_ANSWER_TIMEOUT_MS = 1_500;
 
 export interface OwnAgentsOptions {
   readonly replicaId: string;
@@ -59,7 +59,7 @@ export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery):
   const batch = mergeBatches([
     ...batches,
     ...unable.map(({ hello: { agentId } }) =>
-      missing(replicaId, agentId, `agent ${agentId} ${why}`),
+      tapBatchWithGap(replicaId, agentId, `agent ${agentId} ${why}`),
     ),
     ...lostAgents(options, query),
   ]);
@@ -70,7 +70,7 @@ export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery):
   ] as const;
   const more = sums
     .filter(([count]) => count > 0)
-    .map(([count, noun, text]) => `${counted(count, noun)} of replica ${replicaId} ${text}`)
+    .map(([count, noun, text]) => `${formatCountOf(count, noun)} of replica ${replicaId} ${text}`)
     .concat(discovery.isSettled ? [] : [`replica ${replicaId} ${UNSETTLED}`])
     .map((message) => ({ agentId: "", replicaId, message }));
   return { ...batch, gaps: [...batch.gaps.slice(0, MAX_NAMED_GAPS), ...more] };
@@ -99,12 +99,13 @@ async function pollAgent(
   limit: number,
 ): Promise<TapBatch> {
   const { agentId } = watcher.hello;
-  const timeoutMs = ANSWER_MS + (query.counts ? COUNT_MS : 0);
+  const timeoutMs = TAP_ANSWER_TIMEOUT_MS + (query.counts ? TAP_COUNT_INTERVAL_MS : 0);
   const answer = await watches.questions.ask(watcher, { query, limit }, timeoutMs);
-  if (answer === undefined) return missing(replicaId, agentId, `agent ${agentId} does not answer`);
+  if (answer === undefined)
+    return tapBatchWithGap(replicaId, agentId, `agent ${agentId} does not answer`);
   if (answer.problem !== "")
-    return missing(replicaId, agentId, `agent ${agentId} refuses: ${answer.problem}`);
-  const tapped = limited(answer, limit);
+    return tapBatchWithGap(replicaId, agentId, `agent ${agentId} refuses: ${answer.problem}`);
+  const tapped = truncateTappedTraffic(answer, limit);
   const requests = tapped.requests.map((request) => ({ ...request, agent: agentId }));
   return { ...tapped, requests, agentIds: [agentId], gaps: [] };
 }
@@ -115,7 +116,7 @@ function lostAgents({ replicaId, watches }: OwnAgentsOptions, query: TapQuery): 
     .lostAgents()
     .filter(({ hello, services }) => isChosen(query, hello) && uses(query, hello, services))
     .map(({ hello: { agentId } }) =>
-      missing(
+      tapBatchWithGap(
         replicaId,
         agentId,
         `agent ${agentId} has lost its connection to replica ${replicaId}`,

@@ -27,7 +27,7 @@ export function tapAccess(
   const open = new OpenTaps(clock);
   return {
     async poll(caller: Principal, given: TapQuery): Promise<TapBatch> {
-      const query = checked(given);
+      const query = validateTapQuery(given);
       const { namespace, service } = query;
       const key = serviceKey(namespace, service);
       if (service === "") guard.allowAll(caller, "tap", namespace);
@@ -35,7 +35,7 @@ export function tapAccess(
       // The id includes the caller's name, so that no other identity can read this tap's requests.
       const tapId = hash64(`${caller.name} ${query.tapId}`).toString(36);
       const target = `${namespace || "*"}/${service || "*"}`;
-      const batch = await open.paced(tapId, target, (isNew) => {
+      const batch = await open.runRateLimited(tapId, target, (isNew) => {
         const { name: identity, holder, peer } = caller;
         const entry = { audit: "allowed", identity, holder, peer, verb: "tap", target };
         if (isNew) log.info(entry, "a tap was opened");
@@ -50,7 +50,7 @@ export function tapAccess(
   };
 }
 
-function checked(query: TapQuery): TapQuery {
+function validateTapQuery(query: TapQuery): TapQuery {
   const { tapId, service, agentId, counts } = query;
   const isAll = counts && service === "";
   const namespace = query.namespace || (isAll ? "" : DEFAULT_NAMESPACE);

@@ -2,7 +2,7 @@ import { splitServiceKey } from "../../../core/model/names.ts";
 import type { AdminRequest } from "../../../ports/admin-http.ts";
 import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import { serviceIn } from "../page.ts";
+import { serviceFromQuery } from "../page.ts";
 import type { TapService } from "./ports/tap-service.ts";
 
 /** `/tap?service=NAME&id=TAP`, optionally with `&failed` and `&agent=ID`: the requests since the last poll with this id. */
@@ -12,7 +12,7 @@ export async function tapPage(
 ): Promise<HttpAnswer<AdminPages["tap?"]>> {
   const { caller, query } = request;
   const { requests, leftOut, agentIds, gaps } = await taps.poll(caller, {
-    ...splitServiceKey(serviceIn(request)),
+    ...splitServiceKey(serviceFromQuery(request)),
     tapId: query.get("id") ?? "",
     agentId: query.get("agent") ?? "",
     onlyFailed: query.has("failed"),

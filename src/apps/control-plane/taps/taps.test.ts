@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import { aTappedRequest, aTappedService } from "../../../../test/support/telemetry/tapped.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
@@ -122,7 +122,7 @@ test("a tap reports the agents that it cannot observe", async () => {
 test("a tap reports a partition as a gap for as long as it lasts", async () => {
   agentAt(two, "b").calling();
   cluster.network.partition(["one"], ["two"]);
-  one.replica.register(anInput());
+  one.replica.register(aRegisterInput());
   expect(await gaps()).toEqual([expect.stringMatching(/^replica two does not answer/)]);
   await cluster.pass(60_000, 100);
   expect(await gaps()).toContainEqual(expect.stringMatching(/^replica one is cut off/));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { anInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
+import { aRegisterInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../../core/model/names.ts";
@@ -63,7 +63,7 @@ test("calls to unregistered names reach every replica's alarms under a bounded n
   expect(stores.map((store) => store.unknown.calls(0)[0]?.total)).toEqual([5, 0]);
   expect(stores.flatMap((store) => store.services())).toEqual([]);
 
-  two.replica.register(anInput());
+  two.replica.register(aRegisterInput());
   await pair.pass(1_000);
   expect(unknown()[0]?.name).toBe("guess-0");
 });

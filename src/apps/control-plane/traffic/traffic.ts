@@ -4,7 +4,7 @@ import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
 import {
-  isToUnknown,
+  isToUnknownService,
   type OutboundTraffic,
   type ServiceTraffic,
 } from "../../../core/telemetry/traffic-report.ts";
@@ -67,7 +67,9 @@ export class Traffic {
   /** Records the traffic that an agent has observed since its last report. */
   reported(traffic: ServiceTraffic): void {
     this.#own.add(
-      isToUnknown(traffic) ? this.store.unknown.bounded(traffic, this.clock.nowMs()) : traffic,
+      isToUnknownService(traffic)
+        ? this.store.unknown.bounded(traffic, this.clock.nowMs())
+        : traffic,
     );
   }
 
@@ -129,7 +131,7 @@ export class Traffic {
   #record(sums: readonly ServiceTraffic[], isOwn: boolean): void {
     const nowMs = this.clock.nowMs();
     for (const sum of sums) {
-      if (isToUnknown(sum)) {
+      if (isToUnknownService(sum)) {
         this.store.unknown.record(sum, isOwn, nowMs);
         continue;
       }

@@ -8,7 +8,7 @@ interface Asked {
 }
 
 /** Tracks the tap polls that were sent to agents and await a response. */
-export class AgentQuestions {
+export class PendingTapQuestions {
   readonly #clock: Clock;
   readonly #asked = new Map<number, Asked>();
   #lastNumber = 0;

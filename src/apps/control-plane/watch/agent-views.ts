@@ -32,15 +32,15 @@ export function agentView(watcher: Watcher, nowMs: number): AgentView {
     capabilities: hello.capabilities ?? [],
     locality: hello.locality,
     lastRejection,
-    metricsAddress: reachable(hello.metricsAddress ?? "", hello.peer),
-    meshMetricsAddress: reachable(hello.meshMetricsAddress ?? "", hello.peer),
+    metricsAddress: reachableAgentAddress(hello.metricsAddress ?? "", hello.peer),
+    meshMetricsAddress: reachableAgentAddress(hello.meshMetricsAddress ?? "", hello.peer),
     connectedMs: nowMs - watcher.openedAtMs,
     versionsBehind,
   };
 }
 
 /** Resolves an agent's address as seen from this replica; `undefined` for a loopback port on another machine. */
-function reachable(address: string, peer: string): string | undefined {
+function reachableAgentAddress(address: string, peer: string): string | undefined {
   const host = withoutPort(address);
   if (host === "") return undefined;
   if (isWildcard(address)) return `${withoutPort(peer)}${address.slice(host.length)}`;

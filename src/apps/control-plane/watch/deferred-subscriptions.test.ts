@@ -1,13 +1,13 @@
 import { beforeEach, expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import type { OriginPosition } from "../../../core/model/version-vector.ts";
 import type { ControlPlane } from "../start.ts";
-import { CATCH_UP_MS, GIVE_UP_MS } from "./deferred-subscriptions.ts";
+import { CATCH_UP_MS, LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
 
 const SEEN: OriginPosition[] = [{ replicaId: "r2", epoch: 5, sequence: 9 }];
 
@@ -32,7 +32,7 @@ beforeEach(() => {
     });
   plane = aControlPlane(clock, { whenCaughtUp });
   clock.advance(10);
-  plane.replica.register(anInput({ id: "a", registrationId: "r-a" as never }));
+  plane.replica.register(aRegisterInput({ id: "a", registrationId: "r-a" as never }));
   clock.advance(10);
 });
 
@@ -40,47 +40,47 @@ const agentThatSaw = (seen: readonly OriginPosition[]) =>
   new TestAgent(plane, "agent", true, seen).watch();
 
 test("an agent that has seen no changes at other replicas is answered at once", () => {
-  expect(agentThatSaw([]).told).toEqual(["snapshot>1 +a:healthy"]);
+  expect(agentThatSaw([]).updateLines).toEqual(["snapshot>1 +a:healthy"]);
   expect(asked).toEqual([]);
 });
 
 test("an agent that saw newer changes waits, and then gets a settled answer", async () => {
   const agent = agentThatSaw(SEEN);
-  expect(agent.told).toEqual([]);
+  expect(agent.updateLines).toEqual([]);
   expect(asked).toMatchObject([{ seen: SEEN, timeoutMs: CATCH_UP_MS }]);
   await asked[0]?.answer(true);
-  expect(agent.told).toEqual(["snapshot>1 +a:healthy"]);
+  expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy"]);
   expect(asked).toHaveLength(1);
 });
 
 test("the settled answer includes changes that arrived a moment ago", async () => {
   const agent = agentThatSaw(SEEN);
-  plane.replica.register(anInput({ id: "b", registrationId: "r-b" as never }));
-  plane.replica.register(anInput({ id: "c", registrationId: "r-c" as never }));
+  plane.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
+  plane.replica.register(aRegisterInput({ id: "c", registrationId: "r-c" as never }));
   await asked[0]?.answer(true);
   // Two chunks of one snapshot.
-  expect(agent.told).toEqual(["snapshot>3 +a:healthy +b:healthy", "snapshot>3 +c:healthy"]);
+  expect(agent.updateLines).toEqual(["snapshot>3 +a:healthy +b:healthy", "snapshot>3 +c:healthy"]);
 });
 
 test("a replica that is still behind sends an unsettled update, and a settled update once it has caught up", async () => {
   const agent = agentThatSaw(SEEN);
   const other = agentThatSaw([]);
   await asked[0]?.answer(false);
-  expect(agent.told).toEqual(["snapshot>1 +a:healthy unsettled"]);
-  plane.replica.register(anInput({ id: "b", registrationId: "r-b" as never }));
-  expect(agent.told.at(-1)).toBe("delta 1>2 +b:healthy unsettled");
-  expect(other.told.at(-1)).toBe("delta 1>2 +b:healthy");
-  expect(asked[1]).toMatchObject({ seen: SEEN, timeoutMs: GIVE_UP_MS });
+  expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy unsettled"]);
+  plane.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
+  expect(agent.updateLines.at(-1)).toBe("delta 1>2 +b:healthy unsettled");
+  expect(other.updateLines.at(-1)).toBe("delta 1>2 +b:healthy");
+  expect(asked[1]).toMatchObject({ seen: SEEN, timeoutMs: LOST_CHANGES_TIMEOUT_MS });
   await asked[1]?.answer(true);
-  expect(agent.told.at(-1)).toBe("resumed>2");
-  expect(other.told).toHaveLength(2);
+  expect(agent.updateLines.at(-1)).toBe("resumed>2");
+  expect(other.updateLines).toHaveLength(2);
 });
 
 test("changes that never arrive do not leave an agent unsettled for ever", async () => {
   const agent = agentThatSaw(SEEN);
   await asked[0]?.answer(false);
   await asked[1]?.answer(false);
-  expect(agent.told).toEqual(["snapshot>1 +a:healthy unsettled", "resumed>1"]);
+  expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy unsettled", "resumed>1"]);
 });
 
 test("a service that is unsubscribed while the replica catches up receives no further updates", async () => {
@@ -88,9 +88,9 @@ test("a service that is unsubscribed while the replica catches up receives no fu
   agent.session.unsubscribe([{ namespace: "default", service: "orders", resume: undefined }]);
   await asked[0]?.answer(true);
   // The held subscribe and unsubscribe have both run, so no further update follows.
-  const count = agent.told.length;
-  plane.replica.register(anInput({ id: "b", registrationId: "r-b" as never }));
-  expect(agent.told).toHaveLength(count);
+  const count = agent.updateLines.length;
+  plane.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
+  expect(agent.updateLines).toHaveLength(count);
 });
 
 test("a stream that ends while the replica catches up leaves no watch behind", async () => {
@@ -98,7 +98,7 @@ test("a stream that ends while the replica catches up leaves no watch behind", a
   agent.session.closed(false);
   await asked[0]?.answer(false);
   await asked[1]?.answer(true);
-  expect(agent.told).toEqual([]);
+  expect(agent.updateLines).toEqual([]);
   expect(plane.admin.status().watchCount).toBe(0);
 });
 

@@ -8,7 +8,7 @@ export const CATCH_UP_MS = 2_000;
  * Changes that have not arrived within this time are assumed lost with the replica that made them. The timeout restarts
  * while any replica is unreachable.
  */
-export const GIVE_UP_MS = 30_000;
+export const LOST_CHANGES_TIMEOUT_MS = 30_000;
 
 /**
  * Resolves with true once this replica has received all changes up to `seen`, or with false on timeout. Never rejects.
@@ -17,11 +17,11 @@ export const GIVE_UP_MS = 30_000;
 export type WhenCaughtUp = (seen: readonly OriginPosition[], timeoutMs: number) => Promise<boolean>;
 
 /** The services that a request subscribes to. */
-type Wanted = readonly ServiceKey[] | "all";
+type RequestedServices = readonly ServiceKey[] | "all";
 
 /** Defers a stream's requests until this replica has the changes that the agent saw at another replica. */
 export class DeferredSubscriptions {
-  #held: { readonly request: () => void; readonly wanted: Wanted }[] | undefined;
+  #held: { readonly request: () => void; readonly wanted: RequestedServices }[] | undefined;
 
   get isHolding(): boolean {
     return this.#held !== undefined;
@@ -32,7 +32,7 @@ export class DeferredSubscriptions {
   }
 
   /** Runs a request at once, or queues it until `release`. @param wanted the services that it subscribes to */
-  run(request: () => void, wanted: () => Wanted = () => []): void {
+  run(request: () => void, wanted: () => RequestedServices = () => []): void {
     if (this.#held === undefined) request();
     else this.#held.push({ request, wanted: wanted() });
   }

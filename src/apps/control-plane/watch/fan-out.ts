@@ -1,5 +1,5 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import type { Sent } from "../../../core/discovery/subscription.ts";
+import type { UnackedUpdate } from "../../../core/discovery/subscription.ts";
 import type { ResumeToken } from "../../../core/discovery/update.ts";
 import { digestsEqual } from "../../../core/model/digest.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
@@ -58,7 +58,7 @@ export class FanOut {
     service.changed(view.version > before);
     const nowMs = this.#clock.nowMs();
     const canDelta = view.version > before && view.canDeltaFrom(before);
-    let update: Sent | undefined;
+    let update: UnackedUpdate | undefined;
     for (const subscription of service.subscribers) {
       const { watcher } = subscription;
       const isSettled = this.#isSettledFor(watcher);
@@ -73,7 +73,7 @@ export class FanOut {
       if (frame) {
         update ??= endpointsUpdate(view.version, 0, frame);
         subscription.sentVersion = view.version;
-        write(subscription, frame, update, nowMs);
+        writeTrackedFrame(subscription, frame, update, nowMs);
       } else {
         watcher.markDirty(subscription);
         this.pump(watcher);
@@ -166,7 +166,7 @@ export class FanOut {
   }
 
   /** Disconnects watchers that acknowledge nothing. */
-  cutSilent(nowMs: number): void {
+  disconnectSilentWatchers(nowMs: number): void {
     for (const watcher of this.watchers) {
       const { unackedCount, progressAtMs } = watcher;
       if (unackedCount === 0 || nowMs - progressAtMs < MAX_SILENT_ACK_MS) continue;
@@ -290,10 +290,10 @@ function sendList(
 }
 
 /** Writes one frame and counts it until it is acknowledged. */
-export function write(
+export function writeTrackedFrame(
   subscription: StreamSubscription,
   frame: Uint8Array,
-  update: Sent,
+  update: UnackedUpdate,
   nowMs: number,
 ): void {
   const { watcher } = subscription;
@@ -302,7 +302,7 @@ export function write(
 }
 
 /** Builds the record that tracks an endpoints frame until it is acknowledged. */
-export function endpointsUpdate(version: number, chunk: number, frame: Uint8Array): Sent {
+export function endpointsUpdate(version: number, chunk: number, frame: Uint8Array): UnackedUpdate {
   return { type: "endpoints", version, chunk, bytes: frame.length };
 }
 
@@ -310,7 +310,12 @@ function sendRecord({ subscription, service, isSettled, nowMs }: Step): true {
   const version = service.view.serviceVersion;
   subscription.serviceSentVersion = version;
   const frame = service.recordFrame(isSettled);
-  write(subscription, frame, { type: "service", version, chunk: 0, bytes: frame.length }, nowMs);
+  writeTrackedFrame(
+    subscription,
+    frame,
+    { type: "service", version, chunk: 0, bytes: frame.length },
+    nowMs,
+  );
   return true;
 }
 
@@ -332,7 +337,7 @@ function sendChanges(step: Step): true {
   if (frame === undefined) return beginSnapshot(step);
   subscription.sentVersion = view.version;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
-  write(subscription, frame, endpointsUpdate(view.version, 0, frame), nowMs);
+  writeTrackedFrame(subscription, frame, endpointsUpdate(view.version, 0, frame), nowMs);
   return true;
 }
 
@@ -343,7 +348,7 @@ function sendFormer(step: Step): true {
   const frame = service.formerFrame(sentVersion);
   if (frame === undefined) return beginSnapshot(step);
   subscription.lastSent = "unsettled";
-  write(subscription, frame, endpointsUpdate(sentVersion, 0, frame), nowMs);
+  writeTrackedFrame(subscription, frame, endpointsUpdate(sentVersion, 0, frame), nowMs);
   return true;
 }
 
@@ -351,7 +356,7 @@ function sendNotice(step: Step, kind: "pending" | "resumed" | "absent"): true {
   const { subscription, service, isSettled, nowMs } = step;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
   const frame = service.noticeFrame(kind, isSettled);
-  write(subscription, frame, endpointsUpdate(service.view.version, 0, frame), nowMs);
+  writeTrackedFrame(subscription, frame, endpointsUpdate(service.view.version, 0, frame), nowMs);
   return true;
 }
 
@@ -375,6 +380,11 @@ function sendChunk({ subscription, nowMs }: Step): true {
     subscription.chunks = undefined;
     subscription.sentVersion = chunks.version;
   }
-  write(subscription, frame.bytes, endpointsUpdate(chunks.version, chunk, frame.bytes), nowMs);
+  writeTrackedFrame(
+    subscription,
+    frame.bytes,
+    endpointsUpdate(chunks.version, chunk, frame.bytes),
+    nowMs,
+  );
   return true;
 }

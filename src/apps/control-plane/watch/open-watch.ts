@@ -16,7 +16,7 @@ import type { FollowedServices } from "../../../ports/follower.ts";
 import type { SubscriptionRequest, WatchSession } from "../../../ports/watch-service.ts";
 import type { LimitDivider } from "../limits/limit-divider.ts";
 import type { AckTimes } from "./ack-times.ts";
-import type { AgentQuestions } from "./agent-questions.ts";
+import type { PendingTapQuestions } from "./agent-questions.ts";
 import type { DeferredSubscriptions } from "./deferred-subscriptions.ts";
 import type { FanOut } from "./fan-out.ts";
 import type { Watcher } from "./watcher.ts";
@@ -27,7 +27,7 @@ export interface WatchContext {
   readonly discovery: FollowedServices;
   readonly fanOut: FanOut;
   readonly ackTimes: AckTimes;
-  readonly questions: AgentQuestions;
+  readonly questions: PendingTapQuestions;
   /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: ((traffic: ServiceTraffic) => void) | undefined;
   readonly limits?: LimitDivider | undefined;

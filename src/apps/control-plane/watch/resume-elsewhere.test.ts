@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -25,7 +25,7 @@ beforeEach(() => {
 
 function register(plane: ControlPlane, id: string, generation = 1): void {
   const of = { id, registrationId: `r-${id}` as never, generation };
-  plane.replica.register(anInput(of));
+  plane.replica.register(aRegisterInput(of));
   clock.advance(10);
 }
 
@@ -41,7 +41,7 @@ class MovingAgent {
     meanwhile();
     for (const update of agent.updates) this.set.apply(update, plane.watches.epoch);
     agent.session.closed(false);
-    return agent.told;
+    return agent.updateLines;
   }
 
   get ids(): string[] {

@@ -1,6 +1,6 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { isBefore, type OriginPosition } from "../../../core/model/version-vector.ts";
-import { GIVE_UP_MS } from "./deferred-subscriptions.ts";
+import { LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
 
 /** The number of tracked lag states, far more than the combinations of origins that can lag at one time. */
 const MAX_REMEMBERED = 1_000;
@@ -19,7 +19,7 @@ export interface ReplicaFreshness {
 }
 
 /** Decides whether a replica's lists may replace those that a client in simple mode received elsewhere. */
-export class SimpleAdmission {
+export class SimpleModeAdmission {
   /** When this replica first lagged at each set of positions. Kept here because a rejected stream is closed. */
   readonly #behindSinceMs = new Map<string, number>();
 
@@ -47,7 +47,8 @@ export class SimpleAdmission {
       behind.length === 0
         ? 0
         : Math.min(...behind.map(({ replicaId }) => replica.silentMsOf(replicaId)));
-    const isLost = replica.isComplete && Math.max(nowMs - sinceMs, silentMs) >= GIVE_UP_MS;
+    const isLost =
+      replica.isComplete && Math.max(nowMs - sinceMs, silentMs) >= LOST_CHANGES_TIMEOUT_MS;
     return isLost ? undefined : keepYourLists("lacks changes that the client has seen");
   }
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -17,7 +17,7 @@ function aPlane() {
   clock.advance(10);
   const register = (service: string) => {
     plane.replica.register(
-      anInput({ service, id: "a", registrationId: `${service}-run` as never }),
+      aRegisterInput({ service, id: "a", registrationId: `${service}-run` as never }),
     );
   };
   return { plane, clock, register };
@@ -32,7 +32,7 @@ test("an agent that never unsubscribes still learns of a service that it subscri
   expect(plane.watches.agentViews()[0]?.subscriptionCount).toBe(MAX_SUBSCRIPTIONS);
   register("orders");
   clock.advance(10);
-  expect(agent.told.at(-1)).toContain("+a:healthy");
+  expect(agent.updateLines.at(-1)).toContain("+a:healthy");
 });
 
 test("at the subscription limit, only the new subscription is rejected if all subscribed services exist", () => {
@@ -55,5 +55,5 @@ test("a stream that watches all services ignores an unsubscribe, and receives th
   all.session.unsubscribe([requestOf("orders")]);
   register("orders");
   clock.advance(10);
-  for (const agent of [other, all]) expect(agent.told.join()).toContain("+a:healthy");
+  for (const agent of [other, all]) expect(agent.updateLines.join()).toContain("+a:healthy");
 });

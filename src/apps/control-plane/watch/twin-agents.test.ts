@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -13,7 +13,7 @@ function aTwinIsLost(firstRun: string, secondRun: string) {
   const plane = aControlPlane(clock);
   clock.advance(10);
   for (const id of ["a", "b"]) {
-    plane.replica.register(anInput({ id, registrationId: `r${id}` as never }));
+    plane.replica.register(aRegisterInput({ id, registrationId: `r${id}` as never }));
   }
   clock.advance(10);
   const first = new TestAgent(plane, "twin", true, [], firstRun).watch();

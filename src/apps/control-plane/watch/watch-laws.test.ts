@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -28,7 +28,7 @@ test("after any sequence of events, a watcher that catches up has the server's e
       for (const each of steps) {
         if (each.do === "register" && "weight" in each) {
           plane.replica.register(
-            anInput({
+            aRegisterInput({
               id: `i${each.id}`,
               weight: each.weight,
               registrationId: "" as never,

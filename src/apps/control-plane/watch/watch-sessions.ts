@@ -15,18 +15,18 @@ import type { WatchHello, WatchSession, WatchSink } from "../../../ports/watch-s
 import type { LimitDivider } from "../limits/limit-divider.ts";
 import type { StreamTurnover } from "../stream-turnover.ts";
 import { AckTimes } from "./ack-times.ts";
-import { AgentQuestions } from "./agent-questions.ts";
+import { PendingTapQuestions } from "./agent-questions.ts";
 import { agentView, countStates, lostAgentView } from "./agent-views.ts";
 import {
   CATCH_UP_MS,
   DeferredSubscriptions,
-  GIVE_UP_MS,
+  LOST_CHANGES_TIMEOUT_MS,
   type WhenCaughtUp,
 } from "./deferred-subscriptions.ts";
 import { FanOut } from "./fan-out.ts";
 import { type LostAgent, LostAgents } from "./lost-agents.ts";
 import { OpenWatch, type WatchContext } from "./open-watch.ts";
-import { SimpleAdmission } from "./simple-admission.ts";
+import { SimpleModeAdmission } from "./simple-admission.ts";
 import { Watcher } from "./watcher.ts";
 
 /** A watcher uses about 12 KB, so 20,000 use 240 MB. A fan-out to all of them takes 100 ms. */
@@ -69,7 +69,7 @@ export class WatchSessions implements Follower {
   readonly epoch: number;
   readonly heartbeatIntervalMs = HEARTBEAT_INTERVAL_MS;
   readonly ackTimes = new AckTimes();
-  readonly questions: AgentQuestions;
+  readonly questions: PendingTapQuestions;
   readonly peers: () => readonly ReplicaAddress[];
   readonly #options: WatchSessionsOptions;
   readonly #fanOut: FanOut;
@@ -77,7 +77,7 @@ export class WatchSessions implements Follower {
   readonly #lost = new LostAgents(MAX_WATCHERS);
   /** Streams with deferred requests. Their agents already use services to which they are not subscribed yet. */
   readonly #waiting = new Map<Watcher, DeferredSubscriptions>();
-  readonly #simple = new SimpleAdmission();
+  readonly #simple = new SimpleModeAdmission();
   readonly #context: WatchContext;
   #cancelBeat: () => void;
   #slot = 0;
@@ -91,7 +91,7 @@ export class WatchSessions implements Follower {
     this.peers = options.peers;
     this.#options = options;
     this.#fanOut = new FanOut(clock, discovery, encoder, options.positions ?? (() => []));
-    this.questions = new AgentQuestions(clock);
+    this.questions = new PendingTapQuestions(clock);
     this.#context = {
       clock,
       discovery,
@@ -225,7 +225,7 @@ export class WatchSessions implements Follower {
     this.#options.discovery.commit();
     held.release();
     if (!watcher.isBehind) return;
-    while (!(await whenCaughtUp(seen, GIVE_UP_MS))) {
+    while (!(await whenCaughtUp(seen, LOST_CHANGES_TIMEOUT_MS))) {
       if (this.#options.hearsAll() || !this.#fanOut.watchers.has(watcher)) break;
     }
     this.#fanOut.caughtUp(watcher);
@@ -289,7 +289,7 @@ export class WatchSessions implements Follower {
       const reportSeconds = reportSecondsFor(this.size);
       for (const watcher of slot ?? [])
         if (watcher.isWritable) watcher.sink.heartbeat(reportSeconds);
-      this.#fanOut.cutSilent(clock.nowMs());
+      this.#fanOut.disconnectSilentWatchers(clock.nowMs());
       this.#cancelBeat = this.#scheduleBeat();
     });
   }

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -12,7 +12,7 @@ import type { ControlPlane } from "../start.ts";
 let clock: FakeClock;
 let plane: ControlPlane;
 const register = (id: string, weight = 100): unknown =>
-  plane.replica.register(anInput({ id, weight, registrationId: `r-${id}` as never }));
+  plane.replica.register(aRegisterInput({ id, weight, registrationId: `r-${id}` as never }));
 
 beforeEach(() => {
   clock = new FakeClock();
@@ -28,7 +28,7 @@ describe("a subscription", () => {
     register("b");
     clock.advance(10);
     register("b", 7);
-    expect(agent.told).toEqual([
+    expect(agent.updateLines).toEqual([
       "snapshot>1 +a:healthy",
       "delta 1>2 +b:healthy",
       "delta 2>3 +b:healthy",
@@ -51,13 +51,13 @@ describe("a subscription", () => {
     const agent = new TestAgent(plane, "agent").watch();
     for (let i = 0; i < 100; i++) register("a");
     clock.advance(100);
-    expect(agent.told).toHaveLength(1);
+    expect(agent.updateLines).toHaveLength(1);
   });
 
   test("a service that was never registered is reported as absent, then receives its first instance as a delta", () => {
     const agent = new TestAgent(plane, "agent").watch();
     register("a");
-    expect(agent.told).toEqual(["absent>0", "delta 0>1 +a:healthy"]);
+    expect(agent.updateLines).toEqual(["absent>0", "delta 0>1 +a:healthy"]);
     expect(agent.updates[0]?.exists).toBe(false);
   });
 
@@ -65,7 +65,7 @@ describe("a subscription", () => {
     register("a");
     await plane.replica.deregister(aLease("a"));
     const agent = new TestAgent(plane, "agent").watch();
-    expect(agent.told).toEqual(["absent>2"]);
+    expect(agent.updateLines).toEqual(["absent>2"]);
     expect(agent.updates[0]?.exists).toBe(true);
   });
 
@@ -73,7 +73,7 @@ describe("a subscription", () => {
     const agent = new TestAgent(plane, "agent");
     agent.session.subscribeAll();
     register("a");
-    expect(agent.told).toEqual(["snapshot>1 +a:healthy"]);
+    expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy"]);
   });
 
   test("a large endpoint set is sent in chunks, and the last chunk has the digest of the whole set", () => {
@@ -95,9 +95,9 @@ test("a partitioned replica sends unsettled updates, and notifies agents when th
   register("a");
   plane.discovery.setCutOff(true);
   const agent = new TestAgent(plane, "agent").watch();
-  expect(agent.told).toEqual(["snapshot>1 +a:healthy unsettled"]);
+  expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy unsettled"]);
   plane.discovery.setCutOff(false);
-  expect(agent.told.at(-1)).toBe("resumed>1");
+  expect(agent.updateLines.at(-1)).toBe("resumed>1");
 });
 
 describe("timing", () => {
@@ -107,9 +107,9 @@ describe("timing", () => {
     register("a");
     register("b");
     register("c");
-    expect(agent.told).toHaveLength(2);
+    expect(agent.updateLines).toHaveLength(2);
     clock.advance(2);
-    expect(agent.told.at(-1)).toBe("delta 1>2 +c:healthy +b:healthy");
+    expect(agent.updateLines.at(-1)).toBe("delta 1>2 +c:healthy +b:healthy");
   });
 
   test("a removal is sent without delay", () => {
@@ -117,14 +117,14 @@ describe("timing", () => {
     register("b");
     const agent = new TestAgent(plane, "agent").watch();
     void plane.replica.deregister(aLease("a"));
-    expect(agent.told.at(-1)).toContain("-a:deregistered");
+    expect(agent.updateLines.at(-1)).toContain("-a:deregistered");
   });
 
   test("a delta reports the takeover of an instance id as an upsert, without a removal", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
-    plane.replica.register(anInput({ id: "a", registrationId: "new" as never }));
-    expect(agent.told.at(-1)).toBe("delta 1>2 +a:healthy");
+    plane.replica.register(aRegisterInput({ id: "a", registrationId: "new" as never }));
+    expect(agent.updateLines.at(-1)).toBe("delta 1>2 +a:healthy");
   });
 });
 
@@ -141,10 +141,10 @@ describe("resuming", () => {
     const before = new TestAgent(plane, "agent").watch();
     const again = new TestAgent(plane, "agent");
     resume(again, tokenOf(before, 1));
-    expect(again.told).toEqual(["resumed>1"]);
+    expect(again.updateLines).toEqual(["resumed>1"]);
     clock.advance(10);
     register("b");
-    expect(again.told.at(-1)).toBe("delta 1>2 +b:healthy");
+    expect(again.updateLines.at(-1)).toBe("delta 1>2 +b:healthy");
   });
 
   test("a resumed subscription is not reset by a later subscription to all services", () => {
@@ -153,7 +153,7 @@ describe("resuming", () => {
     const again = new TestAgent(plane, "agent");
     resume(again, token);
     again.session.subscribeAll();
-    expect(again.told).toEqual(["resumed>1"]);
+    expect(again.updateLines).toEqual(["resumed>1"]);
   });
 
   test("a resume from a version that is still retained receives only a delta", async () => {
@@ -164,7 +164,7 @@ describe("resuming", () => {
     await plane.replica.deregister(aLease("a"));
     const again = new TestAgent(plane, "agent");
     resume(again, token);
-    expect(again.told).toEqual([expect.stringMatching(/^delta .*-a:deregistered$/)]);
+    expect(again.updateLines).toEqual([expect.stringMatching(/^delta .*-a:deregistered$/)]);
   });
 
   test("a resume from another epoch receives only a delta if its set matches an earlier version", () => {
@@ -174,7 +174,7 @@ describe("resuming", () => {
     register("b");
     const again = new TestAgent(plane, "agent");
     resume(again, { ...token, version: 99 });
-    expect(again.told).toEqual(["resumed>1 unsettled", "delta 1>2 +b:healthy"]);
+    expect(again.updateLines).toEqual(["resumed>1 unsettled", "delta 1>2 +b:healthy"]);
   });
 
   test("a resume from another epoch with an unknown set receives a snapshot", () => {
@@ -184,7 +184,7 @@ describe("resuming", () => {
     register("b");
     const again = new TestAgent(plane, "agent");
     resume(again, { ...token, digest: { count: 1, sum: 1n } as never });
-    expect(again.told).toEqual(["snapshot>2 +a:healthy +b:healthy"]);
+    expect(again.updateLines).toEqual(["snapshot>2 +a:healthy +b:healthy"]);
   });
 
   test("a resume from a version that is no longer retained receives a snapshot", () => {
@@ -196,7 +196,7 @@ describe("resuming", () => {
     }
     const again = new TestAgent(plane, "agent");
     resume(again, token);
-    expect(again.told).toEqual(["snapshot>2001 +a:healthy +b:healthy"]);
+    expect(again.updateLines).toEqual(["snapshot>2001 +a:healthy +b:healthy"]);
   });
 });
 
@@ -211,10 +211,10 @@ describe("a slow watcher", () => {
       clock.advance(10);
       register(id, 5);
     }
-    expect(agent.told.at(-1)).toBe("delta 1>2 +b:healthy");
+    expect(agent.updateLines.at(-1)).toBe("delta 1>2 +b:healthy");
     agent.canTake = true;
     agent.session.writable();
-    expect(agent.told.at(-1)).toBe("delta 2>5 +b:healthy +d:healthy +c:healthy");
+    expect(agent.updateLines.at(-1)).toBe("delta 2>5 +b:healthy +d:healthy +c:healthy");
   });
 
   test("a watcher may have 64 unacknowledged updates, and receives the rest in one update after it acknowledges", () => {
@@ -224,9 +224,9 @@ describe("a slow watcher", () => {
       clock.advance(10);
       register(`i${i}`);
     }
-    expect(agent.told).toHaveLength(1 + MAX_UNACKED_UPDATES);
+    expect(agent.updateLines).toHaveLength(1 + MAX_UNACKED_UPDATES);
     agent.ack();
-    expect(agent.told).toHaveLength(2 + MAX_UNACKED_UPDATES);
+    expect(agent.updateLines).toHaveLength(2 + MAX_UNACKED_UPDATES);
     expect(agent.updates.at(-1)?.upserts).toHaveLength(200 - MAX_UNACKED_UPDATES);
   });
 
@@ -262,8 +262,8 @@ describe("settling", () => {
     const unknown = new TestAgent(plane, "x").watch("carts");
     const known = new TestAgent(plane, "y").watch();
     settle();
-    expect(unknown.told).toEqual(["pending>0 unsettled", "absent>0"]);
-    expect(known.told).toEqual(["snapshot>1 +a:healthy unsettled", "resumed>1"]);
+    expect(unknown.updateLines).toEqual(["pending>0 unsettled", "absent>0"]);
+    expect(known.updateLines).toEqual(["snapshot>1 +a:healthy unsettled", "resumed>1"]);
   });
 
   test("when a replica settles, an agent that holds unlisted endpoints receives a snapshot", () => {
@@ -271,6 +271,6 @@ describe("settling", () => {
     const agent = new TestAgent(plane, "agent").watch();
     agent.ack({ held: true });
     settle();
-    expect(agent.told.at(-1)).toBe("snapshot>1 +a:healthy");
+    expect(agent.updateLines.at(-1)).toBe("snapshot>1 +a:healthy");
   });
 });

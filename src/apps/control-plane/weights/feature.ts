@@ -1,10 +1,10 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
-import type { Delivery } from "../resources/delivery.ts";
+import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
-import { followResources } from "./follow-resources.ts";
+import { followWeightResources } from "./follow-resources.ts";
 import { weightService } from "./io/weight-server.ts";
 import { weightAccess } from "./weight-access.ts";
 import { Weights, type WeightsOptions } from "./weights.ts";
@@ -13,7 +13,7 @@ import { WEIGHTS } from "./weights-kind.ts";
 interface WeightsParts extends Pick<WeightsOptions, "replicaId" | "discovery" | "traffic"> {
   readonly sharedClock: Clock;
   readonly registry: JournaledRegistry;
-  readonly delivery: Delivery;
+  readonly delivery: ResourceDelivery;
   readonly cluster: WeightsOptions["peers"];
 }
 
@@ -24,7 +24,7 @@ export const weights = {
     const options = { replicaId, clock, discovery, traffic, peers, registry: registry.records };
     const running = new Weights(options);
     registry.observe(running);
-    followResources(parts.delivery, running);
+    followWeightResources(parts.delivery, running);
     return { weights: running };
   },
   open(parts: { guard: Guard; resources: Resources; discovery: Discovery; weights: Weights }) {

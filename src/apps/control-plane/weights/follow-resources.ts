@@ -1,10 +1,10 @@
 import { POLICY, slowStartMs } from "../policies/policy-kind.ts";
-import type { Delivery } from "../resources/delivery.ts";
+import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Weights } from "./weights.ts";
 import { WEIGHTS } from "./weights-kind.ts";
 
 /** Applies the `Weights` and `Policy` resources to `weights`, initially and after every change. */
-export function followResources(delivery: Delivery, weights: Weights): void {
+export function followWeightResources(delivery: ResourceDelivery, weights: Weights): void {
   delivery.follow(WEIGHTS, (service, spec) =>
     weights.configure(service, { instances: spec?.instances, labels: spec?.labels }),
   );

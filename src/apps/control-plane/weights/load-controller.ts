@@ -32,7 +32,7 @@ export interface LoadControllerOptions {
   readonly changed: (key: ServiceKey) => void;
 }
 
-interface Kept extends LoadFactor {
+interface StoredLoadFactor extends LoadFactor {
   readonly registrationId: string;
   readonly measuredAtMs: number;
 }
@@ -45,7 +45,7 @@ export class LoadController {
   readonly #options: LoadControllerOptions;
   readonly #topic: Topic<FactorMessage>;
   readonly #costs = new Map<ServiceKey, RequestCosts>();
-  readonly #factors = new Map<ServiceKey, Map<string, Kept>>();
+  readonly #factors = new Map<ServiceKey, Map<string, StoredLoadFactor>>();
   /** When this replica last accepted a peer's factors. Initially the start time, so a new replica listens first. */
   #yieldedAtMs: number;
   #computedBy = "";
@@ -106,7 +106,7 @@ export class LoadController {
     const records = this.#options.registry.services.get(key)?.records;
     const processOf = (id: string) => records?.get(id as InstanceId)?.instance.registrationId;
     const costs = new Map([...measured].filter(([id]) => processOf(id) !== undefined));
-    const present = (id: string): Kept | undefined => {
+    const present = (id: string): StoredLoadFactor | undefined => {
       const kept = this.#factors.get(key)?.get(id);
       return kept?.registrationId === processOf(id) ? kept : undefined;
     };
@@ -115,8 +115,8 @@ export class LoadController {
     this.#computedBy = this.#options.replicaId;
   }
 
-  #keep(key: ServiceKey, id: string, kept: Kept): void {
-    const factors = this.#factors.get(key) ?? new Map<string, Kept>();
+  #keep(key: ServiceKey, id: string, kept: StoredLoadFactor): void {
+    const factors = this.#factors.get(key) ?? new Map<string, StoredLoadFactor>();
     const former = factors.get(id);
     this.#factors.set(key, factors.set(id, kept));
     if (former?.factor !== kept.factor || former.registrationId !== kept.registrationId)

@@ -34,7 +34,7 @@ export function weightAccess(
       const edit = (spec: WeightsSpec = {}): WeightsSpec | undefined => {
         const isKnown = selected.length > 0 || Object.hasOwn(spec.instances ?? {}, instanceId);
         if (instanceId !== "" && weight !== undefined && !isKnown) throw unknownInstance(change);
-        return edited(spec, change);
+        return applyWeightChange(spec, change);
       };
       const request = { etag: "", isValidateOnly: false, requestId: "", changedBy: caller.name };
       const { revision, formerSpec } = await resources.update(WEIGHTS, key, edit, request);
@@ -70,7 +70,7 @@ function violationsOf({ instanceId, labels, weight = 0 }: WeightChange): Violati
 }
 
 /** @returns the spec with the change applied, or `undefined` if no entry is left */
-function edited(
+function applyWeightChange(
   spec: WeightsSpec,
   { instanceId, labels: wanted, weight }: WeightChange,
 ): WeightsSpec | undefined {

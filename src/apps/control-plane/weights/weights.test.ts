@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -15,7 +15,7 @@ const ORDERS = serviceKey("default", "orders");
 
 function register(plane: ControlPlane, id: string, more: object = {}): void {
   const of = { id, registrationId: `${id}-1` as RegistrationId, leaseMs: 300_000, ...more };
-  plane.replica.register(anInput(of));
+  plane.replica.register(aRegisterInput(of));
 }
 
 function configure(plane: ControlPlane, settings: Partial<WeightSettings>): void {

@@ -11,7 +11,7 @@ import type { Traffic } from "../traffic/traffic.ts";
 import {
   baseWeight,
   explainWeight,
-  scaleFor,
+  slowStartWeightScale,
   startFactor,
   type WeightParts,
   type WeightSettings,
@@ -83,7 +83,7 @@ export class Weights implements RegistryObserver {
     const { key } = record.service;
     const settings = this.#settings.get(key);
     if (settings === undefined || this.#scales.has(key)) return;
-    if (scaleFor([this.#partsOf(key, record.endpoint, settings)]) === 1) return;
+    if (slowStartWeightScale([this.#partsOf(key, record.endpoint, settings)]) === 1) return;
     // Rescale all instances immediately, or the new instance would get its full share until the next update.
     if (!this.#rescale(key)) return;
     this.#options.discovery.reweigh(key);
@@ -136,7 +136,9 @@ export class Weights implements RegistryObserver {
     const service =
       settings.slowStartMs === 0 ? undefined : this.#options.registry.services.get(key);
     const records = [...(service?.records.values() ?? [])];
-    const scale = scaleFor(records.map(({ endpoint }) => this.#partsOf(key, endpoint, settings)));
+    const scale = slowStartWeightScale(
+      records.map(({ endpoint }) => this.#partsOf(key, endpoint, settings)),
+    );
     if (scale === 1) this.#scales.delete(key);
     else this.#scales.set(key, scale);
     return scale > 1;

@@ -46,7 +46,7 @@ function viewOf(first: XdsStream, streams: readonly XdsStream[], nowMs: number):
     hasSessionFilters: types.some(
       ({ type, subscriptions }) => type === "filter" && subscriptions.size > 0,
     ),
-    versionsBehind: state === "synced" ? 0 : Math.max(0, ...endpoints.map(behind)),
+    versionsBehind: state === "synced" ? 0 : Math.max(0, ...endpoints.map(countVersionsBehind)),
   };
 }
 
@@ -60,6 +60,6 @@ function stateOf(types: readonly TypeStream[]): AgentState {
   return types.every(({ isUpToDate }) => isUpToDate) ? "synced" : "stale";
 }
 
-function behind({ topic, ackedVersion }: XdsSubscription): number {
+function countVersionsBehind({ topic, ackedVersion }: XdsSubscription): number {
   return topic.view === undefined ? 0 : topic.view.version - Math.max(0, ackedVersion);
 }

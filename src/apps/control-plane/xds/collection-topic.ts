@@ -5,7 +5,7 @@ import type { GroupMember } from "./core/assignment.ts";
 import { memberName } from "./core/collection-name.ts";
 import { type MemberChanges, MemberLog } from "./core/member-log.ts";
 import type { XdsResource } from "./core/resource.ts";
-import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
+import type { Topic, TopicUpdate, TopicUpdateEncoder, XdsAnswer, XdsForm } from "./topic.ts";
 
 export interface CollectionContent {
   readonly members: readonly GroupMember[];
@@ -19,7 +19,7 @@ export interface CollectionTopicOptions {
   readonly view: ServiceView;
   readonly make: () => CollectionContent;
   readonly encode: (name: string, member: GroupMember) => XdsResource;
-  readonly answering: Answering;
+  readonly answering: TopicUpdateEncoder;
 }
 
 /** An xDS endpoint collection. Only changed members are sent, so update size is independent of its size. */

@@ -58,7 +58,7 @@ export class DrainingSessions {
     const ended = (): void => this.#ended(view.key);
     const cancel = endMs === undefined ? undefined : this.#clock.after(endMs - nowMs, ended);
     this.#replacements.set(view.key, { sessions, cancel });
-    return ({ id }) => sessions.keeps(id, nowMs);
+    return ({ id }) => sessions.keepsSessions(id, nowMs);
   }
 
   forget(service: ServiceKey): void {

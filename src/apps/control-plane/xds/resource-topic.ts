@@ -2,7 +2,7 @@ import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 import type { XdsResource, XdsType } from "./core/resource.ts";
-import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
+import type { Topic, TopicUpdate, TopicUpdateEncoder, XdsAnswer, XdsForm } from "./topic.ts";
 
 /** The current content of a resource, for one kind of client. */
 export interface TopicContent {
@@ -17,7 +17,7 @@ export interface ResourceTopicOptions {
   readonly name: string;
   readonly view: ServiceView | undefined;
   readonly make: (client: XdsClientKind) => TopicContent;
-  readonly answering: Answering;
+  readonly answering: TopicUpdateEncoder;
   /** Returns a cache key of all inputs to the content. If omitted, every service change rebuilds the content. */
   readonly basis?: () => string;
 }

@@ -15,7 +15,7 @@ export interface XdsList {
 const MAX_LISTS = 4;
 
 /** Caches encoded multi-resource responses. After a restart, thousands of proxies need the same response. */
-export class SharedLists {
+export class ListResponseCache {
   readonly #encoder: XdsEncoder;
   readonly #nextNonce: () => string;
   readonly #answers = new Map<string, XdsAnswer>();

@@ -80,7 +80,7 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   }
 
   /** Records an update as sent. @returns false if the client already has this content or is receiving it */
-  sending({ contentVersion, keepsDraining, sessionsAt = NONE }: TopicUpdate): boolean {
+  recordSent({ contentVersion, keepsDraining, sessionsAt = NONE }: TopicUpdate): boolean {
     this.sentVersion = this.topic.view?.version ?? 0;
     if (!keepsDraining) this.#firstVersion ??= this.sentVersion;
     if (keepsDraining || sessionsAt.length > 0 || this.#drains !== undefined) {

@@ -59,7 +59,7 @@ export interface Topic<Subscription> {
 }
 
 /** Encodes an update for one form of the protocol. */
-export type Answering = (
+export type TopicUpdateEncoder = (
   topic: Pick<Topic<unknown>, "type" | "name">,
   update: TopicUpdate,
   variant: XdsVariant,

@@ -18,8 +18,8 @@ import {
   assignmentOf,
   type EndpointGroup,
   type GroupMember,
-  hasSpare,
-  NOWHERE,
+  hasSpareEndpoint,
+  UNREACHABLE_GROUPS,
 } from "./core/assignment.ts";
 import { splitClusters } from "./core/client-routes.ts";
 import { clusterProtocol } from "./core/cluster-protocol.ts";
@@ -29,22 +29,22 @@ import type { XdsContent, XdsResource, XdsType } from "./core/resource.ts";
 import type { DrainingSessions } from "./draining-sessions.ts";
 import type { XdsEncoder } from "./ports/xds-service.ts";
 import { ResourceTopic, type TopicContent } from "./resource-topic.ts";
-import type { SharedLists } from "./shared-lists.ts";
+import type { ListResponseCache } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
-import type { Answering, Topic } from "./topic.ts";
+import type { Topic, TopicUpdateEncoder } from "./topic.ts";
 
 export interface TopicsOptions {
   readonly discovery: FollowedServices;
   readonly encoder: XdsEncoder;
   readonly hosts: HostAddresses;
   readonly sessions: DrainingSessions;
-  readonly lists: SharedLists;
+  readonly lists: ListResponseCache;
   /** Omitted for clients without a TLS identity. */
   readonly trust?: (() => Trust | undefined) | undefined;
 }
 
 /** Returns why a client may not watch a service, or `undefined` if it may. */
-export type Refusal = (key: ServiceKey) => string | undefined;
+export type WatchRefusalCheck = (key: ServiceKey) => string | undefined;
 
 /**
  * Builds the xDS resources of services. Every name gets a resource, because a client without a response waits for its
@@ -60,7 +60,7 @@ export class Topics {
     this.#options = options;
   }
 
-  find(type: XdsType, name: string, refusal: Refusal): Topic<XdsSubscription> {
+  find(type: XdsType, name: string, refusal: WatchRefusalCheck): Topic<XdsSubscription> {
     if (type === "member") return this.#collection(name, refusal);
     const parsed = parseResourceName(name);
     if (typeof parsed === "string") return this.#refused(type, name, parsed);
@@ -74,7 +74,7 @@ export class Topics {
   }
 
   /** Returns the names of all resources of a type that the client may watch. */
-  all(type: XdsType, refusal: Refusal): string[] {
+  all(type: XdsType, refusal: WatchRefusalCheck): string[] {
     if (type !== "cluster") return [];
     return this.#options.discovery
       .views()
@@ -87,7 +87,7 @@ export class Topics {
   }
 
   /** Releases the topic if it has no subscriptions left. Called when a stream unsubscribes. */
-  left(topic: Topic<XdsSubscription>): void {
+  releaseIfUnused(topic: Topic<XdsSubscription>): void {
     const { view } = topic;
     if (view === undefined || topic.subscriptions.size > 0) return;
     this.#topics.delete(`${topic.type} ${topic.name}`);
@@ -123,7 +123,7 @@ export class Topics {
       const endpoints = reachableEndpoints(view, this.#options.trust?.());
       const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
       const tls = clusterTlsOf(view, this.#options.trust?.());
-      return { protocol, text: policyTextOf(view), hasSpare: hasSpare(endpoints), tls };
+      return { protocol, text: policyTextOf(view), hasSpare: hasSpareEndpoint(endpoints), tls };
     };
     const make = (client: XdsClientKind): TopicContent => {
       const { text, ...more } = settings();
@@ -166,7 +166,7 @@ export class Topics {
     const type = "endpoints";
     const make = (client: XdsClientKind): TopicContent => {
       const { groups, ...state } = this.#assign(view, named, client);
-      const listed = groups.length === 0 && client === "java" ? NOWHERE : groups;
+      const listed = groups.length === 0 && client === "java" ? UNREACHABLE_GROUPS : groups;
       const collectionOf =
         client === "envoy-delta"
           ? (group: EndpointGroup): string => collectionName(named, group)
@@ -176,7 +176,7 @@ export class Topics {
     return new ResourceTopic({ type, name, view, make, answering: this.#answering });
   }
 
-  #collection(name: string, refusal: Refusal): Topic<XdsSubscription> {
+  #collection(name: string, refusal: WatchRefusalCheck): Topic<XdsSubscription> {
     const parsed = parseCollectionName(name);
     if (parsed === undefined || refusal(parsed.key) !== undefined) return this.#noCollection(name);
     return this.#shared("member", name, parsed.key, (view) => {
@@ -210,8 +210,9 @@ export class Topics {
     problem: string,
   ): Topic<XdsSubscription> {
     const contentFor = (client: XdsClientKind): XdsContent => {
-      if (type === "route") return { type, name, cluster: unquoted(problem) };
-      if (type === "endpoints") return { type, name, groups: client === "java" ? NOWHERE : [] };
+      if (type === "route") return { type, name, cluster: sanitizeClusterName(problem) };
+      if (type === "endpoints")
+        return { type, name, groups: client === "java" ? UNREACHABLE_GROUPS : [] };
       if (type !== "cluster") return { type, name };
       const balancing = balancingFor(client, "");
       return { type, name, protocol: "grpc", balancing, hasSpare: false, client };
@@ -263,7 +264,7 @@ export class Topics {
     return { type: content.type, name: content.name, version: hash.toString(36), hash, body };
   }
 
-  readonly #answering: Answering = ({ type, name }, { resources, removed }, variant) =>
+  readonly #answering: TopicUpdateEncoder = ({ type, name }, { resources, removed }, variant) =>
     this.#options.lists.encode({ type, names: [name], resources, removed }, variant);
 }
 
@@ -299,7 +300,7 @@ function addressFor(
 }
 
 /** Replaces double quotes and backslashes: Python's client inserts cluster names into JSON without escaping. */
-function unquoted(text: string): string {
+function sanitizeClusterName(text: string): string {
   return text.replace(/["\\]/g, "'");
 }
 

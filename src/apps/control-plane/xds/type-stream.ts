@@ -3,15 +3,15 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
-import { byCollection } from "./core/collection-name.ts";
+import { groupVersionsByCollection } from "./core/collection-name.ts";
 import type { XdsType } from "./core/resource.ts";
 import type { LoadReports } from "./load-reports.ts";
 import type { LostClients } from "./lost-clients.ts";
 import type { XdsNode, XdsRequest, XdsVariant } from "./ports/xds-service.ts";
-import type { SharedLists } from "./shared-lists.ts";
+import type { ListResponseCache } from "./shared-lists.ts";
 import { type SubscriptionOwner, XdsSubscription } from "./subscription.ts";
 import type { Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
-import type { Refusal, Topics } from "./topics.ts";
+import type { Topics, WatchRefusalCheck } from "./topics.ts";
 
 /** The limit on subscribed names per type. A proxy that needs more uses a wildcard subscription. */
 const MAX_NAMES = 10_000;
@@ -28,7 +28,7 @@ const WILDCARD = "*";
 export interface XdsContext {
   readonly clock: Clock;
   readonly discovery: Pick<FollowedServices, "isComplete" | "progressed">;
-  readonly lists: SharedLists;
+  readonly lists: ListResponseCache;
   readonly topics: Topics;
   readonly loads: LoadReports;
   readonly lost: LostClients;
@@ -37,7 +37,7 @@ export interface XdsContext {
 }
 
 /** The ADS stream that multiplexes the streams of all resource types. */
-export interface CarryingStream {
+export interface ParentXdsStream {
   readonly agentId: string;
   readonly form: XdsForm;
   readonly client: XdsClient;
@@ -56,7 +56,7 @@ export interface XdsClient {
   readonly variant: XdsVariant;
   /** The remote `host:port` of the client's connection. */
   readonly peer: string;
-  readonly refusal: Refusal;
+  readonly refusal: WatchRefusalCheck;
 }
 
 /** One topic's part of a response. */
@@ -78,7 +78,7 @@ export class TypeStream implements SubscriptionOwner {
   readonly subscriptions = new Map<string, XdsSubscription>();
   /** The client's reason for rejecting the last response; `""` if it was not rejected. */
   rejection = "";
-  readonly #stream: CarryingStream;
+  readonly #stream: ParentXdsStream;
   readonly #context: XdsContext;
   /** Whether each response must list all resources, as for state-of-the-world listeners and clusters. */
   readonly #listsAll: boolean;
@@ -100,7 +100,7 @@ export class TypeStream implements SubscriptionOwner {
   #lastNonce = "";
 
   /** @param first the client's first request for this type */
-  constructor(stream: CarryingStream, context: XdsContext, first: XdsRequest) {
+  constructor(stream: ParentXdsStream, context: XdsContext, first: XdsRequest) {
     this.type = first.type;
     this.#stream = stream;
     this.#context = context;
@@ -108,7 +108,8 @@ export class TypeStream implements SubscriptionOwner {
       first.names !== undefined && (first.type === "listener" || first.type === "cluster");
     this.#isReturning = first.isReturning;
     this.#held = new Map(first.type === "member" ? [] : first.held);
-    if (first.type === "member" && first.held.size > 0) this.#heldIn = byCollection(first.held);
+    if (first.type === "member" && first.held.size > 0)
+      this.#heldIn = groupVersionsByCollection(first.held);
     // An empty name list is a wildcard only in the first request. In later requests it unsubscribes.
     if ((first.names ?? first.subscribe).length === 0) this.#followAll();
   }
@@ -208,7 +209,8 @@ export class TypeStream implements SubscriptionOwner {
     if (!this.#isKnown(subscription, update.isProvisional)) return undefined;
     this.#due.delete(subscription);
     this.#heldIn?.delete(topic.name);
-    if (subscription.sending(update)) return { topic, from, update, isShared: held === undefined };
+    if (subscription.recordSent(update))
+      return { topic, from, update, isShared: held === undefined };
     this.#applied(subscription);
     return undefined;
   }
@@ -373,7 +375,7 @@ export class TypeStream implements SubscriptionOwner {
     const { topic } = subscription;
     topic.subscriptions.delete(subscription);
     this.#context.lost.add(subscription, isByClient, this.nowMs());
-    this.#context.topics.left(topic);
+    this.#context.topics.releaseIfUnused(topic);
     if (topic.view !== undefined) this.#context.discovery.progressed(topic.view.key);
   }
 

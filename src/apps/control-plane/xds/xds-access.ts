@@ -1,6 +1,6 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
-import { Decisions } from "../rights/decisions.ts";
+import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
 import { LOAD_INTERVAL_MS } from "./load-reports.ts";
 import type {
@@ -26,7 +26,7 @@ export class XdsAccess implements XdsService {
 
   open(caller: Principal, node: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession {
     this.#guard.checkResources();
-    const decisions = new Decisions(this.#guard, caller, (error) => sink.end(error));
+    const decisions = new WatchAccessDecisions(this.#guard, caller, (error) => sink.end(error));
     // A denied service must not end the stream, which may carry all services of a process.
     const refusal = (key: ServiceKey): string | undefined => {
       const error = decisions.refusal(key);

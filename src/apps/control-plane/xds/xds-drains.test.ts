@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import {
   aControlPlane,
-  type anInput,
+  type aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import {
   aProxy,
@@ -27,7 +27,7 @@ const register = (...ids: number[]): void => {
   for (const id of ids) registerAs(id);
 };
 
-function registerAs(id: number, more: Parameters<typeof anInput>[0] = {}): void {
+function registerAs(id: number, more: Parameters<typeof aRegisterInput>[0] = {}): void {
   registerOrders(plane, id, more);
   clock.advance(10);
 }

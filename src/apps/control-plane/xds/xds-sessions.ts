@@ -26,7 +26,7 @@ import type {
   XdsSession,
   XdsSink,
 } from "./ports/xds-service.ts";
-import { SharedLists } from "./shared-lists.ts";
+import { ListResponseCache } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
 import type { Topic } from "./topic.ts";
 import { clusterNamesOf, Topics } from "./topics.ts";
@@ -56,7 +56,7 @@ export class XdsSessions implements Follower {
   /** Clients with a TLS identity get different clusters and endpoints under the same names. */
   readonly #contextWithIdentity: XdsStreamContext;
   readonly #stopModeChecks: (() => void) | undefined;
-  readonly #lists: SharedLists;
+  readonly #lists: ListResponseCache;
   readonly #loads = new LoadReports();
   readonly #lost = new LostClients();
   readonly #wildcards = new Set<TypeStream>();
@@ -73,7 +73,7 @@ export class XdsSessions implements Follower {
     this.#clock = clock;
     this.#discovery = discovery;
     let answers = 0;
-    this.#lists = new SharedLists(encoder, () => String(++answers));
+    this.#lists = new ListResponseCache(encoder, () => String(++answers));
     const progressed = (key: ServiceKey): void => this.#progress(key);
     const refresh = (service: ServiceKey): void => this.#refresh(service);
     const shared = () => ({

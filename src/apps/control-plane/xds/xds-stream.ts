@@ -3,17 +3,22 @@ import { clientKindOf, isEnvoy } from "../../../core/xds/client-kind.ts";
 import type { XdsType } from "./core/resource.ts";
 import type { XdsRequest, XdsSession, XdsSink } from "./ports/xds-service.ts";
 import type { XdsForm } from "./topic.ts";
-import { type CarryingStream, TypeStream, type XdsClient, type XdsContext } from "./type-stream.ts";
+import {
+  type ParentXdsStream,
+  TypeStream,
+  type XdsClient,
+  type XdsContext,
+} from "./type-stream.ts";
 
 /** How long a new client waits at a just-started replica. Instances register again within one lease renewal. */
-const PATIENCE_MS = 5_000;
+const STARTUP_WAIT_MS = 5_000;
 
 export interface XdsStreamContext extends XdsContext {
   readonly closed: (stream: XdsStream) => void;
 }
 
 /** One open ADS stream, which carries resources of all types. */
-export class XdsStream implements XdsSession, CarryingStream {
+export class XdsStream implements XdsSession, ParentXdsStream {
   readonly client: XdsClient;
   readonly form: XdsForm;
   readonly agentId: string;
@@ -39,7 +44,7 @@ export class XdsStream implements XdsSession, CarryingStream {
     this.#context = context;
     this.openedAtMs = context.clock.nowMs();
     if (context.discovery.isComplete) return;
-    context.clock.after(PATIENCE_MS, () => {
+    context.clock.after(STARTUP_WAIT_MS, () => {
       this.hasWaited = true;
       this.pump();
     });

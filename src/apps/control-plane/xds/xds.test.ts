@@ -1,5 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
 import {
   aProxy,
   registerOrders,
@@ -22,7 +25,7 @@ const register = (...ids: number[]): void => {
   for (const id of ids) registerAs(id);
 };
 
-function registerAs(id: number, more: Parameters<typeof anInput>[0] = {}): void {
+function registerAs(id: number, more: Parameters<typeof aRegisterInput>[0] = {}): void {
   registerOrders(plane, id, more);
   clock.advance(10);
 }
@@ -156,7 +159,7 @@ test("a proxy's wildcard subscription covers existing and future services", () =
     const proxy = new XdsTestClient(plane, { userAgent: "envoy", variant }).request("cluster");
     expect(proxy.resourcesOf("cluster")).toEqual(["default/orders"]);
     proxy.ack("cluster", "", []);
-    plane.replica.register(anInput({ service: `new-${variant}` }));
+    plane.replica.register(aRegisterInput({ service: `new-${variant}` }));
     clock.advance(10);
     const all = `default/orders, default/new-${variant}`;
     expect(proxy.resourcesOf("cluster").at(-1)).toBe(

@@ -44,7 +44,7 @@ export function isBackup(name: string): boolean {
 
 /** Derives a unique server name from an endpoint's id, so that the id appears in HAProxy's logs. */
 export function serverName({ id, priority }: Pick<Endpoint, "id" | "priority">): string {
-  // // Escaped ids start with an underscore, so they cannot collide with plain ids.
+  // Escaped ids start with an underscore, so they cannot collide with plain ids.
   const text = PLAIN_ID.test(id)
     ? id
     : `_${id.replaceAll(/[^A-Za-z0-9.:-]/gu, (character) => `_${character.codePointAt(0)?.toString(16)}_`)}`;

@@ -45,16 +45,19 @@ test.each([
   ["a n1 n2 n3 n4 n5 n6", { percent: 1 }, "a*256 n1*1 n4*1 n6*1"],
   ["a n1", { retired: [{ new: "yes" }] }, "a*256"],
   ["a=unhealthy n1", { retired: [{ new: "yes" }] }, "n1*100"],
-])("the endpoints %j in the rollout %j become the HAProxy servers %j", (endpoints, state, servers) => {
-  const labelled = endpoints.split(" ").map((word) => {
-    const metadata = new Map([["new", word.startsWith("n") ? "yes" : "no"]]);
-    return { ...endpoint(word), metadata };
-  });
-  const rollout = { to: { new: "yes" }, ...state };
-  const rules = compileRules("default/a" as ServiceKey, {}, rollout, {} as never);
-  const serving = servingEndpoints(labelled, rules);
-  expect(serving.map((one) => `${one.endpoint.id}*${one.weight}`).join(" ")).toBe(servers);
-});
+])(
+  "the endpoints %j in the rollout %j become the HAProxy servers %j",
+  (endpoints, state, servers) => {
+    const labelled = endpoints.split(" ").map((word) => {
+      const metadata = new Map([["new", word.startsWith("n") ? "yes" : "no"]]);
+      return { ...endpoint(word), metadata };
+    });
+    const rollout = { to: { new: "yes" }, ...state };
+    const rules = compileRules("default/a" as ServiceKey, {}, rollout, {} as never);
+    const serving = servingEndpoints(labelled, rules);
+    expect(serving.map((one) => `${one.endpoint.id}*${one.weight}`).join(" ")).toBe(servers);
+  },
+);
 
 test("each instance id gets a unique server name that HAProxy accepts", () => {
   const ids = ["a", "a:80", "A.b_c-1", "a@1", "a_40_1", "_a_40_1", "a@@1", "é", "a b;c"];

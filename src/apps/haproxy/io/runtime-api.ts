@@ -4,7 +4,7 @@ import type { ServerChange } from "../core/plan-changes.ts";
 import { isBackup } from "../core/server.ts";
 import type { Haproxy } from "../ports/haproxy.ts";
 import { readServers } from "./server-list.ts";
-import { askHaproxy } from "./stats-socket.ts";
+import { sendHaproxyCommands } from "./stats-socket.ts";
 
 /** The name of the temporary server that `check` adds. No instance can have this name. */
 const TRIAL = "weir:-";
@@ -18,9 +18,9 @@ const DONE =
  * @param socket the `stats socket`: a path, or `host:port`
  * @param serverOptions `server` line options for each added server; `default-server` options do not apply
  */
-export function haproxyAt(socket: string, serverOptions: string): Haproxy {
+export function createHaproxyClient(socket: string, serverOptions: string): Haproxy {
   const ask = async (commands: string): Promise<string | undefined> => {
-    const answer = await askHaproxy(socket, commands);
+    const answer = await sendHaproxyCommands(socket, commands);
     return DONE.test(answer) ? undefined : answer;
   };
   return {
@@ -32,7 +32,7 @@ export function haproxyAt(socket: string, serverOptions: string): Haproxy {
       await ask(`del server ${server}`);
     },
     async servers(backend) {
-      const answer = await askHaproxy(
+      const answer = await sendHaproxyCommands(
         socket,
         `show servers state ${backend}; show stat ${backend} 4 -1`,
       );
@@ -58,7 +58,7 @@ function commandOf(
     case "add": {
       const backup = isBackup(name) ? " backup" : "";
       const add = `add server ${path} ${joinHostPort(address, port)} weight ${weight}${backup} ${serverOptions}`;
-      // // HAProxy does not start health checks for an added server automatically.
+      // HAProxy does not start health checks for an added server automatically.
       return / check( |$)/.test(add) ? `${add}; enable health ${path}` : add;
     }
     case "move":

@@ -40,7 +40,7 @@ function rowsOf(text: string, separator: string): Row[] {
   const head = lines.findIndex((line) => line.startsWith("# "));
   const columns = (lines[head] ?? "").slice(2).split(separator);
   return lines.slice(head + 1).map((line) => {
-    // // A plain split is safe: quoted separators occur only after the columns that are read here.
+    // A plain split is safe: quoted separators occur only after the columns that are read here.
     const cells = line.split(separator);
     return (column) => cells[columns.indexOf(column)] ?? "";
   });

@@ -13,7 +13,7 @@ const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
  * @param socket a path, or `host:port`
  * @throws MeshError UNREACHABLE, TIMEOUT or PERMISSION_DENIED
  */
-export function askHaproxy(socket: string, commands: string): Promise<string> {
+export function sendHaproxyCommands(socket: string, commands: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const connection = dial(socket);
     const fail = (code: MeshErrorCode, why: string): void => {

@@ -69,7 +69,7 @@ export class ClusterView {
   #followRest(): () => Snapshot {
     const gateways = this.#follow<Gateway>(KINDS.Gateway);
     const routes = ROUTE_KINDS.map((kind) =>
-      this.#follow<Route>(KINDS[kind], {}, (route) => ({ ...whole(route), kind })),
+      this.#follow<Route>(KINDS[kind], {}, (route) => ({ ...withoutManagedFields(route), kind })),
     );
     const grants = this.#follow<ReferenceGrant>(KINDS.ReferenceGrant);
     const services = this.#follow<Service>(KINDS.Service, {}, keptService).objects;
@@ -101,7 +101,7 @@ export class ClusterView {
   #follow<T extends KubernetesObject>(
     kind: KubernetesKind,
     filter: ObjectFilter = {},
-    keep: (object: T) => T = whole,
+    keep: (object: T) => T = withoutManagedFields,
   ): FollowedObjects<T> {
     const followed = this.#api.follow<T, T>(kind, {
       ...{ ...filter, keep, onListed: this.#changed },
@@ -113,13 +113,13 @@ export class ClusterView {
 }
 
 /** Drops `managedFields`, which is often larger than the rest of the object. */
-function whole<T extends KubernetesObject>(object: T): T {
+function withoutManagedFields<T extends KubernetesObject>(object: T): T {
   return { ...object, metadata: { ...object.metadata, managedFields: undefined } };
 }
 
 function keptService(service: Service): Service {
   const { name, namespace, labels, uid = "" } = service.metadata;
-  if (labels?.[WORKLOAD_LABEL] !== undefined) return whole(service);
+  if (labels?.[WORKLOAD_LABEL] !== undefined) return withoutManagedFields(service);
   const { type = "ClusterIP", ports = [] } = service.spec;
   return { metadata: { name, namespace, uid }, spec: { type, ports } };
 }

@@ -1,5 +1,5 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { checkPair } from "../../../io/tls/certificate-checks.ts";
+import { checkCertificatePair } from "../../../io/tls/certificate-checks.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { CertificateCheck } from "./core/listeners.ts";
 import { keyOf, type Secret } from "./core/objects.ts";
@@ -19,7 +19,7 @@ export function certificateCheck(clock: Clock): CertificateCheck {
     try {
       goodUntilMs.set(
         secret,
-        checkPair(pair, `tls.crt ${of}`, `tls.key ${of}`, wallMs).expiresAtMs,
+        checkCertificatePair(pair, `tls.crt ${of}`, `tls.key ${of}`, wallMs).expiresAtMs,
       );
       return undefined;
     } catch (error) {

@@ -6,9 +6,9 @@ import type { GatewayPlan } from "./core/attachment.ts";
 import { KINDS } from "./core/kinds.ts";
 import { workloadName } from "./core/names.ts";
 import { type Deployment, keyOf, type Service } from "./core/objects.ts";
-import type { Provisioned } from "./core/status.ts";
+import type { ProvisionedWorkload } from "./core/status.ts";
 import {
-  contains,
+  containsDeepSubset,
   ownerOf,
   WORKLOAD_KINDS,
   type WorkloadKind,
@@ -44,7 +44,7 @@ export class Provisioner {
   }
 
   /** Creates or updates a Gateway's objects. An invalid Gateway keeps its Service, and so its address. @throws MeshError */
-  async provision(plan: GatewayPlan, { workloads }: Snapshot): Promise<Provisioned> {
+  async provision(plan: GatewayPlan, { workloads }: Snapshot): Promise<ProvisionedWorkload> {
     const { controllerName, pods } = this.#settings;
     const settings = pods();
     if (settings === undefined)
@@ -82,7 +82,7 @@ export class Provisioner {
   }
 
   async #ensure(kind: WorkloadKind, wanted: WorkloadObject, known: KubernetesObject | undefined) {
-    if (contains(known, wanted)) return known;
+    if (containsDeepSubset(known, wanted)) return known;
     const { kubernetes, log } = this.#deps;
     const live = await kubernetes.get<Deployment>(KINDS[kind], wanted.metadata);
     if (live !== undefined && ownerOf(live.metadata, this.#settings.controllerName) === undefined) {
@@ -90,7 +90,7 @@ export class Provisioner {
       throw new MeshError("INVALID_ARGUMENT", message);
     }
     const content = `${kind} ${JSON.stringify(wanted.metadata)}`;
-    if (live !== undefined && (contains(live, wanted) || this.#wasWritten(live, content)))
+    if (live !== undefined && (containsDeepSubset(live, wanted) || this.#wasWritten(live, content)))
       return live;
     const { resourceVersion } = live?.metadata ?? {};
     const replicas = live?.spec?.replicas ?? this.#settings.replicas;

@@ -10,7 +10,7 @@ import { KINDS } from "./core/kinds.ts";
 import { portRoute, workloadName } from "./core/names.ts";
 import { keyOf, type Problem } from "./core/objects.ts";
 import { classStatus, gatewayStatus, routeStatus } from "./core/status.ts";
-import { foreignRoute, type Translation, translate } from "./core/translate.ts";
+import { foreignRouteProblem, type Translation, translate } from "./core/translate.ts";
 import { Provisioner, type ProvisionerSettings } from "./provisioner.ts";
 import { checkRule, readRoutes, writeRoutes } from "./weir-routes.ts";
 
@@ -55,7 +55,7 @@ export class Reconciler {
     const problemOf = (key: string): Problem | undefined => {
       const message = refused.get(key);
       if (message !== undefined) return { reason: "Pending", message };
-      return stored.foreign.has(key) ? foreignRoute(key) : undefined;
+      return stored.foreign.has(key) ? foreignRouteProblem(key) : undefined;
     };
     const now = new Date(this.#deps.clock.wallMs()).toISOString().replace(/\.\d+/, "");
     const failures: unknown[] = [...refused.values()];
@@ -91,7 +91,7 @@ export class Reconciler {
   ): Promise<void> {
     const { gateway, documents } = plan;
     const failure = await this.#provisioner.provision(plan, snapshot).catch((error: unknown) => {
-      // // A write conflict is retried, and is not reported in the Gateway's status.
+      // A write conflict is retried, and is not reported in the Gateway's status.
       if (!(error instanceof MeshError) || error.code === "ETAG_MISMATCH") throw error;
       return error;
     });
@@ -124,7 +124,7 @@ export class Reconciler {
       return;
     const body = { metadata: { resourceVersion: metadata.resourceVersion }, status };
     await this.#deps.kubernetes.patch(kind, metadata, body, "status").catch((error: unknown) => {
-      // // The object has changed or was deleted; its watch event triggers another reconciliation.
+      // The object has changed or was deleted; its watch event triggers another reconciliation.
       const isOutdated =
         error instanceof MeshError && ["ETAG_MISMATCH", "RESOURCE_NOT_FOUND"].includes(error.code);
       if (!isOutdated) throw error;

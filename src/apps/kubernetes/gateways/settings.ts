@@ -6,7 +6,7 @@ import { wholeNumber } from "../../../config/word-fields.ts";
 
 /** The controller's settings for the Gateway API. */
 export const gatewayApiShape = {
-  // // Off by default, because the Gateway API needs far more permissions than the other features.
+  // Off by default, because the Gateway API needs far more permissions than the other features.
   gatewayApi: setting(
     flag.default(false),
     "enable the Kubernetes Gateway API: Gateways, HTTPRoutes and GRPCRoutes",

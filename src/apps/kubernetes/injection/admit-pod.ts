@@ -5,7 +5,7 @@ import type { Log } from "../../../ports/log.ts";
 import { pause } from "../../../timing/pause.ts";
 import type { ServiceObject } from "../services/core/objects.ts";
 import { type Admission, admit, lacksAgent } from "./core/admission.ts";
-import type { Injection } from "./core/inject.ts";
+import type { InjectionOptions } from "./core/inject.ts";
 import { LIMIT_RANGE, type LimitRange } from "./core/limit-range.ts";
 import type { Pod } from "./core/pod.ts";
 import { servicesOfPod, takesServiceFromCluster } from "./core/selecting-service.ts";
@@ -25,7 +25,7 @@ export interface AdmissionDependencies {
 /** Handles the admission of a new pod. Rejects the pod if the Services cannot be read; the pod's owner then retries. */
 export async function admitPod(
   pod: Pod,
-  injection: Injection & { readonly namespace: string },
+  injection: InjectionOptions & { readonly namespace: string },
   deps: AdmissionDependencies,
 ): Promise<Admission> {
   const { namespace } = injection;
@@ -39,7 +39,7 @@ export async function admitPod(
   }
   const limitRanges = lacksAgent(pod) ? await limitRangesOf(namespace, deps) : [];
   const admission = admit(pod, { ...injection, services, limitRanges });
-  // // Log the warnings, because users never see admission warnings sent to a ReplicaSet.
+  // Log the warnings, because users never see admission warnings sent to a ReplicaSet.
   const { name, generateName } = pod.metadata ?? {};
   for (const warning of admission.warnings ?? [])
     deps.log.warn({ pod: `${namespace}/${name ?? generateName}` }, warning);

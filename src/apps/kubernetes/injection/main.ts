@@ -6,7 +6,7 @@ import type { KubernetesApi } from "../../../ports/kubernetes-api.ts";
 import { type AdmissionDependencies, admitPod } from "./admit-pod.ts";
 import { keepCaBundle } from "./ca-bundle.ts";
 import type { Admission } from "./core/admission.ts";
-import type { Injection } from "./core/inject.ts";
+import type { InjectionOptions } from "./core/inject.ts";
 import type { Pod } from "./core/pod.ts";
 import type { ControlPlaneOfPods } from "./core/pod-access.ts";
 import { startWebhook } from "./io/webhook.ts";
@@ -17,7 +17,7 @@ const STOP_GRACE_MS = 200;
 
 interface WebhookDependencies
   extends Omit<AdmissionDependencies, "clock">,
-    Pick<Injection, "whyUnusable"> {
+    Pick<InjectionOptions, "whyUnusable"> {
   readonly kubernetes: KubernetesApi;
   readonly ofPods: () => ControlPlaneOfPods;
 }

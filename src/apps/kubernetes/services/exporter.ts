@@ -2,14 +2,14 @@ import type { CachedService } from "../../../client/endpoint-cache.ts";
 import { ALL_ADDRESSES, HostAddresses } from "../../../client/host-addresses.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
-import { exportedSlices, outsideEndpoints } from "./core/exported-slices.ts";
+import { exportedSlices, nonKubernetesEndpoints } from "./core/exported-slices.ts";
 import { ServiceWriter } from "./service-writer.ts";
-import type { OwnSlice, Sides } from "./sides.ts";
+import type { OwnSlice, ServiceSyncContext } from "./sides.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
 /** Adds instances that run outside Kubernetes to the endpoints of selected Services. */
 export class Exporter {
-  readonly #sides: Sides;
+  readonly #sides: ServiceSyncContext;
   readonly #services: ServiceWriter;
   readonly #slices = new Map<ServiceKey, SliceWriter>();
   /** The non-Kubernetes endpoints of each selected service, as listed by a settled control plane. */
@@ -19,7 +19,7 @@ export class Exporter {
   #isStopped = false;
 
   /** @param patterns the setting `exportServices` */
-  constructor(sides: Sides, patterns: readonly string[]) {
+  constructor(sides: ServiceSyncContext, patterns: readonly string[]) {
     const { cluster, mesh, deps } = sides;
     this.#sides = sides;
     this.#services = new ServiceWriter(sides, patterns, () => this.#mayWrite());
@@ -113,7 +113,7 @@ export class Exporter {
   /** @returns whether the instances outside Kubernetes have changed. */
   #note({ key, set }: CachedService): boolean {
     const former = this.#endpoints.get(key);
-    const outside = outsideEndpoints(set.endpoints(), this.#sides.clusterName);
+    const outside = nonKubernetesEndpoints(set.endpoints(), this.#sides.clusterName);
     this.#endpoints.set(key, outside);
     return former?.length !== outside.length || outside.some((one, i) => one !== former[i]);
   }

@@ -1,4 +1,8 @@
-import { leaseOf, registerCopy, unlessGone } from "../../../client/copied-instances.ts";
+import {
+  leaseOf,
+  registerImportedInstance,
+  rethrowUnlessNotFound,
+} from "../../../client/copied-instances.ts";
 import type { CachedService } from "../../../client/endpoint-cache.ts";
 import { OneWayCopy } from "../../../client/one-way-copy.ts";
 import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
@@ -7,15 +11,15 @@ import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { CLUSTER_KEY } from "../../../core/model/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
-import { entryName, ImportPlan } from "./core/import-plan.ts";
-import { contentOf, isTerminating } from "./core/imported-instance.ts";
+import { ImportPlan, instanceEntryKey } from "./core/import-plan.ts";
+import { instanceContentHash, isTerminating } from "./core/imported-instance.ts";
 import type { KnownPod, KnownSlice } from "./core/objects.ts";
-import { FRESH_MS, type Sides } from "./sides.ts";
+import { type ServiceSyncContext, STARTUP_TRUST_MS } from "./sides.ts";
 
 /** Registers the endpoints of selected Services in Weir, and deregisters this cluster's obsolete instances. */
 export class Importer {
   readonly plan: ImportPlan;
-  readonly #sides: Sides;
+  readonly #sides: ServiceSyncContext;
   readonly #copy: OneWayCopy;
   /** The instances that this cluster's controllers have registered, by service and id. */
   readonly #registered = new Map<ServiceKey, Map<string, Endpoint>>();
@@ -26,7 +30,7 @@ export class Importer {
   #isStopped = false;
 
   /** @param required see `require`. While it is `undefined`, Services that are already imported stay imported. */
-  constructor(sides: Sides, required: ReadonlySet<string> | undefined) {
+  constructor(sides: ServiceSyncContext, required: ReadonlySet<string> | undefined) {
     const { cluster, mesh, deps } = sides;
     this.#sides = sides;
     this.#required = required;
@@ -36,14 +40,15 @@ export class Importer {
       write: (entry: string) => this.#register(entry),
       remove: (entry: string) => this.#deregister(entry),
     };
-    const mirror = new OneWayMirror(undefined, this.#nowMs + FRESH_MS);
+    const mirror = new OneWayMirror(undefined, this.#nowMs + STARTUP_TRUST_MS);
     this.#copy = new OneWayCopy(target, mirror, deps.clock, deps.log);
     this.plan = new ImportPlan({
       cluster: sides.clusterName,
       services: cluster.services.objects,
       pods: cluster.pods.objects,
       isRequired: (service) => (this.#required ?? this.#registered).has(service),
-      onChange: (entry, instance) => this.#copy.change(entry, instance && contentOf(instance)),
+      onChange: (entry, instance) =>
+        this.#copy.change(entry, instance && instanceContentHash(instance)),
     });
     for (const service of mesh.services.entries()) this.#note(service);
     for (const [key, slice] of cluster.slices.objects)
@@ -91,7 +96,7 @@ export class Importer {
 
   /** Re-registers an instance that the control plane has lost, even while Kubernetes is unreachable. */
   restore({ namespace, service, instanceId }: LeaseName): Promise<void> {
-    return this.#register(entryName(`${namespace}/${service}`, instanceId));
+    return this.#register(instanceEntryKey(`${namespace}/${service}`, instanceId));
   }
 
   /** Retries failed writes immediately. */
@@ -126,12 +131,12 @@ export class Importer {
     const present = this.#registered.get(key) ?? new Map<string, Endpoint>();
     const now = new Set(endpoints.slice(start, nextEnd));
     for (const { id } of former.slice(start, formerEnd).filter((one) => !now.has(one)))
-      if (present.delete(id)) this.#contents.delete(entryName(key, id));
+      if (present.delete(id)) this.#contents.delete(instanceEntryKey(key, id));
     for (const endpoint of now) {
       const isOwn = endpoint.metadata.get(CLUSTER_KEY) === this.#sides.clusterName;
       if (!isOwn || present.has(endpoint.id)) continue;
       present.set(endpoint.id, endpoint);
-      this.#contents.set(entryName(key, endpoint.id), contentOf(endpoint));
+      this.#contents.set(instanceEntryKey(key, endpoint.id), instanceContentHash(endpoint));
     }
     if (present.size === 0) {
       this.#registered.delete(key);
@@ -157,17 +162,17 @@ export class Importer {
     const isSamePlace = former?.endpoint.address.value === instance.address.value;
     // A pod that reuses a terminated pod's name and address inherits its registration, so clear the drain.
     if (isSamePlace && isTerminating(former.endpoint) && !isTerminating(instance))
-      await api.registry.undrain({ lease: former.lease }).catch(unlessGone);
-    const { registrationId } = await registerCopy(api, instance);
+      await api.registry.undrain({ lease: former.lease }).catch(rethrowUnlessNotFound);
+    const { registrationId } = await registerImportedInstance(api, instance);
     if (!isTerminating(instance)) return;
     const { namespace, service, id: instanceId } = instance;
     const lease = { namespace, service, instanceId, registrationId };
-    await api.registry.drain({ lease, deadlineMs: 0 }).catch(unlessGone);
+    await api.registry.drain({ lease, deadlineMs: 0 }).catch(rethrowUnlessNotFound);
   }
 
   async #deregister(entry: string): Promise<void> {
     const lease = this.#find(entry)?.lease;
     if (lease === undefined || this.plan.instance(entry) !== undefined) return;
-    await this.#sides.mesh.api.registry.deregister({ lease }).catch(unlessGone);
+    await this.#sides.mesh.api.registry.deregister({ lease }).catch(rethrowUnlessNotFound);
   }
 }

@@ -1,4 +1,4 @@
-import { leaseOf, renewCopies } from "../../../client/copied-instances.ts";
+import { leaseOf, renewImportedLeases } from "../../../client/copied-instances.ts";
 import { CLUSTER_KEY } from "../../../core/model/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
@@ -52,7 +52,8 @@ export class Leases {
       });
       if (isComplete || own.length > 0) this.#renewed.add(key);
       const leases = own.map((endpoint) => leaseOf(key, endpoint));
-      if (!(await renewCopies(mesh.api, leases, restore, this.#log))) this.#renewed.delete(key);
+      if (!(await renewImportedLeases(mesh.api, leases, restore, this.#log)))
+        this.#renewed.delete(key);
     }
     this.#isAtWork = false;
   }

@@ -3,21 +3,21 @@ import { SERVICE } from "../../../core/kubernetes/service-selector.ts";
 import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
-import { createdPorts, createdService, isSelected } from "./core/created-service.ts";
+import { createdPorts, createdService, matchesExportPattern } from "./core/created-service.ts";
 import { EXPORT_LABEL, type KnownService, type KubernetesPort } from "./core/objects.ts";
-import type { Sides } from "./sides.ts";
+import type { ServiceSyncContext } from "./sides.ts";
 
 /** Creates the Services that `exportServices` selects, and deletes created Services that it does not select. */
 export class ServiceWriter {
   readonly copy: OneWayCopy;
-  readonly #sides: Sides;
+  readonly #sides: ServiceSyncContext;
   readonly #patterns: readonly string[];
   readonly #present = new Map<string, string>();
   readonly #wanted = new Map<string, readonly KubernetesPort[]>();
   readonly #taken = new Set<string>();
 
   /** @param mayWrite whether the caches of Kubernetes and Weir are both current */
-  constructor(sides: Sides, patterns: readonly string[], mayWrite: () => boolean) {
+  constructor(sides: ServiceSyncContext, patterns: readonly string[], mayWrite: () => boolean) {
     const { clock, log } = sides.deps;
     this.#sides = sides;
     this.#patterns = patterns;
@@ -33,7 +33,7 @@ export class ServiceWriter {
   }
 
   selects(key: ServiceKey): boolean {
-    return isSelected(this.#patterns, key);
+    return matchesExportPattern(this.#patterns, key);
   }
 
   /** Recomputes the desired Service after the Service or its non-Kubernetes instances have changed. */

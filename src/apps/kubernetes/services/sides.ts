@@ -130,7 +130,7 @@ export class MeshSide {
 }
 
 /** The state shared by the importer and the exporter, available once Kubernetes has been listed. */
-export interface Sides {
+export interface ServiceSyncContext {
   readonly clusterName: string;
   readonly cluster: ClusterSide;
   readonly mesh: MeshSide;
@@ -141,7 +141,7 @@ export interface Sides {
  * How long after startup the controller trusts its lists enough to remove leftover objects without delay. Shorter than
  * the 25 s needed to detect a dead watch.
  */
-export const FRESH_MS = 10_000;
+export const STARTUP_TRUST_MS = 10_000;
 
 function ownSlice(slice: SliceObject): OwnSlice {
   const { namespace, name, labels } = slice.metadata;

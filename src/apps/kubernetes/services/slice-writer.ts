@@ -3,7 +3,7 @@ import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
 import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import { type ExportedSlices, sliceContent } from "./core/exported-slices.ts";
 import { SLICE } from "./core/objects.ts";
-import { FRESH_MS, type Sides } from "./sides.ts";
+import { type ServiceSyncContext, STARTUP_TRUST_MS } from "./sides.ts";
 
 /** Reconciles the EndpointSlices that the controller writes for one Service. */
 export class SliceWriter {
@@ -13,7 +13,7 @@ export class SliceWriter {
   #wanted: ExportedSlices | undefined;
 
   /** @param mayWrite whether the caches of Kubernetes and Weir are both current */
-  constructor(key: ServiceKey, { deps }: Sides, mayWrite: () => boolean) {
+  constructor(key: ServiceKey, { deps }: ServiceSyncContext, mayWrite: () => boolean) {
     const { kubernetes, clock, log } = deps;
     const { namespace } = splitServiceKey(key);
     const write = async (name: string): Promise<void> => {
@@ -30,7 +30,7 @@ export class SliceWriter {
     };
     const present = () => (this.#wanted !== undefined && mayWrite() ? this.present : undefined);
     const target = { name: `Service ${key}`, noun: "an EndpointSlice", present, write, remove };
-    const mirror = new OneWayMirror(undefined, clock.nowMs() + FRESH_MS);
+    const mirror = new OneWayMirror(undefined, clock.nowMs() + STARTUP_TRUST_MS);
     this.copy = new OneWayCopy(target, mirror, clock, log);
   }
 

@@ -7,7 +7,7 @@ import { systemClock } from "../../../io/system-clock.ts";
 const HANDSHAKE_TIMEOUT_MS = 4_000;
 
 /** Starts TLS on a connected socket, for clients that open their own sockets. Resolves after verification. */
-export function secured(
+export function upgradeSocketToTls(
   socket: Socket,
   dialer: TlsDialer,
   dial: Pick<TlsDial, "tls" | "address" | "replace">,

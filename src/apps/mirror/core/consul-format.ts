@@ -1,15 +1,15 @@
 import {
-  ID,
+  CONSUL_ID_KEY,
+  CONSUL_NAME_KEY,
+  consulMetaFromMetadata,
   isReserved,
-  metaIn,
-  NAME,
-  tagsIn,
+  tagsFromMetadata,
   tagsToMetadata,
 } from "../../../core/consul/consul-metadata.ts";
 import { serviceNameOf } from "../../../core/consul/names.ts";
 import type { Metadata } from "../../../core/model/instance.ts";
 import { jsonText } from "../../../core/model/json-limits.ts";
-import { type EntryFormat, isObject, jsonObject, placeOf } from "./stored-instance.ts";
+import { type EntryFormat, isObject, jsonObject, validHostPort } from "./stored-instance.ts";
 
 /** The instance fields that Weir and Consul share, with Consul's field names. */
 interface ConsulFields {
@@ -35,7 +35,7 @@ const META_KEY = /^[A-Za-z0-9_-]{1,128}$/;
 const MAX_META_CHARACTERS = 512;
 
 /** Serializes a Consul instance canonically, so that equal instances give equal strings. */
-export function consulText(fields: ConsulFields & Partial<ForeignFields>): string {
+export function serializeConsulInstance(fields: ConsulFields & Partial<ForeignFields>): string {
   const { ID, Address, Port, Tags, Meta, ...foreign } = fields;
   const sorted = Object.fromEntries(Object.entries(Meta).sort());
   return JSON.stringify({ ID, Address, Port, Tags, Meta: sorted, ...foreign });
@@ -47,7 +47,7 @@ export const CONSUL_FORMAT: EntryFormat = {
   prefix: "",
   read(value) {
     const entry = jsonObject(value);
-    const place = placeOf(entry?.["Address"], entry?.["Port"]);
+    const place = validHostPort(entry?.["Address"], entry?.["Port"]);
     if (entry === undefined || place === undefined || entry["Kind"]) return undefined;
     const meta = isObject(entry["Meta"]) ? Object.entries(entry["Meta"]) : [];
     const metadata = new Map([
@@ -55,19 +55,19 @@ export const CONSUL_FORMAT: EntryFormat = {
         .filter(([key]) => !isReserved(key))
         .map(([key, one]) => [key, jsonText(one)] as const),
       ...tagsToMetadata(textsIn(entry["Tags"])),
-      [ID, jsonText(entry["ID"])],
+      [CONSUL_ID_KEY, jsonText(entry["ID"])],
     ]);
     const name = jsonText(entry["Name"] ?? "");
-    if (serviceNameOf(name) !== name) metadata.set(NAME, name);
+    if (serviceNameOf(name) !== name) metadata.set(CONSUL_NAME_KEY, name);
     const isDown = entry["IsCritical"] === true;
     return { ...place, metadata, isDown, checks: textsIn(entry["Checks"]) };
   },
   write({ host, port, metadata }, name) {
-    const meta = Object.entries(metaIn(metadata)).filter(
+    const meta = Object.entries(consulMetaFromMetadata(metadata)).filter(
       ([key, value]) => META_KEY.test(key) && value.length <= MAX_META_CHARACTERS,
     );
-    const [Tags, Meta] = [tagsIn(metadata), Object.fromEntries(meta)];
-    return consulText({ ID: name, Address: host, Port: port, Tags, Meta });
+    const [Tags, Meta] = [tagsFromMetadata(metadata), Object.fromEntries(meta)];
+    return serializeConsulInstance({ ID: name, Address: host, Port: port, Tags, Meta });
   },
 };
 
@@ -76,7 +76,7 @@ export const CONSUL_FORMAT: EntryFormat = {
  * @param metadata the metadata of any instance of the service
  */
 export function consulNameOf(service: string, metadata: Metadata): string {
-  return metadata.get(NAME) ?? service;
+  return metadata.get(CONSUL_NAME_KEY) ?? service;
 }
 
 function textsIn(value: unknown): string[] {

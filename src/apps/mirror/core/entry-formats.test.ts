@@ -61,25 +61,31 @@ test.each<{ format: EntryFormatName; value: string; read: unknown }>([
   expect(instance && { ...place, ...Object.fromEntries(metadata ?? []) }).toEqual(read);
 });
 
-test.each(["consul", "eureka"] as const)("the %s format restores registry-specific fields from Weir metadata", (name) => {
-  const format = ENTRY_FORMATS[name];
-  const metadata = new Map([
-    ["a", "b"],
-    ["consul-tags", "v1,eu"],
-    ["eureka.0", '{"vipAddress":"order_service"}'],
-  ]);
-  const text = format.write({ host: "10.0.0.7", port: 80, metadata }, "weir:a", "ORDERS");
-  const said = {
-    consul: '"Tags":["v1","eu"],"Meta":{"a":"b"}',
-    eureka: '"vipAddress":"order_service"',
-  };
-  expect(text).toContain(said[name]);
-});
+test.each(["consul", "eureka"] as const)(
+  "the %s format restores registry-specific fields from Weir metadata",
+  (name) => {
+    const format = ENTRY_FORMATS[name];
+    const metadata = new Map([
+      ["a", "b"],
+      ["consul-tags", "v1,eu"],
+      ["eureka.0", '{"vipAddress":"order_service"}'],
+    ]);
+    const text = format.write({ host: "10.0.0.7", port: 80, metadata }, "weir:a", "ORDERS");
+    const said = {
+      consul: '"Tags":["v1","eu"],"Meta":{"a":"b"}',
+      eureka: '"vipAddress":"order_service"',
+    };
+    expect(text).toContain(said[name]);
+  },
+);
 
-test.each(Object.entries(ENTRY_FORMATS))("the %s format parses the entries that it writes", (_name, format) => {
-  for (const host of ["10.0.0.7", "::1", "db.local"]) {
-    const place = { host, port: 5_432 };
-    const instance = { ...place, metadata: NO_METADATA };
-    expect(format.read(format.write(instance, "weir:a", "shop"))).toMatchObject(place);
-  }
-});
+test.each(Object.entries(ENTRY_FORMATS))(
+  "the %s format parses the entries that it writes",
+  (_name, format) => {
+    for (const host of ["10.0.0.7", "::1", "db.local"]) {
+      const place = { host, port: 5_432 };
+      const instance = { ...place, metadata: NO_METADATA };
+      expect(format.read(format.write(instance, "weir:a", "shop"))).toMatchObject(place);
+    }
+  },
+);

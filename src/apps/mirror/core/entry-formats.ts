@@ -7,8 +7,8 @@ import {
   hostAndPort,
   isObject,
   jsonObject,
-  placeOf,
   plainMetadata,
+  validHostPort,
 } from "./stored-instance.ts";
 
 /**
@@ -37,7 +37,7 @@ const CURATOR: EntryFormat = {
   prefix: "",
   read(value) {
     const entry = jsonObject(value);
-    const place = placeOf(entry?.["address"], entry?.["port"] ?? entry?.["sslPort"]);
+    const place = validHostPort(entry?.["address"], entry?.["port"] ?? entry?.["sslPort"]);
     return place && { ...place, metadata: plainMetadata(entry?.["payload"]) };
   },
   write: ({ host, port }, name, service) =>
@@ -62,7 +62,7 @@ const SERVERSET: EntryFormat = {
     const entry = jsonObject(value);
     const endpoint = entry?.["serviceEndpoint"];
     const isAlive = (entry?.["status"] ?? "ALIVE") === "ALIVE";
-    const place = isObject(endpoint) && placeOf(endpoint["host"], endpoint["port"]);
+    const place = isObject(endpoint) && validHostPort(endpoint["host"], endpoint["port"]);
     return place && isAlive ? { ...place, metadata: NO_METADATA } : undefined;
   },
   write: ({ host, port }) =>

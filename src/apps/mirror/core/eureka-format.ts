@@ -2,7 +2,13 @@ import { joinMetadata, partsOfMetadata } from "../../../core/eureka/joined-metad
 import type { Metadata } from "../../../core/model/instance.ts";
 import { jsonText } from "../../../core/model/json-limits.ts";
 import { checkAddress } from "../../../core/model/validate-address.ts";
-import { addressOf, type EntryFormat, isObject, jsonObject, placeOf } from "./stored-instance.ts";
+import {
+  addressOf,
+  type EntryFormat,
+  isObject,
+  jsonObject,
+  validHostPort,
+} from "./stored-instance.ts";
 
 /** The string fields of a Eureka instance that have no equivalent in Weir. */
 const TEXTS = [
@@ -16,7 +22,7 @@ const META_KEY = /^[A-Za-z_][A-Za-z0-9._-]*$/;
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Serializes a Eureka instance canonically, without time-dependent fields, so that instances can be compared. */
-export function eurekaText(fields: Fields): string {
+export function serializeEurekaInstance(fields: Fields): string {
   const metadata = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
   return JSON.stringify({
     ...textsIn(fields),
@@ -36,7 +42,7 @@ export const EUREKA_FORMAT: EntryFormat = {
     if (fields === undefined) return undefined;
     const [plain, secure] = [portOf(fields["port"]), portOf(fields["securePort"])];
     const isTls = plain["@enabled"] !== "true";
-    const place = placeOf(hostOf(fields), (isTls ? secure : plain).$);
+    const place = validHostPort(hostOf(fields), (isTls ? secure : plain).$);
     if (place === undefined || (isTls && secure["@enabled"] !== "true")) return undefined;
     const pairs = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
     const texts = Object.fromEntries(pairs.map(([key, one]) => [key, jsonText(one)]));
@@ -48,7 +54,7 @@ export const EUREKA_FORMAT: EntryFormat = {
     const { metadata: others, ...kept } = jsonObject(text) ?? {};
     const all = Object.entries({ ...pairs, ...(isObject(others) ? others : {}) });
     const vip = service.toLowerCase();
-    return eurekaText({
+    return serializeEurekaInstance({
       ...{ hostName: host, ipAddr: host, vipAddress: vip, secureVipAddress: vip },
       ...textsIn(kept),
       ...{ instanceId: name, app: service, status: "UP" },

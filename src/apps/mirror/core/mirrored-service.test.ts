@@ -4,13 +4,13 @@ import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { Instance } from "../../../core/model/instance.ts";
 import { ENTRY_FORMATS } from "./entry-formats.ts";
 import {
-  contentOf,
   endpointsFromStore,
   entriesForStore,
   entriesFromWeir,
   instancesForWeir,
   type MirroredService,
-  markOf,
+  mirrorEntryPrefix,
+  mirroredContentKey,
 } from "./mirrored-service.ts";
 
 const SHOP: MirroredService = {
@@ -18,7 +18,7 @@ const SHOP: MirroredService = {
   service: "orders",
   path: "shop",
   registry: "etcd",
-  mark: markOf("", "default", "orders", ""),
+  mark: mirrorEntryPrefix("", "default", "orders", ""),
   format: ENTRY_FORMATS["grpc-go"],
 };
 
@@ -91,15 +91,15 @@ test("an imported instance is registered once, is recognized afterwards, and is 
   const [instance] = [...wanted.values()];
   expect(instance).toMatchObject({ id: "etcd:127.0.0.1:5000", health: "healthy", ...at(5_000) });
   const endpoints = [...wanted.values()].map(registered);
-  expect([...endpointsFromStore(SHOP, endpoints).values()].map(contentOf)).toEqual(
-    [...instancesForWeir(SHOP, endpoints, entries).values()].map(contentOf),
+  expect([...endpointsFromStore(SHOP, endpoints).values()].map(mirroredContentKey)).toEqual(
+    [...instancesForWeir(SHOP, endpoints, entries).values()].map(mirroredContentKey),
   );
   expect(entriesForStore(SHOP, endpoints, entries).size).toBe(0);
 });
 
 test("entries that a mirror wrote are never imported, whichever mesh and service they come from", () => {
   const own = new Map([[`${SHOP.mark}a`, entry(80)]]);
-  const others = new Map([[`${markOf("other", "default", "orders", "")}b`, entry(81)]]);
+  const others = new Map([[`${mirrorEntryPrefix("other", "default", "orders", "")}b`, entry(81)]]);
   const entries = new Map([...own, ...others]);
   expect(instancesForWeir(SHOP, [], entries).size).toBe(0);
   expect(entriesFromWeir(SHOP, entries)).toEqual(own);

@@ -1,4 +1,4 @@
-import { serving } from "../../../core/mirroring/serving.ts";
+import { endpointsToMirror } from "../../../core/mirroring/serving.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { hash64 } from "../../../core/model/hash.ts";
 import {
@@ -11,13 +11,18 @@ import {
 import { type InstanceId, isInstanceId, type RegistrationId } from "../../../core/model/names.ts";
 import { MAX_LEASE_MS } from "../../../core/model/validate-instance.ts";
 import { choosePort } from "../../../core/routing/port-choice.ts";
-import { addressOf, type EntryFormat, type Place, type StoredInstance } from "./stored-instance.ts";
+import {
+  addressOf,
+  type EntryFormat,
+  type InstanceHostPort,
+  type StoredInstance,
+} from "./stored-instance.ts";
 
 /** The metadata key that marks an instance imported from an external registry. Its value names the source. */
 export const ORIGIN_LABEL = "mirrored-from";
 
 /** The name prefix of entries that Weir wrote to an external registry. Mirrors never import such entries. */
-export const MARK = "weir:";
+export const MIRROR_ENTRY_MARK = "weir:";
 
 /** The name of a TLS port, as used for Eureka clients. */
 const SECURE_PORT = "https";
@@ -39,9 +44,14 @@ export interface MirroredService {
 export type StoredEntries = ReadonlyMap<string, string>;
 
 /** @param mesh distinguishes meshes that share a folder; empty if there is only one mesh */
-export function markOf(mesh: string, namespace: string, service: string, prefix: string): string {
+export function mirrorEntryPrefix(
+  mesh: string,
+  namespace: string,
+  service: string,
+  prefix: string,
+): string {
   const source = [mesh, namespace, service].filter((part) => part !== "").join(".");
-  return `${prefix}${MARK}${source}:`;
+  return `${prefix}${MIRROR_ENTRY_MARK}${source}:`;
 }
 
 /**
@@ -54,14 +64,14 @@ export function entriesForStore(
   entries: StoredEntries,
 ): Map<string, string | undefined> {
   const { format, path, mark } = to;
-  const known = new Set(servingEntries(to, entries).map(textOf));
+  const known = new Set(servingEntries(to, entries).map(instanceAddressKey));
   const service = path.slice(path.lastIndexOf("/") + 1);
   const natives = endpoints.filter((endpoint) => !isMirrored(to, endpoint));
-  const serves = new Set(serving(natives));
+  const serves = new Set(endpointsToMirror(natives));
   return new Map(
     natives.map((endpoint) => {
       const [name, instance] = [`${mark}${endpoint.id}`, storedInstanceOf(to, endpoint)];
-      const isWanted = serves.has(endpoint) && !known.has(textOf(instance));
+      const isWanted = serves.has(endpoint) && !known.has(instanceAddressKey(instance));
       return [name, isWanted ? format.write(instance, name, service) : undefined];
     }),
   );
@@ -78,12 +88,12 @@ export function instancesForWeir(
   endpoints: readonly Endpoint[],
   entries: StoredEntries,
 ): Map<string, Instance> {
-  const known = ownPlaces(from, endpoints);
+  const known = nativeInstanceAddresses(from, endpoints);
   return new Map(
     servingEntries(from, entries)
       // Skip programs that register with both registries, so that they are not listed twice.
-      .filter((entry) => !known.has(textOf(entry)))
-      .map((entry) => instanceOf(from, entry))
+      .filter((entry) => !known.has(instanceAddressKey(entry)))
+      .map((entry) => foreignEntryToInstance(from, entry))
       .map((instance) => [instance.id, instance]),
   );
 }
@@ -95,7 +105,7 @@ export function endpointsFromStore(from: MirroredService, endpoints: readonly En
 }
 
 /** Serializes the mirrored fields, so that an instance can be compared with its registered endpoint. */
-export function contentOf({
+export function mirroredContentKey({
   address,
   ports,
   metadata,
@@ -113,12 +123,12 @@ function originOf({ registry, path }: MirroredService): string {
 }
 
 /** Returns the host and port keys of Weir's native instances, which excludes imported instances. */
-export function ownPlaces(
+export function nativeInstanceAddresses(
   to: MirroredService,
   endpoints: readonly Pick<Endpoint, "address" | "ports" | "metadata">[],
 ): ReadonlySet<string> {
   const natives = endpoints.filter((endpoint) => !isMirrored(to, endpoint));
-  return new Set(natives.map((endpoint) => textOf(storedInstanceOf(to, endpoint))));
+  return new Set(natives.map((endpoint) => instanceAddressKey(storedInstanceOf(to, endpoint))));
 }
 
 function storedInstanceOf(
@@ -132,7 +142,7 @@ function storedInstanceOf(
   };
 }
 
-export function textOf({ host, port }: Place): string {
+export function instanceAddressKey({ host, port }: InstanceHostPort): string {
   return `${host} ${port}`;
 }
 
@@ -147,7 +157,8 @@ export function foreignEntries(
   entries: StoredEntries,
 ): readonly ForeignEntry[] {
   return [...entries].flatMap(([name, value]) => {
-    const isNews = name.startsWith(format.prefix) && !name.startsWith(`${format.prefix}${MARK}`);
+    const isNews =
+      name.startsWith(format.prefix) && !name.startsWith(`${format.prefix}${MIRROR_ENTRY_MARK}`);
     const read = isNews ? format.read(value) : undefined;
     return read === undefined ? [] : [{ name, ...read }];
   });
@@ -157,7 +168,7 @@ function servingEntries(from: MirroredService, entries: StoredEntries): readonly
   return foreignEntries(from, entries).filter(({ isDown = false }) => !isDown);
 }
 
-export function instanceOf(from: MirroredService, entry: ForeignEntry): Instance {
+export function foreignEntryToInstance(from: MirroredService, entry: ForeignEntry): Instance {
   const { namespace, service, registry, format } = from;
   const { name, host, port, isTls = false, metadata } = entry;
   const named = `${registry}:${name}`;

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { anInstance } from "../../../../test/support/registry/builders.ts";
-import { CONSUL_FORMAT, consulText } from "./consul-format.ts";
-import { type MirroredService, markOf } from "./mirrored-service.ts";
-import { planOf, progressText } from "./service-move.ts";
+import { CONSUL_FORMAT, serializeConsulInstance } from "./consul-format.ts";
+import { type MirroredService, mirrorEntryPrefix } from "./mirrored-service.ts";
+import { planServiceMigration, progressText } from "./service-move.ts";
 
 const USERS: MirroredService = {
   namespace: "default",
   service: "users",
   path: "Users",
   registry: "consul",
-  mark: markOf("", "default", "users", ""),
+  mark: mirrorEntryPrefix("", "default", "users", ""),
   format: CONSUL_FORMAT,
 };
 
@@ -18,7 +18,7 @@ function entry(
   more: { IsCritical?: boolean; Kind?: string; Checks?: string[] } = {},
 ) {
   const fields = { ID: "u", Name: "Users", Address: "127.0.0.1", Tags: [], Meta: {} };
-  return consulText({ ...fields, Port, ...more });
+  return serializeConsulInstance({ ...fields, Port, ...more });
 }
 
 test.each([
@@ -47,15 +47,15 @@ test.each([
 ])("a migration plan counts the remaining instances: $what", ({ entries, there, note }) => {
   const ports = [{ name: "http", port: 80, protocol: "http1" as const }];
   const known = [anInstance({ id: "x", service: "users", ports })];
-  const plan = planOf(USERS, known, new Map(Object.entries(entries)));
+  const plan = planServiceMigration(USERS, known, new Map(Object.entries(entries)));
   expect(plan).toMatchObject({ path: "Users", there, here: 1 });
   expect(plan.notes.join()).toMatch(note ?? /^$/);
 });
 
 test("a migration plan names an instance that Weir would reject, with the reason", () => {
   const Meta = { long: "x".repeat(300) };
-  const text = consulText({ ID: "u", Address: "127.0.0.1", Port: 1, Tags: [], Meta });
-  expect(planOf(USERS, [], new Map([["u@node", text]])).notes).toEqual([
+  const text = serializeConsulInstance({ ID: "u", Address: "127.0.0.1", Port: 1, Tags: [], Meta });
+  expect(planServiceMigration(USERS, [], new Map([["u@node", text]])).notes).toEqual([
     expect.stringMatching(/^u@node stays behind: .*300 bytes/),
   ]);
 });

@@ -2,17 +2,17 @@ import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { instanceViolations } from "../../../core/model/validate-instance.ts";
 import {
   foreignEntries,
-  instanceOf,
-  MARK,
+  foreignEntryToInstance,
+  instanceAddressKey,
+  MIRROR_ENTRY_MARK,
   type MirroredService,
-  ownPlaces,
+  nativeInstanceAddresses,
   type StoredEntries,
-  textOf,
 } from "./mirrored-service.ts";
 import { addressOf } from "./stored-instance.ts";
 
 /** The migration progress of one service. */
-export interface ServiceMove {
+export interface ServiceMigrationProgress {
   readonly service: string;
   /** The service's name in the source registry. */
   readonly path: string;
@@ -23,14 +23,14 @@ export interface ServiceMove {
 }
 
 /** The migration plan for one service. */
-export interface ServicePlan extends ServiceMove {
+export interface ServicePlan extends ServiceMigrationProgress {
   /** The service's health check types in the source registry, such as `http` or `ttl`. */
   readonly checks: readonly string[];
   /** Human-readable notes on what will not be migrated, or will change. */
   readonly notes: readonly string[];
 }
 
-type Known = readonly Pick<Endpoint, "address" | "ports" | "metadata">[];
+type WeirInstances = readonly Pick<Endpoint, "address" | "ports" | "metadata">[];
 
 /** Consul check types that Weir's Consul API does not support. */
 const OTHER_CHECKS = ["alias", "docker", "h2ping", "os_service", "script", "udp"];
@@ -39,24 +39,34 @@ const OTHER_CHECKS = ["alias", "docker", "h2ping", "os_service", "script", "udp"
 const MAX_NAMES = 10;
 
 /** @param known Weir's instances of the service */
-export function moveOf(mirrored: MirroredService, known: Known, entries: StoredEntries) {
+export function serviceMigrationProgress(
+  mirrored: MirroredService,
+  known: WeirInstances,
+  entries: StoredEntries,
+) {
   const { service, path } = mirrored;
-  const own = ownPlaces(mirrored, known);
-  const left = foreignEntries(mirrored, entries).filter((entry) => !own.has(textOf(entry)));
-  return { service, path, there: left.length, here: own.size } satisfies ServiceMove;
+  const own = nativeInstanceAddresses(mirrored, known);
+  const left = foreignEntries(mirrored, entries).filter(
+    (entry) => !own.has(instanceAddressKey(entry)),
+  );
+  return { service, path, there: left.length, here: own.size } satisfies ServiceMigrationProgress;
 }
 
 /** @param known Weir's instances of the service */
-export function planOf(mirrored: MirroredService, known: Known, entries: StoredEntries) {
+export function planServiceMigration(
+  mirrored: MirroredService,
+  known: WeirInstances,
+  entries: StoredEntries,
+) {
   const foreign = foreignEntries(mirrored, entries);
-  const others = [...entries.keys()].filter((name) => !name.startsWith(MARK));
+  const others = [...entries.keys()].filter((name) => !name.startsWith(MIRROR_ENTRY_MARK));
   const unread = others.length - foreign.length;
   const down = foreign.filter(({ isDown }) => isDown).length;
   const checks = [...new Set(foreign.flatMap((entry) => entry.checks ?? []))].sort();
   const refused = checks.filter((type) => OTHER_CHECKS.includes(type));
   const violations = foreign.flatMap((entry) => {
     const isIp = (text: string) => addressOf(text).kind === "ip";
-    const found = instanceViolations(instanceOf(mirrored, entry), "", isIp) ?? [];
+    const found = instanceViolations(foreignEntryToInstance(mirrored, entry), "", isIp) ?? [];
     return found.map(({ description }) => `${entry.name} stays behind: ${description}`);
   });
   const notes = [
@@ -65,11 +75,15 @@ export function planOf(mirrored: MirroredService, known: Known, entries: StoredE
     ...(down > 0 ? [`${down} fails its checks there: gets no requests`] : []),
     ...(refused.length > 0 ? [`needs another check than ${refused.join(", ")} in Weir`] : []),
   ];
-  return { ...moveOf(mirrored, known, entries), checks, notes } satisfies ServicePlan;
+  return {
+    ...serviceMigrationProgress(mirrored, known, entries),
+    checks,
+    notes,
+  } satisfies ServicePlan;
 }
 
 /** @param registry the source registry's display name, such as `Consul` */
-export function progressText(registry: string, moves: readonly ServiceMove[]): string {
+export function progressText(registry: string, moves: readonly ServiceMigrationProgress[]): string {
   const left = moves.filter(({ there }) => there > 0).sort((a, b) => b.there - a.there);
   const there = left.reduce((sum, move) => sum + move.there, 0);
   const all = moves.reduce((sum, { here }) => sum + here, there);

@@ -42,10 +42,13 @@ test.each<{
     pairs: { a: "a" },
     left: ["A"],
   },
-])("a migration pairs service names across registries: $what", ({ theirs = [], ours = [], only = [], known, pairs, left = [] }) => {
-  const found = pairServices({ theirs, ours, only }, known);
-  expect(Object.fromEntries(found.pairs.map(({ service, path }) => [service, path]))).toEqual(
-    pairs,
-  );
-  expect([...found.left.keys()]).toEqual(left);
-});
+])(
+  "a migration pairs service names across registries: $what",
+  ({ theirs = [], ours = [], only = [], known, pairs, left = [] }) => {
+    const found = pairServices({ theirs, ours, only }, known);
+    expect(Object.fromEntries(found.pairs.map(({ service, path }) => [service, path]))).toEqual(
+      pairs,
+    );
+    expect([...found.left.keys()]).toEqual(left);
+  },
+);

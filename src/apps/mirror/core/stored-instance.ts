@@ -1,17 +1,17 @@
 import { parseHostPort } from "../../../core/model/host-port.ts";
 import { type Address, type Metadata, NO_METADATA } from "../../../core/model/instance.ts";
-import { jsonExcess } from "../../../core/model/json-limits.ts";
+import { exceededJsonLimit } from "../../../core/model/json-limits.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 
 /** The host and port of an instance. */
-export interface Place {
+export interface InstanceHostPort {
   /** An IP address without brackets, or a host name. */
   readonly host: string;
   readonly port: number;
 }
 
 /** An instance as an external registry describes it. */
-export interface StoredInstance extends Place {
+export interface StoredInstance extends InstanceHostPort {
   readonly metadata: Metadata;
   /** Whether the port accepts only TLS. */
   readonly isTls?: boolean;
@@ -37,13 +37,13 @@ export interface EntryFormat {
 }
 
 /** Reads `10.0.0.7:80`, `[::1]:80` or `db.local:5432`. */
-export function hostAndPort(text: unknown): Place | undefined {
+export function hostAndPort(text: unknown): InstanceHostPort | undefined {
   const parsed = typeof text === "string" ? parseHostPort(text) : undefined;
-  return placeOf(parsed?.host, parsed?.port);
+  return validHostPort(parsed?.host, parsed?.port);
 }
 
 /** A host and a port from JSON, if they are valid. */
-export function placeOf(host: unknown, port: unknown): Place | undefined {
+export function validHostPort(host: unknown, port: unknown): InstanceHostPort | undefined {
   if (typeof host !== "string" || host === "") return undefined;
   if (typeof port !== "number" || !Number.isInteger(port) || port < 1 || port > 65_535) return;
   return { host, port };
@@ -51,7 +51,7 @@ export function placeOf(host: unknown, port: unknown): Place | undefined {
 
 /** @returns `undefined` if the text is not a JSON object, or exceeds the JSON size limits */
 export function jsonObject(text: string): Readonly<Record<string, unknown>> | undefined {
-  if (jsonExcess(text) !== undefined) return undefined;
+  if (exceededJsonLimit(text) !== undefined) return undefined;
   try {
     const value: unknown = JSON.parse(text);
     return isObject(value) ? value : undefined;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
-import { type Call, probedAfterPauses, unaryApi } from "./api-call.ts";
+import { type Call, unaryApi, withProbeAfterPause } from "./api-call.ts";
 
 /** Creates a fake connection whose next call can be made to fail, as if the server had closed it. */
 function stage() {
@@ -16,7 +16,7 @@ function stage() {
     return request as never;
   };
   const plain: Call = (_method, request) => send(request);
-  const call = probedAfterPauses(plain, () => send("probe"), clock);
+  const call = withProbeAfterPause(plain, () => send("probe"), clock);
   return { clock, state, call: (request: string) => call(expect.unreachable as never, request) };
 }
 

@@ -21,7 +21,7 @@ type Method = MethodDefinition<Message, Message>;
 export type Call = (method: Method, request: unknown, timeoutMs?: number) => Promise<Message>;
 
 /** Returns a function that makes unary calls with a deadline, and rejects with user-friendly errors. */
-export function caller(client: Client, address: string, access: ChannelAccess): Call {
+export function createUnaryCaller(client: Client, address: string, access: ChannelAccess): Call {
   return (method, request, timeoutMs = CALL_TIMEOUT_MS) =>
     new Promise((resolve, reject) => {
       client.makeUnaryRequest(
@@ -43,7 +43,7 @@ export function caller(client: Client, address: string, access: ChannelAccess): 
  * Wraps `call` to send the harmless `probe` first after a pause. A busy or suspended process misses pings, so the
  * server closes the connection. The probe absorbs that failure, and the real call reconnects.
  */
-export function probedAfterPauses(call: Call, probe: () => Promise<unknown>, clock: Clock): Call {
+export function withProbeAfterPause(call: Call, probe: () => Promise<unknown>, clock: Clock): Call {
   let lastAtMs: number | undefined;
   let probing: Promise<unknown> | undefined;
   return async (method, request, timeoutMs) => {

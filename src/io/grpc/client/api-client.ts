@@ -2,7 +2,7 @@ import { Client, type ClientOptions } from "@grpc/grpc-js";
 import { SERVICES } from "../../../api/services.ts";
 import type { ControlPlaneApi, ServiceApis } from "../../../ports/control-plane-api.ts";
 import { systemClock } from "../../system-clock.ts";
-import { caller, probedAfterPauses, unaryApi } from "./api-call.ts";
+import { createUnaryCaller, unaryApi, withProbeAfterPause } from "./api-call.ts";
 import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
 
 const CHANNEL: ClientOptions = {
@@ -15,10 +15,10 @@ const CHANNEL: ClientOptions = {
 /** The control plane's API over gRPC. Connects with the first call. @param address `host:port`. */
 export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS): ControlPlaneApi {
   const client = new Client(address, access.credentials(), CHANNEL);
-  const plain = caller(client, address, access);
+  const plain = createUnaryCaller(client, address, access);
   // `getCaller` needs no permission, so the probe adds no denial to the audit log.
   const { getCaller } = unaryApi(SERVICES.rights.definition, plain);
-  const call = probedAfterPauses(plain, () => getCaller({}), systemClock);
+  const call = withProbeAfterPause(plain, () => getCaller({}), systemClock);
   const services = Object.entries(SERVICES).map(([name, { definition, methods }]) => [
     name,
     unaryApi(definition, call, methods),

@@ -5,7 +5,7 @@ import type { TokenSource } from "../../../ports/bearer-tokens.ts";
 import type { ClientCertificates } from "../../../ports/certificates.ts";
 import type { AccessProgram } from "../../../ports/control-plane-access.ts";
 import { ACCESS_NAMES, type AccessNames } from "./access-names.ts";
-import { type ConnectFailure, causeOfFailure } from "./connect-diagnosis.ts";
+import { type ConnectFailure, diagnoseConnectFailure } from "./connect-diagnosis.ts";
 import { TlsCredentials } from "./tls-credentials.ts";
 
 /** How a client reaches a control plane. Read anew for each stream, so that replaced files take effect. */
@@ -56,7 +56,7 @@ export function channelAccess(parts: ChannelAccessParts): ChannelAccess {
       return metadata;
     },
     explain: (address, grpcDetails) =>
-      causeOfFailure({ address, grpcDetails, certificates, serverName, names }),
+      diagnoseConnectFailure({ address, grpcDetails, certificates, serverName, names }),
   };
 }
 

@@ -51,7 +51,9 @@ interface HandshakeResult {
 }
 
 /** Diagnoses a failed gRPC connection with a TLS handshake. Resolves with `undefined` if no cause is found. */
-export async function causeOfFailure(failed: FailedConnect): Promise<ConnectFailure | undefined> {
+export async function diagnoseConnectFailure(
+  failed: FailedConnect,
+): Promise<ConnectFailure | undefined> {
   if (NOT_REACHED.test(failed.grpcDetails)) return undefined;
   if (failed.certificates === undefined && CUT_OFF.test(failed.grpcDetails)) return undefined;
   try {

@@ -9,7 +9,7 @@ import {
 } from "../../../gen/grpc/health/v1/health.ts";
 import type { GrpcProbeTarget, Prober } from "../../../ports/prober.ts";
 import { lookupHost } from "../../host-lookup.ts";
-import { type OpenProbe, settleProbe } from "../../settle-probe.ts";
+import { type ProbeCallbacks, settleProbe } from "../../settle-probe.ts";
 
 /** A compression flag and the message's length. Source: gRPC over HTTP/2. */
 const FRAME_HEADER_BYTES = 5;
@@ -41,7 +41,11 @@ export const grpcProber: Prober<GrpcProbeTarget> = {
   },
 };
 
-function readAnswer(stream: ClientHttp2Stream, service: string, { settle, fail }: OpenProbe): void {
+function readAnswer(
+  stream: ClientHttp2Stream,
+  service: string,
+  { settle, fail }: ProbeCallbacks,
+): void {
   let answer = Buffer.alloc(0);
   const readStatus = (headers: IncomingHttpHeaders): void => {
     const failure = failureIn(headers, service);

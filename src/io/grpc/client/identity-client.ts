@@ -13,7 +13,7 @@ import type { ClientCertificate } from "../../../ports/certificates.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { UnaryApi } from "../../../ports/unary-api.ts";
 import { rootsSince } from "../../identity/root-succession.ts";
-import { caller, unaryApi } from "./api-call.ts";
+import { createUnaryCaller, unaryApi } from "./api-call.ts";
 import type { ChannelAccess } from "./channel-access.ts";
 import { certificateOf, meshAccess } from "./member-certificate.ts";
 import { OwnedSockets } from "./owned-sockets.ts";
@@ -58,7 +58,7 @@ export function connectService<Definition extends object>(
   const sockets = new OwnedSockets(access.credentials());
   const client = new Client(address, sockets, STREAM_CHANNEL_OPTIONS);
   return {
-    api: unaryApi(definition, caller(client, address, access)),
+    api: unaryApi(definition, createUnaryCaller(client, address, access)),
     close() {
       sockets.destroy();
       client.close();
@@ -87,7 +87,7 @@ export async function callWith<T>(
 export async function pinnedRoots(address: string, pin: JoinToken["pin"]): Promise<string> {
   const { api, close } = connectIdentity(address, unverifiedAccess());
   const { roots } = await api.getRoots({}).finally(close);
-  return anchorsSince(roots, pin, address);
+  return trustAnchorsForPin(roots, pin, address);
 }
 
 /** TLS that does not verify the server's certificate, for calls whose responses carry their own signatures. */
@@ -98,7 +98,11 @@ export function unverifiedAccess(): ChannelAccess {
 }
 
 /** Returns the current trust anchors if the root chain from `address` matches the pin. @throws MeshError UNAUTHENTICATED */
-export function anchorsSince(roots: readonly RootLink[], pin: string, address: string): string {
+export function trustAnchorsForPin(
+  roots: readonly RootLink[],
+  pin: string,
+  address: string,
+): string {
   const since = rootsSince(roots, pin);
   if (since !== undefined)
     return [...new Set(since.slice(-2).map(({ anchor }) => anchor))].join("");
@@ -107,7 +111,7 @@ export function anchorsSince(roots: readonly RootLink[], pin: string, address: s
 }
 
 /** Whether a call failed because one side does not accept the other's certificate. */
-export function isDistrust(error: MeshError): boolean {
+export function isCertificateRejection(error: MeshError): boolean {
   return error.code === "UNAUTHENTICATED" || hasCondition(error, "SERVER_DISTRUSTED");
 }
 

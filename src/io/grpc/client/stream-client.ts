@@ -10,7 +10,7 @@ import { withoutPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Destination } from "../../../ports/destination.ts";
 import type { StreamEnd } from "../../../ports/stream-end.ts";
-import { readError } from "../error-details.ts";
+import { decodeErrorDetails } from "../error-details.ts";
 import { DETAILS_KEY, fromServiceError, grpcCode } from "../status.ts";
 import { withAdvice } from "./api-error.ts";
 import type { ChannelAccess } from "./channel-access.ts";
@@ -177,7 +177,7 @@ type Explain = (details: string) => Promise<ConnectFailure | undefined>;
 function endOf(failure: ServiceError): StreamEnd {
   const { code, details, message, metadata } = failure;
   const [packed] = metadata?.get(DETAILS_KEY) ?? [];
-  const described = packed instanceof Uint8Array ? readError(packed) : undefined;
+  const described = packed instanceof Uint8Array ? decodeErrorDetails(packed) : undefined;
   return {
     code,
     reason: described?.reason ?? "",

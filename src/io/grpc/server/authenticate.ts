@@ -13,7 +13,7 @@ import {
   type Grant,
   type Identity,
 } from "../../listener/authenticator.ts";
-import { bearerToken, nameIn, type Peer, peerOf } from "../../listener/credentials.ts";
+import { bearerToken, nameInCertificate, type Peer, peerOf } from "../../listener/credentials.ts";
 import { toServiceError } from "../status.ts";
 import type { FinishedCalls } from "./finished-calls.ts";
 import { http2StreamOf } from "./unread-answers.ts";
@@ -120,7 +120,7 @@ function peersOfCalls(security: ListenerSecurity) {
     const session = security.mesh && sessionOf(call);
     if (session === undefined) {
       const certificate = security.tokens ? undefined : call.getAuthContext().sslPeerCertificate;
-      return { certificateName: security.mesh ? undefined : nameIn(certificate) };
+      return { certificateName: security.mesh ? undefined : nameInCertificate(certificate) };
     }
     const known = peers.get(session) ?? withStaleTime(peerOf(session.socket, security));
     peers.set(session, known);

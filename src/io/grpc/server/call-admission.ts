@@ -2,7 +2,7 @@ import { status as Code, type ServiceDefinition } from "@grpc/grpc-js";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { AdmissionQueue } from "../../../core/resilience/admission-queue.ts";
 import { toServiceError } from "../status.ts";
-import type { CountEnd } from "./finished-calls.ts";
+import type { CountFinishedCall } from "./finished-calls.ts";
 import { SuspendedConnections } from "./suspended-connections.ts";
 import { http2StreamOf } from "./unread-answers.ts";
 
@@ -21,7 +21,7 @@ const OVERLOADED = new MeshError(
 type Handle = (
   call: { readonly cancelled: boolean },
   respond: (failure: unknown) => void,
-  finished: CountEnd,
+  finished: CountFinishedCall,
 ) => void;
 
 /** Makes the unary calls of one server wait until the queue admits them. Streams and urgent calls never wait. */

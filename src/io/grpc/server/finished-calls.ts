@@ -2,7 +2,7 @@ import { status as Code } from "@grpc/grpc-js";
 import type { FinishedCallCount } from "../../../ports/server-host.ts";
 
 /** Counts a finished call of one method. Made once per method, so that a call costs one addition. */
-export type CountEnd = (code: Code) => void;
+export type CountFinishedCall = (code: Code) => void;
 
 /** gRPC's statuses are the numbers 0 to 16. Source: google/rpc/code.proto. */
 const CODE_COUNT = 17;
@@ -15,7 +15,7 @@ export class FinishedCalls {
   readonly #methods = new Map<string, Float64Array>();
 
   /** @param path as on the wire, `/weir.v1.RegistryService/Register` */
-  of(path: string): CountEnd {
+  of(path: string): CountFinishedCall {
     const method = path.slice(1);
     const counts = this.#methods.get(method) ?? new Float64Array(CODE_COUNT);
     this.#methods.set(method, counts);

@@ -14,7 +14,7 @@ import type { Principal } from "../../../ports/authorizer.ts";
 import { toServiceError } from "../status.ts";
 import { identityOf, onRevoked } from "./authenticate.ts";
 import { shareLargeMessages } from "./base-call.ts";
-import type { CountEnd } from "./finished-calls.ts";
+import type { CountFinishedCall } from "./finished-calls.ts";
 import { afterQueuedFrames, type PeerEnd, peerEndOf } from "./peer-end.ts";
 import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
 
@@ -25,10 +25,10 @@ import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
  */
 
 /** A callback for failures other than MeshError, which are hidden from the peer but must reach the operator. */
-export type UnexpectedError = (error: unknown, path: string) => void;
+export type UnexpectedErrorHandler = (error: unknown, path: string) => void;
 
 /** The default handler for unexpected errors: writes a warning to stderr. */
-const warn: UnexpectedError = (error, path) => {
+const warn: UnexpectedErrorHandler = (error, path) => {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   process.emitWarning(`${path} failed unexpectedly: ${text}`);
 };
@@ -37,7 +37,7 @@ const warn: UnexpectedError = (error, path) => {
  * The default for a handler's third argument, which counts calls by status (cheaper than an interceptor). A call that
  * the client cancelled, or whose deadline passed, counts as CANCELLED.
  */
-const uncounted: CountEnd = () => undefined;
+const uncounted: CountFinishedCall = () => undefined;
 
 /** The information about the caller that a handler receives. */
 export interface CallContext {
@@ -112,9 +112,9 @@ class Context implements CallContext {
 /** Wraps a unary handler, which may throw or reject. */
 export function unary<Request, Response>(
   handle: (request: Request, context: CallContext) => Response | Promise<Response>,
-  unexpected: UnexpectedError = warn,
+  unexpected: UnexpectedErrorHandler = warn,
 ): handleUnaryCall<Request, Response> {
-  return (call, callback, finished: CountEnd = uncounted) => {
+  return (call, callback, finished: CountFinishedCall = uncounted) => {
     const fail = (error: unknown): void => {
       report(error, call.getPath(), unexpected);
       const failure = toServiceError(error);
@@ -174,9 +174,9 @@ export interface StreamListener<Request> {
 /** Wraps a bidirectional stream handler. `open` may write, end or fail synchronously. */
 export function duplex<Request, Response>(
   open: (stream: OutgoingStream<Response>, context: CallContext) => StreamListener<Request>,
-  unexpected: UnexpectedError = warn,
+  unexpected: UnexpectedErrorHandler = warn,
 ): handleBidiStreamingCall<Request, Response> {
-  return (call, _respond?: unknown, finished: CountEnd = uncounted) => {
+  return (call, _respond?: unknown, finished: CountFinishedCall = uncounted) => {
     shareLargeMessages(call);
     const stream = new SafeStream<Request, Response>(call, unexpected, finished);
     stream.guard(() => stream.listen(open(stream, new Context(call))));
@@ -186,9 +186,9 @@ export function duplex<Request, Response>(
 /** A handler of one request and a stream of responses. The listener receives the request as its only message. */
 export function serverStream<Request, Response>(
   open: (stream: OutgoingStream<Response>, context: CallContext) => StreamListener<Request>,
-  unexpected: UnexpectedError = warn,
+  unexpected: UnexpectedErrorHandler = warn,
 ): handleServerStreamingCall<Request, Response> {
-  return (call, _respond?: unknown, finished: CountEnd = uncounted) => {
+  return (call, _respond?: unknown, finished: CountFinishedCall = uncounted) => {
     shareLargeMessages(call);
     const stream = new SafeStream<Request, Response>(call, unexpected, finished);
     stream.guard(() => stream.listen(open(stream, new Context(call))));
@@ -229,8 +229,8 @@ function onClose(this: CallWithStream): void {
 
 class SafeStream<Request, Response> implements OutgoingStream<Response> {
   readonly #call: StreamingCall<Request, Response>;
-  readonly #unexpected: UnexpectedError;
-  readonly #finished: CountEnd;
+  readonly #unexpected: UnexpectedErrorHandler;
+  readonly #finished: CountFinishedCall;
   #listener: StreamListener<Request> | undefined;
   #isOpen = true;
   /** Cancels the unread-response timer. Set while responses are waiting for the peer to read them. */
@@ -239,8 +239,8 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
 
   constructor(
     call: StreamingCall<Request, Response>,
-    unexpected: UnexpectedError,
-    finished: CountEnd,
+    unexpected: UnexpectedErrorHandler,
+    finished: CountFinishedCall,
   ) {
     this.#call = call;
     this.#unexpected = unexpected;
@@ -362,6 +362,6 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
   }
 }
 
-function report(error: unknown, path: string, unexpected: UnexpectedError): void {
+function report(error: unknown, path: string, unexpected: UnexpectedErrorHandler): void {
   if (!(error instanceof MeshError)) unexpected(error, path);
 }

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { beforeEach, expect, test } from "vitest";
 import { RegistryServiceService } from "../../../gen/weir/v1/registry.ts";
 import { FinishedCalls } from "./finished-calls.ts";
-import { PendingHandshakes, trackingHandshake } from "./pending-handshakes.ts";
+import { PendingHandshakes, withHandshakeTracking } from "./pending-handshakes.ts";
 
 class FakeCall extends EventEmitter {
   readonly #peer: string;
@@ -37,7 +37,7 @@ function serve(method: "attach" | "register", call: FakeCall): void {
     attach: (each: FakeCall) => void each.on("data", (text: string) => served.push(text)),
     register: () => void served.push("register"),
   };
-  const service = trackingHandshake(
+  const service = withHandshakeTracking(
     RegistryServiceService,
     handlers,
     handshakes,

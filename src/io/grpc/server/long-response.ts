@@ -9,7 +9,7 @@ const ITEMS_A_TURN = 1_000;
  * @param head the encoded response without the repeated field
  * @param field the repeated field's number
  */
-export async function longResponse<Item>(
+export async function encodeLongResponse<Item>(
   head: Uint8Array,
   field: number,
   items: readonly Item[],

@@ -4,7 +4,7 @@ import type {
   ServiceDefinition,
   UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import type { CountEnd, FinishedCalls } from "./finished-calls.ts";
+import type { CountFinishedCall, FinishedCalls } from "./finished-calls.ts";
 
 /**
  * The most concurrent handshakes. Clients behind a slow machine or network respond in bursts, and the event loop
@@ -69,14 +69,14 @@ const MESSAGES_UNTIL_READY = 2;
 type Handle = (
   call: ServerDuplexStream<unknown, unknown>,
   respond: unknown,
-  finished?: CountEnd,
+  finished?: CountFinishedCall,
 ) => void;
 
 /**
  * Wraps handlers: a connection's handshake finishes once its first request was handled, and each
  * call is counted by how it ended.
  */
-export function trackingHandshake(
+export function withHandshakeTracking(
   definition: ServiceDefinition,
   handlers: object,
   handshakes: PendingHandshakes,

@@ -9,9 +9,9 @@ import { callAdmission } from "./call-admission.ts";
 import { withFieldLimit } from "./field-limit.ts";
 import { FinishedCalls } from "./finished-calls.ts";
 import { listenGated } from "./gated-listener.ts";
-import { PendingHandshakes, trackingHandshake } from "./pending-handshakes.ts";
+import { PendingHandshakes, withHandshakeTracking } from "./pending-handshakes.ts";
 import { serverCredentials } from "./server-credentials.ts";
-import { smallCalls } from "./small-calls.ts";
+import { smallCallLimiter } from "./small-calls.ts";
 import { MAX_CONCURRENT_STREAMS } from "./suspended-connections.ts";
 
 /** Time that open calls have to end when the server stops. */
@@ -69,14 +69,14 @@ export async function startGrpcServer(
     flag = "--listen",
   }: GrpcServerOptions,
 ): Promise<RunningGrpcServer> {
-  const interceptors = [smallCalls(finished), ...authenticators(security, finished)];
+  const interceptors = [smallCallLimiter(finished), ...authenticators(security, finished)];
   const server = new Server({ ...SERVER_OPTIONS, interceptors });
   const handshakes = new PendingHandshakes(() => performance.now());
   const withAdmission = callAdmission(admission.calls);
   for (const { definition, handlers } of services) {
     server.addService(
       withFieldLimit(definition),
-      trackingHandshake(definition, withAdmission(definition, handlers), handshakes, finished),
+      withHandshakeTracking(definition, withAdmission(definition, handlers), handshakes, finished),
     );
   }
   // Connections pass a gate first, because grpc-js accepts any number of them at once.

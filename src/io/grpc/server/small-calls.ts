@@ -22,7 +22,7 @@ export const MAX_SMALL_MS = 5_000;
  * Limits the size and duration of health and reflection requests. With the general limits, an unauthenticated caller
  * could exhaust memory with large messages that never finish.
  */
-export function smallCalls(finished: FinishedCalls): ServerInterceptor {
+export function smallCallLimiter(finished: FinishedCalls): ServerInterceptor {
   return ({ path, requestStream }, call) => {
     // Other calls pass through unwrapped, at no cost. The cast is safe, because the methods are the same.
     if (!SMALL.test(path)) return call as unknown as ServerInterceptingCall;
@@ -30,7 +30,7 @@ export function smallCalls(finished: FinishedCalls): ServerInterceptor {
     // Streaming handlers run from the start of the call, and enforce their own timeout.
     if (requestStream) return call as unknown as ServerInterceptingCall;
     const cancelTimeout = peerTimeout(systemClock, MAX_SMALL_MS, () => {
-      const failure = toServiceError(tooSlow());
+      const failure = toServiceError(requestTooSlowError());
       finished.of(path)(failure.code);
       call.sendStatus(failure);
     });
@@ -47,7 +47,7 @@ export function smallCalls(finished: FinishedCalls): ServerInterceptor {
   };
 }
 
-export function tooSlow(): MeshError {
+export function requestTooSlowError(): MeshError {
   const message = `the request did not arrive within ${MAX_SMALL_MS / 1_000} s; send it whole and at once`;
   return new MeshError("TIMEOUT", message);
 }

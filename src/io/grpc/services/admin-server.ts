@@ -1,7 +1,7 @@
 import { AGENT } from "../../../api/agents.ts";
 import { ALARMS, type AlarmReport } from "../../../api/alarms.ts";
 import { SERVICE_CALLERS } from "../../../api/callers.ts";
-import { ALONE, CLUSTER } from "../../../api/cluster.ts";
+import { CLUSTER, STANDALONE_CLUSTER_SUMMARY } from "../../../api/cluster.ts";
 import { STATUS } from "../../../api/server.ts";
 import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "../../../api/traffic.ts";
 import { serviceKey } from "../../../core/model/names.ts";
@@ -37,7 +37,7 @@ export function adminHandlers(
       STATUS.write({ ...admin.status(principal), ...admin.resources(principal) }),
     ),
     listMembers: unary((_request, { principal }) =>
-      CLUSTER.write(admin.cluster(principal) ?? ALONE),
+      CLUSTER.write(admin.cluster(principal) ?? STANDALONE_CLUSTER_SUMMARY),
     ),
     listAlarms: unary((_request, { principal }) => {
       // Called for its permission check: throws if the caller may not read the server's status.

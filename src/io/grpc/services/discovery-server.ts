@@ -11,7 +11,7 @@ import {
   MAX_DEMANDS,
 } from "../../../core/limits/limit-spec.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
-import { announced } from "../../../core/model/capabilities.ts";
+import { sanitizeCapabilities } from "../../../core/model/capabilities.ts";
 import { hasMetadata } from "../../../core/model/has-metadata.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
@@ -38,7 +38,7 @@ import type {
 import { encodeEndpoint } from "../../wire/endpoint.ts";
 import { simpleModeFromWire } from "../../wire/endpoint-list.ts";
 import { defaultsToWire } from "../../wire/instance.ts";
-import { localityFromWire, wholeNumber } from "../../wire/parts.ts";
+import { localityFromWire, safeIntegerFromWire } from "../../wire/parts.ts";
 import { positionsFromWire } from "../../wire/positions.ts";
 import { answerFromWire, questionToWire } from "../../wire/tap.ts";
 import { trafficFromWire } from "../../wire/traffic.ts";
@@ -50,9 +50,9 @@ import {
   serverStream,
   unary,
 } from "../server/handler.ts";
-import { longResponse } from "../server/long-response.ts";
+import { encodeLongResponse } from "../server/long-response.ts";
 import { EndpointsStream } from "./endpoints-stream.ts";
-import { explanationOf } from "./explanation.ts";
+import { encodeExplainResponse } from "./explanation.ts";
 import { serviceNameFromWire } from "./lease-keys.ts";
 import { WatchWriter } from "./watch-writer.ts";
 
@@ -113,12 +113,12 @@ export function discoveryHandlers(
         digest: view.digest,
         settled: isComplete,
       });
-      return longResponse(head.finish(), ENDPOINTS, endpoints, encodeEndpoint);
+      return encodeLongResponse(head.finish(), ENDPOINTS, endpoints, encodeEndpoint);
     }),
     explain: unary((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
       const state = registry.resolve(principal, serviceKey(namespace, service));
-      return explanationOf(state, request.key, registry);
+      return encodeExplainResponse(state, request.key, registry);
     }),
   };
 }
@@ -193,7 +193,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
         isDataPlane,
         locality: localityFromWire(hello.locality),
         softwareVersion: hello.softwareVersion.slice(0, 64),
-        capabilities: announced(hello.capabilities),
+        capabilities: sanitizeCapabilities(hello.capabilities),
         seen: positionsFromWire(hello.seen),
         metricsAddress: hello.metricsAddress.slice(0, 300),
         meshMetricsAddress: hello.meshMetricsAddress.slice(0, 300),
@@ -218,7 +218,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     } else if (message.$case === "applied") {
       const { version, busy } = message.value;
       const name = serviceNameFromWire(message.value, "applied.");
-      session.applied({ ...name, version: wholeNumber(version, "applied.version"), busy });
+      session.applied({ ...name, version: safeIntegerFromWire(version, "applied.version"), busy });
     } else if (message.$case === "traffic") {
       session.reportTraffic(trafficFromWire(message.value));
     } else if (message.$case === "demands") {

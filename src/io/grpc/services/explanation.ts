@@ -8,7 +8,7 @@ import {
 } from "../../../gen/weir/v1/discovery.ts";
 import type { RegistryService, ServiceState } from "../../../ports/registry-service.ts";
 import { endpointToWire } from "../../wire/endpoint.ts";
-import { longResponse } from "../server/long-response.ts";
+import { encodeLongResponse } from "../server/long-response.ts";
 
 /** The field number of `endpoints` in ExplainResponse. */
 const ENDPOINTS = 2;
@@ -18,7 +18,7 @@ const ENDPOINTS = 2;
  * @param key the client's hash key; empty for an arbitrary client
  * @throws MeshError INVALID_ARGUMENT
  */
-export async function explanationOf(
+export async function encodeExplainResponse(
   { view, isComplete }: ServiceState,
   key: string,
   registry: RegistryService,
@@ -34,7 +34,7 @@ export async function explanationOf(
     endpoints: [],
     weights: registry.describeWeights(view.key),
   });
-  return longResponse(head.finish(), ENDPOINTS, endpoints, (one) =>
+  return encodeLongResponse(head.finish(), ENDPOINTS, endpoints, (one) =>
     ExplainedMessage.encode(toWire(one, registry.weightOf(view.key, one.load.endpoint))).finish(),
   );
 }

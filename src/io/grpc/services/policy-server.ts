@@ -4,7 +4,7 @@ import { invalidArgument } from "../../../core/model/violations.ts";
 import type { ServicePolicy } from "../../../core/policies/service-policy.ts";
 import type { Policy, PolicyServiceServer } from "../../../gen/weir/v1/policy.ts";
 import type { PolicyChangeFields, PolicyService } from "../../../ports/policy-service.ts";
-import { wholeNumber } from "../../wire/parts.ts";
+import { safeIntegerFromWire } from "../../wire/parts.ts";
 import { policyRevisionToWire, policyToWire } from "../../wire/policy.ts";
 import { unary } from "../server/handler.ts";
 import { pageFromWire, serviceNameFromWire } from "./lease-keys.ts";
@@ -40,7 +40,7 @@ export function policyHandlers(policies: PolicyService): PolicyServiceServer {
     }),
     rollbackPolicy: unary(async (request, { principal }) => {
       const key = keyFromWire(request);
-      const revision = wholeNumber(request.revision, "revision");
+      const revision = safeIntegerFromWire(request.revision, "revision");
       const stored = await policies.rollback(principal, key, revision, changeFromWire(request));
       return { policy: policyToWire(stored), warning: policies.warning };
     }),

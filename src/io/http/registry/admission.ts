@@ -2,13 +2,13 @@ import { hostOf } from "../../../core/model/host-port.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { RegistryApi } from "../../../ports/registry-http.ts";
-import { joined } from "../../http1/connection-options.ts";
+import { appendToCommaList } from "../../http1/connection-options.ts";
 import { HeadFields } from "../../http1/head-fields.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 import { Authenticator } from "../../listener/authenticator.ts";
 import { bearerOrBasicToken, type Peer } from "../../listener/credentials.ts";
 import { isOwnHost } from "../../listener/own-host.ts";
-import { answerFor } from "../http-caller.ts";
+import { runHttpHandler } from "../http-caller.ts";
 
 /**
  * Matches domains that no public web page can have. Sources: RFC 2606, RFC 6762, RFC 8375, ICANN's `.internal`,
@@ -17,24 +17,27 @@ import { answerFor } from "../http-caller.ts";
 const PRIVATE_DOMAIN = /\.(local|localhost|internal|test|home\.arpa|svc|consul|weir)$/;
 
 /** Handles an admitted request; never throws or rejects. @param gone aborts when the caller disconnects */
-export type AnswerTo = (body: string, gone: AbortController) => HttpAnswer | Promise<HttpAnswer>;
+export type AdmittedRequestHandler = (
+  body: string,
+  gone: AbortController,
+) => HttpAnswer | Promise<HttpAnswer>;
 
 /**
  * Admits or rejects a request by its head alone, so that unauthenticated bodies are never buffered.
  * @returns an error response, or the handler to call once the body has arrived
  */
-export type Admit = (head: RequestHead, peer: Peer) => HttpAnswer | AnswerTo;
+export type AdmissionCheck = (head: RequestHead, peer: Peer) => HttpAnswer | AdmittedRequestHandler;
 
 /**
  * Creates the check that admits requests to `api`. Clients may send their token as a Bearer token, as the password in
  * the URL, in `X-Consul-Token`, or as `?token=`.
  */
-export function admissionTo(
+export function createAdmissionCheck(
   api: RegistryApi,
   listen: string,
   security: ListenerSecurity,
   hostNames: readonly string[] = [],
-): Admit {
+): AdmissionCheck {
   const { certificates, tokens, mesh } = security;
   const authenticator = new Authenticator(tokens, security);
   const isOpen = certificates === undefined && tokens === undefined;
@@ -52,7 +55,7 @@ export function admissionTo(
     if (path === undefined) return { status: 400, body: "the path has an invalid %-escape\n" };
     const { accept, acceptsGzip, forwardedFor } = headers;
     return (body, gone) =>
-      answerFor({ identity, peer: peer.address, authenticator }, gone, ({ caller, signal }) =>
+      runHttpHandler({ identity, peer: peer.address, authenticator }, gone, ({ caller, signal }) =>
         api({ method, path, query, accept, acceptsGzip, forwardedFor, body, caller, signal }),
       );
   };
@@ -86,7 +89,7 @@ function headersOf(head: string) {
   };
   fields.begin(head, head.indexOf("\r\n") + 2, head.length - 2);
   while (fields.next()) {
-    if (fields.is("accept")) headers.accept = joined(headers.accept, fields.value);
+    if (fields.is("accept")) headers.accept = appendToCommaList(headers.accept, fields.value);
     else if (fields.is("accept-encoding")) headers.acceptsGzip ||= /\bgzip\b/.test(fields.value);
     else if (fields.is("origin")) headers.hasOrigin = true;
     else if (fields.is("authorization")) headers.authorization ||= fields.value;

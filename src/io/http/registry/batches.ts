@@ -2,7 +2,7 @@
 const MAX_BATCH = 64;
 
 /** A connection with pending work. */
-export interface Batched {
+export interface BatchedConnection {
   /** Parses as much of the next request as has arrived. */
   read(): void;
   /** Produces the response, if a request is complete. */
@@ -17,11 +17,11 @@ export interface Batched {
  * request does not wait for others.
  * Source: Larus and Parkes, "Using Cohort Scheduling to Enhance Server Performance", USENIX 2002.
  */
-export class Batches {
+export class ConnectionBatcher {
   /** The connections for the next run. Duplicates are harmless. */
-  #due: Batched[] = [];
+  #due: BatchedConnection[] = [];
 
-  add(connection: Batched): void {
+  add(connection: BatchedConnection): void {
     if (this.#due.push(connection) === 1) setImmediate(this.#run);
   }
 

@@ -4,9 +4,9 @@ import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import { type HeadFault, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
 import { type Peer, peerOf } from "../../listener/credentials.ts";
-import { GONE } from "../http-caller.ts";
-import type { Admit, AnswerTo } from "./admission.ts";
-import type { Batched, Batches } from "./batches.ts";
+import { CALLER_DISCONNECTED } from "../http-caller.ts";
+import type { AdmissionCheck, AdmittedRequestHandler } from "./admission.ts";
+import type { BatchedConnection, ConnectionBatcher } from "./batches.ts";
 import { RequestReader } from "./request-reader.ts";
 import { writeAnswer, writePart } from "./write-answer.ts";
 
@@ -22,8 +22,8 @@ export interface ConnectionTimeouts {
 /** What all connections of a port share. */
 export interface ConnectionContext {
   readonly security?: ListenerSecurity | undefined;
-  readonly admit: Admit;
-  readonly batches: Batches;
+  readonly admit: AdmissionCheck;
+  readonly batches: ConnectionBatcher;
   readonly timeouts: ConnectionTimeouts;
 }
 
@@ -33,7 +33,7 @@ const TOO_SLOW: HeadFault = { status: 408, message: "it did not arrive in time" 
 type Phase = "idle" | "reading" | "complete" | "waiting" | "sending" | "closing";
 
 /** A client's HTTP/1.1 connection. Reads the next request only after the previous response is flushed. */
-export class RegistryConnection implements Batched {
+export class RegistryConnection implements BatchedConnection {
   readonly #context: ConnectionContext;
   readonly #socket: Socket;
   readonly #peer: Peer;
@@ -43,7 +43,7 @@ export class RegistryConnection implements Batched {
   /** The time spent in the current phase, as counted by `checkTimeouts`. */
   #waitedMs = 0;
   /** The handler of the current request. Set when the head is admitted, and cleared when the handler is called. */
-  #answerTo: AnswerTo | undefined;
+  #answerTo: AdmittedRequestHandler | undefined;
   #body = "";
   #answer: HttpAnswer | undefined;
   #isHead = false;
@@ -77,7 +77,7 @@ export class RegistryConnection implements Batched {
     const hasEnded = this.#socket.readableEnded;
     if (this.#phase === "waiting") {
       // The client has probably disconnected, or the paused socket would hide a disconnect. Aborting responds at once.
-      if (hasEnded || this.#socket.isPaused()) this.#gone.abort(GONE);
+      if (hasEnded || this.#socket.isPaused()) this.#gone.abort(CALLER_DISCONNECTED);
     } else if (hasEnded && this.#phase !== "sending") this.#close();
   }
 
@@ -93,7 +93,7 @@ export class RegistryConnection implements Batched {
   }
 
   /** Adds `elapsedMs` to the time in the current phase, and enforces that phase's timeout. */
-  waited(elapsedMs: number): void {
+  checkTimeouts(elapsedMs: number): void {
     const { idleMs, requestMs, unreadMs } = this.#context.timeouts;
     this.#waitedMs += elapsedMs;
     if (this.#phase === "idle" && this.#waitedMs > idleMs) this.#close();
@@ -114,7 +114,7 @@ export class RegistryConnection implements Batched {
   }
 
   /** @returns `undefined` if the head is incomplete or was rejected */
-  #readHead(): AnswerTo | undefined {
+  #readHead(): AdmittedRequestHandler | undefined {
     const head = this.#reader.head();
     // A single byte may be the CR of an empty line, which does not start a request.
     if (head !== undefined || this.#reader.unreadBytes > 1) this.#enter("reading");
@@ -191,7 +191,7 @@ export class RegistryConnection implements Batched {
   /** Half-closes and discards further input. Unread bytes would cause a reset, and the client would lose its response. */
   #close(): void {
     if (this.#phase === "closing") return;
-    if (this.#phase === "waiting") this.#gone.abort(GONE);
+    if (this.#phase === "waiting") this.#gone.abort(CALLER_DISCONNECTED);
     this.#enter("closing");
     this.#answer = undefined;
     if (!this.#socket.destroyed) this.#socket.end().resume();

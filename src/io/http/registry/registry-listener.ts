@@ -2,10 +2,10 @@ import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { RegistryApi } from "../../../ports/registry-http.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../../listener/listen.ts";
 import { portSecurity } from "../../listener/port-security.ts";
-import { UNREAD_MS } from "../encoded-answer.ts";
-import { portIsFull } from "../http-caller.ts";
-import { admissionTo } from "./admission.ts";
-import { Batches } from "./batches.ts";
+import { UNREAD_RESPONSE_TIMEOUT_MS } from "../encoded-answer.ts";
+import { portFullAnswer } from "../http-caller.ts";
+import { createAdmissionCheck } from "./admission.ts";
+import { ConnectionBatcher } from "./batches.ts";
 import { type ConnectionTimeouts, RegistryConnection } from "./registry-connection.ts";
 
 /** Twice the limit of blocking queries, so that they leave connections free for heartbeats. */
@@ -16,7 +16,7 @@ const TIMEOUTS: ConnectionTimeouts = {
   idleMs: 120_000,
   // Enough for a request of a few kilobytes, even with repeated packet loss.
   requestMs: 15_000,
-  unreadMs: UNREAD_MS,
+  unreadMs: UNREAD_RESPONSE_TIMEOUT_MS,
 };
 
 export interface RegistryListenerOptions extends Pick<ListenOptions, "name" | "flag"> {
@@ -39,12 +39,12 @@ export async function startRegistryHttp(
   const { name, flag, security } = options;
   const timeouts = { ...TIMEOUTS, ...options.timeouts };
   const context = {
-    admit: admissionTo(api, address, security, options.hostNames),
-    batches: new Batches(),
+    admit: createAdmissionCheck(api, address, security, options.hostNames),
+    batches: new ConnectionBatcher(),
     timeouts,
     security,
   };
-  const refusing = { ...context, admit: () => portIsFull(MAX_CONNECTIONS) };
+  const refusing = { ...context, admit: () => portFullAnswer(MAX_CONNECTIONS) };
   const connections = new Set<RegistryConnection>();
   const port = {
     name,
@@ -59,7 +59,7 @@ export async function startRegistryHttp(
     socket.once("close", () => connections.delete(connection));
   });
   const stopSweep = sweepEvery(Math.min(...Object.values(timeouts)), (elapsedMs) => {
-    for (const connection of connections) connection.waited(elapsedMs);
+    for (const connection of connections) connection.checkTimeouts(elapsedMs);
   });
   return { ...listener, stop: () => listener.stop().then(stopSweep) };
 }

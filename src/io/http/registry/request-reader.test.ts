@@ -44,8 +44,11 @@ test("request bodies are decoded correctly even if chunks and packets split thei
   fc.assert(law, { seed: 1, numRuns: 300 });
 });
 
-test.each([0, 1_000])("a body at the size limit is accepted, and a longer one gets 413 (chunks of %i bytes)", (chunkBytes) => {
-  const longest = "x".repeat(MAX_BODY_BYTES);
-  expect(bodiesIn(aRequest(longest, chunkBytes), 5_000)).toEqual([longest]);
-  expect(bodiesIn(aRequest(`${longest}x`, chunkBytes), 5_000)).toEqual([413]);
-});
+test.each([0, 1_000])(
+  "a body at the size limit is accepted, and a longer one gets 413 (chunks of %i bytes)",
+  (chunkBytes) => {
+    const longest = "x".repeat(MAX_BODY_BYTES);
+    expect(bodiesIn(aRequest(longest, chunkBytes), 5_000)).toEqual([longest]);
+    expect(bodiesIn(aRequest(`${longest}x`, chunkBytes), 5_000)).toEqual([413]);
+  },
+);

@@ -1,5 +1,10 @@
 import { NO_BODY } from "../../http1/body-framing.ts";
-import { behindEmptyLines, type HeadFault, headAt, RequestHead } from "../../http1/request-head.ts";
+import {
+  type HeadFault,
+  headAt,
+  RequestHead,
+  skipLeadingEmptyLines,
+} from "../../http1/request-head.ts";
 
 /** A registration with all of its metadata and checks takes some kilobytes. */
 export const MAX_BODY_BYTES = 256 * 1_024;
@@ -32,7 +37,7 @@ export class RequestReader {
 
   /** Parses the next request head. @returns `undefined` while the head is incomplete */
   head(): RequestHead | HeadFault | undefined {
-    this.#moveTo(behindEmptyLines(this.#bytes, this.#at));
+    this.#moveTo(skipLeadingEmptyLines(this.#bytes, this.#at));
     const text = headAt(this.#bytes, this.#at);
     if (typeof text !== "string") return text;
     this.#moveTo(this.#at + text.length);

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import { STATUS_CODES } from "../../node-http.ts";
-import { encodeAnswer, PART_BYTES } from "../encoded-answer.ts";
+import { encodeAnswer, RESPONSE_PART_BYTES } from "../encoded-answer.ts";
 
 /**
  * Writes a response's head and first body part in one system call, without copying: many clients share a body.
@@ -31,9 +31,9 @@ export function writeAnswer(
 
 /** @returns the rest; `undefined` after the last part */
 export function writePart(socket: Socket, content: Buffer): Buffer | undefined {
-  const isLast = content.length <= PART_BYTES;
-  socket.write(isLast ? content : content.subarray(0, PART_BYTES));
-  return isLast ? undefined : content.subarray(PART_BYTES);
+  const isLast = content.length <= RESPONSE_PART_BYTES;
+  socket.write(isLast ? content : content.subarray(0, RESPONSE_PART_BYTES));
+  return isLast ? undefined : content.subarray(RESPONSE_PART_BYTES);
 }
 
 let date = { second: 0, line: "" };

@@ -7,7 +7,7 @@ import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
-import { isFull, writeLent } from "./socket-writer.ts";
+import { isFull, writeBorrowedBytes } from "./socket-writer.ts";
 import { isPortConflict, SourcePorts } from "./source-ports.ts";
 import { WriteBatch } from "./write-batch.ts";
 
@@ -24,10 +24,10 @@ export interface ConnectionUser {
 }
 
 /** An error showing that the endpoint did not start to process the request. */
-export class NotBegun extends Error {
+export class RequestNotStartedError extends Error {
   readonly end: "refused" | "too-large";
 
-  constructor(message: string, end: NotBegun["end"]) {
+  constructor(message: string, end: RequestNotStartedError["end"]) {
     super(message);
     this.end = end;
   }
@@ -206,7 +206,7 @@ export class EndpointConnection implements RequestCarrier {
     if (this.socket.isDeaf) return true;
     this.flush();
     // The body's buffer is only valid during this call, so the write cannot be deferred.
-    if (body.length > 0 || this.#isShared) writeLent(this.socket, head, body);
+    if (body.length > 0 || this.#isShared) writeBorrowedBytes(this.socket, head, body);
     else {
       this.#deferredHead = head;
       BATCH.add(this);
@@ -218,7 +218,7 @@ export class EndpointConnection implements RequestCarrier {
     const head = this.#deferredHead;
     if (head === "") return;
     this.#deferredHead = "";
-    if (!this.socket.destroyed) writeLent(this.socket, head, NOTHING);
+    if (!this.socket.destroyed) writeBorrowedBytes(this.socket, head, NOTHING);
   }
 
   end(): void {

@@ -16,7 +16,7 @@ export interface WaitedPool {
  * @param openedBefore the pool's `openedCount` when this wait began
  * @param hasTime whether the attempt's own timeout is still running
  */
-export function afterPoolWait(
+export function decideAfterPoolWait(
   pool: WaitedPool,
   limits: AttemptLimits,
   listener: AttemptListener,
@@ -28,7 +28,7 @@ export function afterPoolWait(
 }
 
 /** The detail of an attempt that ends as `pool-full`. */
-export function whyNoRoom(pool: WaitedPool, limits: AttemptLimits): string {
+export function explainPoolFull(pool: WaitedPool, limits: AttemptLimits): string {
   if (pool.whyLimited !== undefined) return pool.whyLimited;
   return pool.isFull(limits)
     ? `all ${limits.maxConnectionsPerEndpoint} connections to it are in use (pool.maxConnectionsPerEndpoint)`

@@ -1,6 +1,6 @@
-import { isSamePlace } from "../../../core/routing/same-place.ts";
+import { isSameConnectionTarget } from "../../../core/routing/same-place.ts";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
-import { hasMoved } from "../../host-lookup.ts";
+import { hasHostAddressChanged } from "../../host-lookup.ts";
 import type { EndpointConnection } from "./endpoint-connection.ts";
 
 /** How often idle connections are checked. */
@@ -43,7 +43,7 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
   poolFor(target: AttemptTarget): Pool {
     const known = this.#pools.get(target.key);
     if (known !== undefined) {
-      for (const pool of known) if (isSamePlace(pool.target, target)) return pool;
+      for (const pool of known) if (isSameConnectionTarget(pool.target, target)) return pool;
       // An endpoint may move without a new registration id; then its connections lead to the old address.
       if (known.some((pool) => pool.target.address.value !== target.address.value)) {
         this.retire(target.key);
@@ -105,5 +105,5 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
 function leadsToFormerAddress({ target: { address }, connections }: ConnectionPool): boolean {
   if (address.kind !== "hostname") return false;
   const sockets = Array.from(connections, ({ socket }) => socket);
-  return hasMoved(address.value, sockets);
+  return hasHostAddressChanged(address.value, sockets);
 }

@@ -4,8 +4,8 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
-import { readLent } from "./socket-reader.ts";
-import { writeLent, writeOut } from "./socket-writer.ts";
+import { readBorrowedBytes } from "./socket-reader.ts";
+import { writeBorrowedBytes, writeOut } from "./socket-writer.ts";
 
 async function connected() {
   const server = createServer().listen(0, "127.0.0.1");
@@ -36,7 +36,7 @@ test.each(
     while (accepted.writableLength < 300_000) {
       const head = randomBytes(size.headBytes);
       sent.push(head, Buffer.from(lent.fill(randomBytes(7)).subarray(size.from)));
-      writeLent(accepted, head.toString("latin1"), lent, size.from);
+      writeBorrowedBytes(accepted, head.toString("latin1"), lent, size.from);
     }
     lent.fill(0);
     accepted.end();
@@ -50,7 +50,7 @@ test("writes to an idle socket bypass its stream, but errors are still emitted",
   expect(String(await once(client, "data"))).toBe("hello");
   expect(accepted.bytesWritten).toBe(0);
   client.resetAndDestroy();
-  writeLent(accepted, "more", Buffer.alloc(0));
+  writeBorrowedBytes(accepted, "more", Buffer.alloc(0));
   expect(await once(accepted, "error")).toMatchObject([
     { code: expect.stringMatching(/EPIPE|ECONNRESET/) },
   ]);
@@ -59,7 +59,7 @@ test("writes to an idle socket bypass its stream, but errors are still emitted",
 test("this Node version lets accepted sockets read into one shared buffer", async () => {
   const { client, accepted } = await connected();
   const buffers: ArrayBufferLike[] = [];
-  readLent(accepted, (bytes) => buffers.push(bytes.buffer));
+  readBorrowedBytes(accepted, (bytes) => buffers.push(bytes.buffer));
   for (const count of [1, 2]) {
     client.write("a");
     await waitUntil(() => expect(buffers.length).toBe(count));
@@ -70,7 +70,7 @@ test("this Node version lets accepted sockets read into one shared buffer", asyn
 test("bytes stay in order across a pause and a change of reader, and a paused socket detects a reset", async () => {
   const { client, accepted } = await connected();
   let text = "";
-  const stop = readLent(accepted, (bytes) => {
+  const stop = readBorrowedBytes(accepted, (bytes) => {
     text += bytes;
   });
   const send = async (piece: string) => {

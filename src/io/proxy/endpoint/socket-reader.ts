@@ -23,7 +23,7 @@ type Internals = Socket &
  * @param received gets bytes that may be overwritten after the call.
  * @returns a function that stops reading and leaves the socket to `data` listeners.
  */
-export function readLent(socket: Socket, received: (bytes: Buffer) => void): () => void {
+export function readBorrowedBytes(socket: Socket, received: (bytes: Buffer) => void): () => void {
   let reader: typeof received | undefined = received;
   const direct = (bytes: Buffer): boolean => {
     if (reader === undefined || !socket.readableFlowing || socket.readableLength > 0)
@@ -47,9 +47,10 @@ export function readLent(socket: Socket, received: (bytes: Buffer) => void): () 
 export function readTunnel(socket: Socket, received: (bytes: Buffer) => boolean): void {
   // Reading ahead would copy a third of a bulk transfer into new buffers, which cause full garbage collections.
   const pause = (): void => void Socket.prototype.pause.call(socket);
-  if (!("encrypted" in socket)) return void readLent(socket, (bytes) => received(bytes) || pause());
+  if (!("encrypted" in socket))
+    return void readBorrowedBytes(socket, (bytes) => received(bytes) || pause());
   const records = new RecordGatherer(received, pause);
-  readLent(socket, (bytes) => records.add(bytes) || pause());
+  readBorrowedBytes(socket, (bytes) => records.add(bytes) || pause());
   for (const event of ["end", "error", "close"])
     socket.prependListener(event, () => records.flush());
 }

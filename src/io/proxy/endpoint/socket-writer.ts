@@ -1,7 +1,7 @@
 import { writeSync, writevSync } from "node:fs";
 import type { Socket } from "node:net";
 import { writeLatin1 } from "../../http1/latin1.ts";
-import { BlockPool, blocks } from "../block-pool.ts";
+import { BlockPool, sharedBlockPool } from "../block-pool.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
 /** The size up to which head and body are joined before writing. Equals Node's own stack buffer. */
@@ -22,7 +22,7 @@ interface Handle {
 
 /** Block pools by ascending size. `spare` is reused once the kernel has copied its bytes, usually at once. */
 const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
-  { pool: blocks },
+  { pool: sharedBlockPool },
   { pool: new BlockPool(BUFFER_BYTES) },
 ];
 
@@ -33,7 +33,7 @@ const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }
  * @param part is copied if it cannot be sent at once.
  * @param from skips the start of `part`. Creating a view instead costs more than copying a typical message.
  */
-export function writeLent(socket: Socket, head: string, part: Buffer, from = 0): void {
+export function writeBorrowedBytes(socket: Socket, head: string, part: Buffer, from = 0): void {
   const sent = sendNow(socket, head, part, from);
   if (sent === 0) writeCopy(socket, head, from === 0 ? part : part.subarray(from));
   else if (sent < head.length + part.length - from)

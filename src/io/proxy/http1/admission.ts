@@ -31,7 +31,7 @@ export interface AdmittedHead {
  * @param socket the client's connection.
  * @returns the target of the request, or why it is refused.
  */
-export function admit(
+export function admitRequestHead(
   head: AdmittedHead,
   tokens: ClientTokens | undefined,
   socket: Socket,

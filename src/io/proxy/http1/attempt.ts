@@ -2,18 +2,18 @@ import { readOrcaReport } from "../../../core/balancing/orca-report.ts";
 import type { AttemptEnd } from "../../../core/resilience/outcome.ts";
 import type { ConnectionMeter } from "../../../core/telemetry/connection-meter.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
-import { connectEnd, errorText } from "../../error-text.ts";
+import { classifyConnectError, errorText } from "../../error-text.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 import { NOT_SENT_DETAIL } from "../../not-sent.ts";
 import {
   type ConnectionUser,
-  NotBegun,
   type RequestCarrier,
+  RequestNotStartedError,
 } from "../endpoint/endpoint-connection.ts";
-import { afterPoolWait, whyNoRoom } from "../endpoint/pool-wait.ts";
+import { decideAfterPoolWait, explainPoolFull } from "../endpoint/pool-wait.ts";
 import type { ConnectionWaiter, RequestPool } from "./connection-pool.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
-import { reportLine, withoutReport } from "./own-report.ts";
+import { loadReportHeaderLine, withoutReport } from "./own-report.ts";
 import type { RequestUpload } from "./request-upload.ts";
 import { ResponseRelay } from "./response-relay.ts";
 
@@ -72,7 +72,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     const ownReport = head.asksForReport ? listener.ownReport : undefined;
     const request = ownReport === undefined ? head : withoutReport(head);
     const addedLines = (status: number) =>
-      context.addedLines + (ownReport ? reportLine(ownReport(status)) : "");
+      context.addedLines + (ownReport ? loadReportHeaderLine(ownReport(status)) : "");
     this.response = new ResponseRelay(request, client, pool.heads, addedLines);
     this.response.listener = listener;
     this.#context = context;
@@ -103,11 +103,11 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   connectFailed(error: Error): void {
-    this.fail(connectEnd(error), errorText(error));
+    this.fail(classifyConnectError(error), errorText(error));
   }
 
   foundNoRoom(): void {
-    this.fail("pool-full", whyNoRoom(this.#pool, this.#limits));
+    this.fail("pool-full", explainPoolFull(this.#pool, this.#limits));
   }
 
   received(bytes: Buffer): boolean {
@@ -146,7 +146,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     else if (isHalfClosed) this.fail("client-gone", "the client closed the connection");
     else {
       this.isStale = this.#isReused && !this.response.isHeard;
-      const end = error instanceof NotBegun ? error.end : "reset";
+      const end = error instanceof RequestNotStartedError ? error.end : "reset";
       this.fail(end, error === undefined ? "it closed the connection" : errorText(error));
     }
   }
@@ -286,7 +286,13 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     const limits = this.#limits;
     this.#timeoutMs -= limits.connectTimeoutMs;
     const hasTime = this.#timeoutMs > 0;
-    const next = afterPoolWait(this.#pool, limits, this.#listener, this.#openedBefore, hasTime);
+    const next = decideAfterPoolWait(
+      this.#pool,
+      limits,
+      this.#listener,
+      this.#openedBefore,
+      hasTime,
+    );
     if (next === "wait") this.#awaitConnection();
     else if (next === "pool-full") this.foundNoRoom();
     else this.fail(next, `no connection within ${limits.connectTimeoutMs} ms`);

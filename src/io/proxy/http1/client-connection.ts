@@ -1,15 +1,20 @@
 import type { Socket } from "node:net";
 import type { Caller } from "../../../ports/exchange.ts";
-import { datedIfPublic, type Refusal, refusalBytes } from "../../http1/refusal.ts";
-import { behindEmptyLines, headAt, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
+import { addDateIfPublic, type Refusal, refusalBytes } from "../../http1/refusal.ts";
+import {
+  headAt,
+  MAX_HEAD_BYTES,
+  RequestHead,
+  skipLeadingEmptyLines,
+} from "../../http1/request-head.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
-import { readLent } from "../endpoint/socket-reader.ts";
-import { isFull, writeLent } from "../endpoint/socket-writer.ts";
-import { edgeHead } from "../forwarding-headers.ts";
+import { readBorrowedBytes } from "../endpoint/socket-reader.ts";
+import { isFull, writeBorrowedBytes } from "../endpoint/socket-writer.ts";
+import { sanitiseEdgeHead } from "../forwarding-headers.ts";
 import { LazyTimer } from "../lazy-timer.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { startRequest } from "../start-request.ts";
-import { admit, badRequest } from "./admission.ts";
+import { admitRequestHead, badRequest } from "./admission.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
 
@@ -17,7 +22,7 @@ import { Http1Exchange } from "./http1-exchange.ts";
 const KEEP_ALIVE_SECONDS = 75;
 
 /** The real idle timeout. It exceeds the announced one, because a busy machine may delay a last-moment request. */
-export const KEPT_IDLE_MS = (KEEP_ALIVE_SECONDS + 10) * 1_000;
+export const CLIENT_IDLE_TIMEOUT_MS = (KEEP_ALIVE_SECONDS + 10) * 1_000;
 
 /**
  * A rejected client that is still sending would lose its response if the connection closed. So its input is discarded
@@ -87,7 +92,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.address = socket.remoteAddress ?? "";
     this.scheme = context.scheme;
     this.#isTrusted = context.trusts?.(this.address);
-    this.#stopReading = readLent(socket, this.#received);
+    this.#stopReading = readBorrowedBytes(socket, this.#received);
     socket.on("end", this.#clientEnded);
     socket.on("drain", this.#drained);
     socket.on("close", this.#closed);
@@ -121,7 +126,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   }
 
   write(text: string, part: Buffer = NOTHING, from = 0): void {
-    writeLent(this.#socket, text, part, from);
+    writeBorrowedBytes(this.#socket, text, part, from);
   }
 
   connectionLines(isLast: boolean): string {
@@ -134,7 +139,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   /** Sends an error response from the agent itself. */
   refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void {
-    const dated = datedIfPublic(refusal, this.#context.trusts !== undefined);
+    const dated = addDateIfPublic(refusal, this.#context.trusts !== undefined);
     this.write("", refusalBytes(dated, this.connectionLines(isLast), isHead));
   }
 
@@ -243,7 +248,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   /** @returns the position after the head and the received part of its body; `at` if the head is incomplete. */
   #readHead(bytes: Buffer, at: number): number {
-    const start = behindEmptyLines(bytes, at);
+    const start = skipLeadingEmptyLines(bytes, at);
     const text = headAt(bytes, start, this.#lastHead?.text);
     if (text === undefined) {
       if (start < bytes.length && this.#phase === "idle") this.#enter("head");
@@ -261,14 +266,14 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   #begin(sent: string, bytes: Buffer, headEnd: number): number {
     const { tokens, handler } = this.#context;
     const text =
-      this.#isTrusted === undefined ? sent : edgeHead(sent, this.scheme, this.#isTrusted);
+      this.#isTrusted === undefined ? sent : sanitiseEdgeHead(sent, this.scheme, this.#isTrusted);
     const head = text === this.#lastHead?.text ? this.#lastHead : RequestHead.read(text);
     if (!(head instanceof RequestHead)) {
       this.#refuseConnection(badRequest(head));
       return bytes.length;
     }
     this.#lastHead = text.length <= MAX_KEPT_HEAD_BYTES ? head : undefined;
-    const target = admit(head, tokens, this.#socket);
+    const target = admitRequestHead(head, tokens, this.#socket);
     if ("reason" in target) {
       this.#refuseConnection(target);
       return bytes.length;

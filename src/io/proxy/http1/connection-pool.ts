@@ -12,7 +12,7 @@ import type { WaitedPool } from "../endpoint/pool-wait.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { MuxClient } from "../mux/mux-client.ts";
-import { StreamPace } from "../mux/stream-pace.ts";
+import { StreamOpenThrottle } from "../mux/stream-pace.ts";
 import { ResponseHeads } from "./response-head.ts";
 
 /** A request that waits for a connection to an endpoint. */
@@ -72,7 +72,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
   readonly #waiting = new PoolWaiters<ConnectionWaiter<EndpointConnection>>(() =>
     performance.now(),
   );
-  readonly #pace = new StreamPace();
+  readonly #pace = new StreamOpenThrottle();
   #connecting = 0;
   /** When the connection limit last prevented a new connection. */
   #fullAtMs = Number.NEGATIVE_INFINITY;

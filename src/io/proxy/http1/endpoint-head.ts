@@ -2,7 +2,7 @@ import { REPORT_FORMAT_HEADER } from "../../../core/balancing/orca-report.ts";
 import { formatAddress } from "../../../core/model/instance.ts";
 import { CALLER_HEADER } from "../../../core/model/mesh-tls.ts";
 import type { AttemptTarget, Caller, RoutedPath } from "../../../ports/exchange.ts";
-import { changedFields, joined } from "../../http1/connection-options.ts";
+import { appendToCommaList, applyHeaderLineChanges } from "../../http1/connection-options.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 
 /** Where a request came from, as the proxy reports it to the endpoint. */
@@ -61,7 +61,7 @@ function newEndpointHead(
   let text = "";
   if (!head.passesHost) text += `host: ${host === "" ? authorityOf(target) : host}\r\n`;
   text += lines;
-  const clients = joined(forwardedFor, address);
+  const clients = appendToCommaList(forwardedFor, address);
   if (clients !== "") text += `x-forwarded-for: ${clients}\r\n`;
   text += `x-forwarded-proto: ${forwardedProto === "" ? scheme : forwardedProto}\r\n`;
   const outerHost = forwardedHost === "" ? host : forwardedHost;
@@ -71,8 +71,8 @@ function newEndpointHead(
   if (caller?.id) text += `${CALLER_HEADER}: ${caller.id}\r\n`;
   if (head.acceptsTrailers) text += "te: trailers\r\n";
   if (changes?.host !== undefined)
-    text = `host: ${changes.host}\r\n${changedFields(text, NO_HOST)}`;
-  if (changes?.request !== undefined) text = changedFields(text, changes.request);
+    text = `host: ${changes.host}\r\n${applyHeaderLineChanges(text, NO_HOST)}`;
+  if (changes?.request !== undefined) text = applyHeaderLineChanges(text, changes.request);
   return `${method} ${path} HTTP/1.1\r\n${text}`;
 }
 

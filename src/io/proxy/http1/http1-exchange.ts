@@ -8,11 +8,11 @@ import type {
   AttemptTarget,
   Caller,
   Exchange,
+  ForwardedFailureKind,
   OwnResponse,
   ReasonFlag,
   RequestCopy,
   RoutedPath,
-  SeenFailure,
 } from "../../../ports/exchange.ts";
 import { fieldValue } from "../../http1/connection-options.ts";
 import type { Refusal } from "../../http1/refusal.ts";
@@ -162,7 +162,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     this.#attempt.start();
   }
 
-  reject(status: number, reason: ReasonFlag, message: string, seenAs?: SeenFailure): void {
+  reject(status: number, reason: ReasonFlag, message: string, seenAs?: ForwardedFailureKind): void {
     clearTimeout(this.#halfClose);
     const { client } = this;
     if (client.isGone || this.#attempt?.response.isRelayed === true) return;

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { KeptBody } from "./kept-body.ts";
+import { ReplayBuffer } from "./kept-body.ts";
 
 test.each([[[5]], [[1, 1, 40_000]], [[65_536]], [[40_000, 20_000, 100_000, 3]]])(
   "ReplayBuffer copies pieces of %j bytes without mixing them with other bodies",
   (sizes) => {
-    const bodies = [new KeptBody(), new KeptBody(), new KeptBody()];
+    const bodies = [new ReplayBuffer(), new ReplayBuffer(), new ReplayBuffer()];
     for (const round of [0, 100]) {
       const piece = (body: number, i: number) => Buffer.alloc(sizes[i] ?? 0, round + 10 * body + i);
       for (const i of sizes.keys()) {

@@ -13,7 +13,7 @@ const NOTHING = Buffer.alloc(0);
 const spare: Buffer[] = [];
 
 /** A copy of a request's body, as far as it has arrived. */
-export class KeptBody {
+export class ReplayBuffer {
   length = 0;
   #buffer: Buffer = NOTHING;
 

@@ -3,7 +3,7 @@ import { orcaReport, REPORT_HEADER } from "../../../core/balancing/orca-report.t
 import type { RelayedRequest } from "./response-relay.ts";
 
 /** Formats the header line in which an instance's own agent reports the instance's load. */
-export function reportLine(report: ServedReport): string {
+export function loadReportHeaderLine(report: ServedReport): string {
   return `${REPORT_HEADER}: ${orcaReport(report)}\r\n`;
 }
 

@@ -1,8 +1,8 @@
 import type { BodyFraming } from "../../http1/body-framing.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 import type { RequestCarrier } from "../endpoint/endpoint-connection.ts";
-import { UploadPace } from "../upload-pace.ts";
-import { KeptBody, MAX_REPLAYED_BYTES } from "./kept-body.ts";
+import { UploadRateMonitor } from "../upload-pace.ts";
+import { MAX_REPLAYED_BYTES, ReplayBuffer } from "./kept-body.ts";
 
 /** A client's request body. It is forwarded as it arrives, and kept for retries while it is short. */
 export class RequestUpload {
@@ -10,12 +10,12 @@ export class RequestUpload {
   /** Whether bytes wait because the endpoint does not read. */
   isHeldBack = false;
   maxBytes = Number.POSITIVE_INFINITY;
-  readonly pace = new UploadPace();
+  readonly pace = new UploadRateMonitor();
   /** Called with a complete body that is short enough to be kept. */
   #onWhole: ((body: Buffer) => void) | undefined;
   readonly #framing: BodyFraming;
   #connection: RequestCarrier | undefined;
-  readonly #kept = new KeptBody();
+  readonly #kept = new ReplayBuffer();
 
   constructor(head: RequestHead) {
     this.#framing = head.bodyFraming();

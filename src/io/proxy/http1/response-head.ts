@@ -1,5 +1,14 @@
-import { BodyFraming, type BodyKind, LENGTH, NO_BODY } from "../../http1/body-framing.ts";
-import { connectionOptions, joined, withoutFields } from "../../http1/connection-options.ts";
+import {
+  BodyFraming,
+  type BodyKind,
+  CONTENT_LENGTH_PATTERN,
+  NO_BODY,
+} from "../../http1/body-framing.ts";
+import {
+  appendToCommaList,
+  connectionOptions,
+  withoutFields,
+} from "../../http1/connection-options.ts";
 import { HeadFields, isValueCode } from "../../http1/head-fields.ts";
 import { type KnownName, knownName } from "../../http1/known-names.ts";
 import { NOT_SENT } from "../../not-sent.ts";
@@ -81,7 +90,7 @@ export class ResponseHead {
   }
 
   /** Whether parsing `text` would give the same result. */
-  isOf(text: string, request: AnsweredRequest): boolean {
+  matchesInput(text: string, request: AnsweredRequest): boolean {
     const { isHead, isOld, asksForReport } = this.#request;
     const isSameRequest = request.isHead === isHead && request.isOld === isOld;
     return text === this.text && isSameRequest && request.asksForReport === asksForReport;
@@ -119,16 +128,17 @@ export class ResponseHead {
     switch (name) {
       case "content-length":
         if (this.#length !== "") this.fault = "there is more than one Content-Length";
-        else if (!LENGTH.test(reader.value)) this.fault = "Content-Length is not a whole number";
+        else if (!CONTENT_LENGTH_PATTERN.test(reader.value))
+          this.fault = "Content-Length is not a whole number";
         this.#length = reader.value;
         return this.#hasFraming && this.#keepsLength();
       case "transfer-encoding":
         if (!reader.isPlain) this.fault = "there are spaces around Transfer-Encoding";
         else if (reader.value === "") this.fault = "Transfer-Encoding is empty";
-        this.#coding = joined(this.#coding, reader.value.toLowerCase());
+        this.#coding = appendToCommaList(this.#coding, reader.value.toLowerCase());
         return this.#hasFraming && !this.#request.isOld;
       case "connection":
-        this.#connection = joined(this.#connection, reader.value);
+        this.#connection = appendToCommaList(this.#connection, reader.value);
         return false;
       case "upgrade":
         this.upgrade = reader.value;
@@ -194,7 +204,7 @@ export class ResponseHeads {
   }
 
   read(text: string, request: AnsweredRequest): ResponseHead {
-    if (this.#last?.isOf(text, request) === true) return this.#last;
+    if (this.#last?.matchesInput(text, request) === true) return this.#last;
     this.#last = new ResponseHead(text, request);
     return this.#last;
   }

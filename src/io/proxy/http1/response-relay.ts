@@ -2,7 +2,7 @@ import { type HeaderChanges, headerLines } from "../../../core/routing/message-c
 import { ConnectionMeter, WebSocketMeter } from "../../../core/telemetry/connection-meter.ts";
 import type { AttemptListener } from "../../../ports/exchange.ts";
 import { type BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
-import { changedFields } from "../../http1/connection-options.ts";
+import { applyHeaderLineChanges } from "../../http1/connection-options.ts";
 import { headAt } from "../../http1/request-head.ts";
 import type { AnsweredRequest, ResponseHead, ResponseHeads } from "./response-head.ts";
 
@@ -257,7 +257,7 @@ export class ResponseRelay {
   /** Applies the rule's header changes. @param lines the status line, which is never changed, and the fields */
   #changed(lines: string): string {
     if (this.changes === undefined) return lines;
-    const changed = changedFields(lines, this.changes);
+    const changed = applyHeaderLineChanges(lines, this.changes);
     if (this.changes.leading === undefined) return changed;
     const firstField = changed.indexOf("\n") + 1;
     return (

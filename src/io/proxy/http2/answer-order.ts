@@ -1,4 +1,4 @@
-import { isMismatch } from "./body-length.ts";
+import { isBodyLengthMismatch } from "./body-length.ts";
 import type { ResponseBlock } from "./response-block.ts";
 
 const WRONG_BODY = "its body is not as long as its Content-Length says";
@@ -7,7 +7,7 @@ const WRONG_BODY = "its body is not as long as its Content-Length says";
  * Validates the order of a response: interim responses (1xx), head, a body of the announced length, trailers. Malformed
  * responses are not forwarded, because recipients could interpret them differently. Source: RFC 9113, 8.1.
  */
-export class AnswerOrder {
+export class ResponseOrderValidator {
   /** Whether the final response's head has arrived. */
   hasHead = false;
   /** Missing bytes of a body whose length is known. */
@@ -31,13 +31,13 @@ export class AnswerOrder {
       const hasBody = method !== "HEAD" && status !== 204 && status !== 304;
       this.#bodyLeft = hasBody ? block.contentLength : 0;
     }
-    return isEnd && isMismatch(this.#bodyLeft, true) ? WRONG_BODY : "";
+    return isEnd && isBodyLengthMismatch(this.#bodyLeft, true) ? WRONG_BODY : "";
   }
 
   /** Validates a DATA frame. @returns the problem, or `""` if valid. */
   data(byteCount: number, isEnd: boolean): string {
     if (!this.hasHead) return "its body comes before its head";
     this.#bodyLeft -= byteCount;
-    return isMismatch(this.#bodyLeft, isEnd) ? WRONG_BODY : "";
+    return isBodyLengthMismatch(this.#bodyLeft, isEnd) ? WRONG_BODY : "";
   }
 }

@@ -30,7 +30,7 @@ function writeText(bytes: Buffer, from: number, text: string): number {
 /** Limits headers and trailers, which carry gRPC's metadata. Source: Node's limit; Envoy's default is 60 KiB. */
 export const MAX_HEADER_BYTES = 64 * 1024;
 
-export const TOO_LARGE = `its headers are too large: the limit is ${MAX_HEADER_BYTES} bytes`;
+export const HEADERS_TOO_LARGE_MESSAGE = `its headers are too large: the limit is ${MAX_HEADER_BYTES} bytes`;
 
 const room = Buffer.allocUnsafeSlow(MAX_HEADER_BYTES);
 
@@ -97,4 +97,4 @@ export class BlockBuilder {
   }
 }
 
-export const builder = new BlockBuilder();
+export const sharedBlockBuilder = new BlockBuilder();

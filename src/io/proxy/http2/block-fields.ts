@@ -13,7 +13,7 @@ export function* fieldsIn(block: Buffer): Generator<readonly [name: string, valu
 }
 
 /** The size that SETTINGS_MAX_HEADER_LIST_SIZE limits. */
-export function listBytes(block: Buffer): number {
+export function headerListBytes(block: Buffer): number {
   let bytes = 0;
   for (const [name, value] of fieldsIn(block))
     bytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
@@ -21,7 +21,10 @@ export function listBytes(block: Buffer): number {
 }
 
 /** Applies a rule's header changes to a header block that does not use the HPACK dynamic table. */
-export function changedBlock(block: Buffer, { removed, added, leading }: HeaderChanges): Buffer {
+export function applyHeaderBlockChanges(
+  block: Buffer,
+  { removed, added, leading }: HeaderChanges,
+): Buffer {
   const parts: Buffer[] = [];
   let runStart = 0;
   changeReader.begin(block, 0, removed.size === 0 && leading === undefined ? 0 : block.length);
@@ -43,7 +46,7 @@ export function changedBlock(block: Buffer, { removed, added, leading }: HeaderC
 const changeReader = new HeaderReader();
 
 /** Replaces the value of all fields named `name` in a header block that does not use the HPACK dynamic table. */
-export function withValue(block: Buffer, name: string, value: string): Buffer {
+export function replaceHeaderBlockValue(block: Buffer, name: string, value: string): Buffer {
   const parts: Buffer[] = [];
   let runStart = 0;
   changeReader.begin(block, 0, block.length);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { contentLength, isMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
+import { contentLength, isBodyLengthMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
 
 test.each([
   { value: "0", length: 0 },
@@ -27,5 +27,5 @@ test.each([
   { what: "a body that is too long", left: -1, isEnd: false, isWrong: true },
   { what: "no announced length", left: UNKNOWN_LENGTH, isEnd: true, isWrong: false },
 ])("$what is a Content-Length mismatch: $isWrong", ({ left, isEnd, isWrong }) => {
-  expect(isMismatch(left, isEnd)).toBe(isWrong);
+  expect(isBodyLengthMismatch(left, isEnd)).toBe(isWrong);
 });

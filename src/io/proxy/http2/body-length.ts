@@ -1,4 +1,4 @@
-import { LENGTH } from "../../http1/body-framing.ts";
+import { CONTENT_LENGTH_PATTERN } from "../../http1/body-framing.ts";
 
 /** Length of a body without Content-Length. */
 export const UNKNOWN_LENGTH = Number.POSITIVE_INFINITY;
@@ -7,7 +7,9 @@ export const WRONG_LENGTH = "Content-Length is repeated, or not a whole number";
 
 /** @param known the length from an earlier Content-Length. @returns NaN for a repeated or invalid header. */
 export function contentLength(value: string, known: number): number {
-  return known === UNKNOWN_LENGTH && LENGTH.test(value) ? Number(value) : Number.NaN;
+  return known === UNKNOWN_LENGTH && CONTENT_LENGTH_PATTERN.test(value)
+    ? Number(value)
+    : Number.NaN;
 }
 
 /**
@@ -16,6 +18,6 @@ export function contentLength(value: string, known: number): number {
  *
  * @param left number of missing bytes.
  */
-export function isMismatch(left: number, isEnd: boolean): boolean {
+export function isBodyLengthMismatch(left: number, isEnd: boolean): boolean {
   return left < 0 || (isEnd && left > 0 && left !== UNKNOWN_LENGTH);
 }

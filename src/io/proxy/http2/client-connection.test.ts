@@ -114,19 +114,22 @@ test.each([
   { what: "sends messages", sent: 1, received: 0, isOpen: true },
   { what: "receives messages", sent: 0, received: 1, isOpen: true },
   { what: "carries nothing", sent: 0, received: 0, isOpen: false },
-])("a connection with many pings and a stream that $what stays open: $isOpen", ({ sent, received, isOpen }) => {
-  const { client, connection } = connect();
-  client.say([{ ...request(1, "POST"), flags: END_HEADERS }]);
-  const stream = connection.streams.get(1);
-  const message = Buffer.alloc(1);
-  for (let count = 0; count < 12_000 && client.writable; count++) {
-    stream?.data(message, 0, received, false);
-    client.say(
-      sent === 0 ? SIZING : [{ type: DATA, flags: 0, id: 1, payload: message }, ...SIZING],
-    );
-  }
-  expect(client.writable).toBe(isOpen);
-});
+])(
+  "a connection with many pings and a stream that $what stays open: $isOpen",
+  ({ sent, received, isOpen }) => {
+    const { client, connection } = connect();
+    client.say([{ ...request(1, "POST"), flags: END_HEADERS }]);
+    const stream = connection.streams.get(1);
+    const message = Buffer.alloc(1);
+    for (let count = 0; count < 12_000 && client.writable; count++) {
+      stream?.data(message, 0, received, false);
+      client.say(
+        sent === 0 ? SIZING : [{ type: DATA, flags: 0, id: 1, payload: message }, ...SIZING],
+      );
+    }
+    expect(client.writable).toBe(isOpen);
+  },
+);
 
 test("a client that cancels thousands of calls at once keeps its other streams", async () => {
   const { client, connection, exchanges } = connect();

@@ -1,14 +1,14 @@
 import type { Socket } from "node:net";
 import type { Caller } from "../../../ports/exchange.ts";
-import { datedIfPublic } from "../../http1/refusal.ts";
+import { addDateIfPublic } from "../../http1/refusal.ts";
 import type { Admission } from "../../listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
-import { admit, badRequest } from "../http1/admission.ts";
+import { admitRequestHead, badRequest } from "../http1/admission.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { isShedOnArrival, shedStream, startRequest } from "../start-request.ts";
 import { MAX_HEADER_BYTES } from "./block-builder.ts";
-import { isMismatch } from "./body-length.ts";
-import { COST_OF_RESET, FLOOD, FloodGuard } from "./flood-guard.ts";
+import { isBodyLengthMismatch } from "./body-length.ts";
+import { COST_OF_RESET, FloodGuard, FRAME_FLOOD_MESSAGE } from "./flood-guard.ts";
 import {
   ConnectionFault,
   DATA,
@@ -25,11 +25,11 @@ import {
   RST_STREAM,
   STREAM_CLOSED,
 } from "./frames.ts";
-import { Http2Connection, unreadable } from "./http2-connection.ts";
+import { Http2Connection, undecodableBlockFault } from "./http2-connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { ClientKeepalive } from "./liveness.ts";
-import { RepeatedBlocks } from "./repeated-blocks.ts";
+import { CachingRequestBlockReader } from "./repeated-blocks.ts";
 import type { RequestBlock } from "./request-block.ts";
 import { RequestOrigin } from "./request-origin.ts";
 import { readTrailers } from "./request-trailers.ts";
@@ -70,7 +70,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   readonly admission: Admission;
   readonly #context: RelayContext;
   readonly #socket: Socket;
-  readonly #blocks: RepeatedBlocks;
+  readonly #blocks: CachingRequestBlockReader;
   readonly #outlines: ShedOutlines;
   #prefaceLeft = PREFACE.length;
   #guard = new FloodGuard();
@@ -96,7 +96,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     origin.isTrusted = context.trusts?.(this.address) ?? true;
     this.isPublic = context.trusts !== undefined;
     origin.isPublic = this.isPublic;
-    this.#blocks = new RepeatedBlocks(this.reader, origin);
+    this.#blocks = new CachingRequestBlockReader(this.reader, origin);
     this.#outlines = new ShedOutlines(this.reader, origin, context.admission.streams);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
@@ -155,7 +155,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
       return;
     }
     const request = this.#blocks.read(bytes, from, to);
-    if (request === undefined) throw unreadable(this.reader);
+    if (request === undefined) throw undecodableBlockFault(this.reader);
     const isShed = isShedOnArrival(this.admission.streams, request);
     this.#open(id, request, isEnd, isShed);
     // Do not cache a request with an invalid token, because matching valid requests would get its error.
@@ -183,13 +183,14 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
 
   #begin(stream: Http2Stream, request: RequestBlock, isShed: boolean): void {
     const { pools, handler, tokens } = this.#context;
-    const hasNoBody = stream.hasPeerEnded && isMismatch(request.contentLength, true);
+    const hasNoBody = stream.hasPeerEnded && isBodyLengthMismatch(request.contentLength, true);
     const fault = hasNoBody ? NO_BODY : request.fault;
-    const target = fault === undefined ? admit(request, tokens, this.#socket) : badRequest(fault);
+    const target =
+      fault === undefined ? admitRequestHead(request, tokens, this.#socket) : badRequest(fault);
     if ("reason" in target) {
       stream.isMalformed = fault?.status === 400;
       handler.rejected?.({ ...target, clientAddress: this.address, caller: this.caller });
-      refuseStream(stream, request, datedIfPublic(target, this.isPublic));
+      refuseStream(stream, request, addDateIfPublic(target, this.isPublic));
       return;
     }
     const exchange = new Http2Exchange(pools, stream, request, target, this);
@@ -206,7 +207,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
 
   /** @param block `undefined` if it is invalid. */
   #trailers(id: number, block: Buffer | undefined, isEnd: boolean): void {
-    if (this.reader.fault !== "") throw unreadable(this.reader);
+    if (this.reader.fault !== "") throw undecodableBlockFault(this.reader);
     const stream = this.streams.get(id);
     if (stream === undefined) {
       if (id > this.#resetId)
@@ -253,9 +254,9 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   protected override wasted(cost: number): void {
     const isTold = this.#leaving === "told";
     if (this.#guard.spend(cost)) return;
-    if (isTold) throw new ConnectionFault(ENHANCE_YOUR_CALM, FLOOD);
+    if (isTold) throw new ConnectionFault(ENHANCE_YOUR_CALM, FRAME_FLOOD_MESSAGE);
     this.#guard = new FloodGuard();
-    this.#leave(FLOOD);
+    this.#leave(FRAME_FLOOD_MESSAGE);
   }
 
   /** Counts a stream reset towards the flood limit, unless the final GOAWAY already prevents new streams. */

@@ -1,17 +1,17 @@
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
-import { FakeUser } from "../../../../test/support/proxy/fake-carrier.ts";
+import { FakeStreamUser } from "../../../../test/support/proxy/fake-carrier.ts";
 import { frameBytes } from "../../../../test/support/proxy/http2-frames.ts";
 import { Http2Pool } from "./connection-pool.ts";
-import type { AnswerUser, Http2EndpointConnection } from "./endpoint-connection.ts";
+import type { Http2EndpointConnection, Http2ResponseReceiver } from "./endpoint-connection.ts";
 import { GOAWAY, MAX_CONCURRENT_STREAMS, SETTINGS } from "./frames.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import { WindowBudget } from "./window-budget.ts";
 
 const LIMITS = { connectTimeoutMs: 10_000, idleTimeoutMs: 10_000, maxConnectionsPerEndpoint: 2 };
 
-class Asker extends FakeUser implements AnswerUser {
+class Asker extends FakeStreamUser implements Http2ResponseReceiver {
   readonly budget = new WindowBudget(0);
   readonly maxSilenceMs = Number.POSITIVE_INFINITY;
   lostBecause = "";
@@ -65,7 +65,7 @@ class Request extends Asker {
 
   connected(connection: Http2EndpointConnection): void {
     this.connection = connection;
-    this.stream = connection.ask(Buffer.alloc(0), true, this);
+    this.stream = connection.openRequestStream(Buffer.alloc(0), true, this);
   }
 
   connectFailed(error: Error): void {
@@ -199,7 +199,7 @@ test("an upload that uses the server's whole window does not block later request
   const { pool } = await poolTo(10);
   const first = new Request(pool);
   await waitUntil("it is asked", () => isAsked(first));
-  const upload = first.connection?.ask(Buffer.alloc(0), false, first);
+  const upload = first.connection?.openRequestStream(Buffer.alloc(0), false, first);
   upload?.data(Buffer.alloc(100_000), 0, 100_000, false);
   await waitUntil("the window is used", () => first.connection?.sendWindow === 0);
   pool.sweep();

@@ -1,7 +1,7 @@
 import { errorText } from "../../error-text.ts";
 import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { SWEEP_INTERVAL_MS } from "../endpoint/pools-by-process.ts";
-import { listBytes } from "./block-fields.ts";
+import { headerListBytes } from "./block-fields.ts";
 import {
   CANCEL,
   type ConnectionFault,
@@ -13,7 +13,7 @@ import {
   PREFACE,
   SETTINGS,
 } from "./frames.ts";
-import { Http2Connection, unreadable } from "./http2-connection.ts";
+import { Http2Connection, undecodableBlockFault } from "./http2-connection.ts";
 import { Http2Stream, type StreamUser } from "./http2-stream.ts";
 import { Liveness, PROBE_TIMEOUT_MS } from "./liveness.ts";
 import { ResponseBlock } from "./response-block.ts";
@@ -21,7 +21,7 @@ import { StreamTable } from "./stream-table.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
 /** Receives the response to one request. */
-export interface AnswerUser extends StreamUser {
+export interface Http2ResponseReceiver extends StreamUser {
   /** The flow-control budget of the client that sent the request. */
   readonly budget: WindowBudget;
   /** How long the whole connection may be silent before the endpoint is probed. */
@@ -85,7 +85,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   /** Cancels the timeout for the endpoint's first SETTINGS frame. */
   readonly #cancelReadyTimeout: () => void;
   #isReady = false;
-  readonly #users = new StreamTable<AnswerUser>();
+  readonly #users = new StreamTable<Http2ResponseReceiver>();
   #nextId = 1;
   /** Value of `#nextId` when the endpoint last sent something. */
   #lastHeardId = 1;
@@ -127,12 +127,12 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   headFault(block: Buffer): string {
     const limit = this.#maxHeaderBytes;
     if (block.length * MAX_EXPANSION <= limit) return "";
-    const bytes = listBytes(block);
+    const bytes = headerListBytes(block);
     return bytes <= limit ? "" : `it accepts ${limit} bytes of headers, and these have ${bytes}`;
   }
 
   /** Opens a stream with a request's head. */
-  ask(block: Buffer, isEnd: boolean, user: AnswerUser): Http2Stream {
+  openRequestStream(block: Buffer, isEnd: boolean, user: Http2ResponseReceiver): Http2Stream {
     const stream = new Http2Stream(this.#nextId, this, this.streamWindow, user.budget);
     stream.user = user;
     this.#nextId += 2;
@@ -146,7 +146,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
 
   headers(id: number, bytes: Buffer, from: number, to: number, isEnd: boolean): void {
     const block = ResponseBlock.read(this.reader, bytes, from, to);
-    if (block === undefined) throw unreadable(this.reader);
+    if (block === undefined) throw undecodableBlockFault(this.reader);
     const stream = this.streams.get(id);
     if (stream === undefined || stream.hasPeerEnded) return;
     if (isEnd) stream.hasPeerEnded = true;

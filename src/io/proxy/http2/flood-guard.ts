@@ -14,7 +14,8 @@ const EARNED_BY_DATA = 4;
  */
 export const COST_OF_RESET = 30;
 
-export const FLOOD = "too many useless frames: pings, settings, empty frames, or reset streams";
+export const FRAME_FLOOD_MESSAGE =
+  "too many useless frames: pings, settings, empty frames, or reset streams";
 
 /** A token bucket against frame floods: useless frames drain it, and useful work and time refill it. */
 export class FloodGuard {

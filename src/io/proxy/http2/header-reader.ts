@@ -1,6 +1,6 @@
 import { type FieldName, fieldName } from "./field-names.ts";
 import { HeaderTable } from "./header-table.ts";
-import { codedControls, decodeHuffman, isControlCode } from "./huffman.ts";
+import { decodeHuffman, huffmanHasControlChars, isControlCode } from "./huffman.ts";
 import { STATIC_FIELDS } from "./static-table.ts";
 
 /** The upper bound for a valid length or index. */
@@ -160,7 +160,7 @@ export class HeaderReader {
   #checkValue(): boolean {
     const bytes = this.#bytes;
     if (this.#isCoded) {
-      const hasControls = codedControls(bytes, this.#valueStart, this.fieldEnd);
+      const hasControls = huffmanHasControlChars(bytes, this.#valueStart, this.fieldEnd);
       this.hasControls ||= hasControls === true;
       return hasControls !== undefined;
     }

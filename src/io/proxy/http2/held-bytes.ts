@@ -1,4 +1,4 @@
-import { BLOCK_BYTES, blocks } from "../block-pool.ts";
+import { BLOCK_BYTES, sharedBlockPool } from "../block-pool.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
 const NOTHING = Buffer.alloc(0);
@@ -69,7 +69,7 @@ export class HeldBytes {
   }
 
   #drop({ bytes, isPooled, next }: Block): void {
-    if (isPooled) blocks.release(bytes);
+    if (isPooled) sharedBlockPool.release(bytes);
     this.#first = next;
     if (next === undefined) this.#last = undefined;
   }
@@ -79,7 +79,9 @@ export class HeldBytes {
     if (last !== undefined && last.to < last.bytes.length) return last;
     const size = this.length + byteCount;
     const isPooled = this.#isCleared && size >= MIN_POOLED_BYTES;
-    const bytes = isPooled ? blocks.take() : Buffer.allocUnsafe(Math.min(BLOCK_BYTES, size));
+    const bytes = isPooled
+      ? sharedBlockPool.take()
+      : Buffer.allocUnsafe(Math.min(BLOCK_BYTES, size));
     const block = { bytes, isPooled, from: 0, to: 0, next: undefined };
     if (last === undefined) this.#first = block;
     else last.next = block;

@@ -1,18 +1,18 @@
 import { formatAddress } from "../../../core/model/instance.ts";
 import {
   GRPC_DEADLINE_EXCEEDED,
-  grpcCodeOfAnswer,
+  grpcCodeOfPlainHttpResponse,
   httpStatusOf,
 } from "../../../core/resilience/grpc-status.ts";
 import { type AttemptEnd, isDeadlineOver } from "../../../core/resilience/outcome.ts";
 import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
-import { connectEnd, errorText } from "../../error-text.ts";
-import { afterPoolWait, whyNoRoom } from "../endpoint/pool-wait.ts";
-import { AnswerOrder } from "./answer-order.ts";
-import { changedBlock, withValue } from "./block-fields.ts";
+import { classifyConnectError, errorText } from "../../error-text.ts";
+import { decideAfterPoolWait, explainPoolFull } from "../endpoint/pool-wait.ts";
+import { ResponseOrderValidator } from "./answer-order.ts";
+import { applyHeaderBlockChanges, replaceHeaderBlockValue } from "./block-fields.ts";
 import type { Http2Pool, StreamWaiter } from "./connection-pool.ts";
-import type { AnswerUser, Http2EndpointConnection } from "./endpoint-connection.ts";
+import type { Http2EndpointConnection, Http2ResponseReceiver } from "./endpoint-connection.ts";
 import {
   CANCEL,
   ENHANCE_YOUR_CALM,
@@ -25,10 +25,10 @@ import {
 import { grpcTimeoutText } from "./grpc-timeout.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import { KEEPALIVE_SILENCE_MS } from "./liveness.ts";
-import { reportIn, withField, withReport } from "./load-fields.ts";
+import { appendHeaderBlockField, blockWithLoadReport, loadReportInBlock } from "./load-fields.ts";
 import type { ResponseBlock } from "./response-block.ts";
 import type { StreamAttempt, StreamExchange } from "./stream-attempt.ts";
-import { grpcCodeOfReset, trailersOf, trailersOnly } from "./stream-refusal.ts";
+import { grpcCodeOfReset, grpcStatusTrailers, trailersOnly } from "./stream-refusal.ts";
 import { ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
@@ -42,7 +42,7 @@ const MAX_WAIT_SHARE = 1 / 8;
 type Phase = "connecting" | "asked" | "relaying" | "over";
 
 /** One attempt to get a response over HTTP/2 from one endpoint. */
-export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
+export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseReceiver {
   /** A rule's changes to the response's headers. */
   changes: HeaderChanges | undefined;
   readonly #exchange: StreamExchange;
@@ -58,7 +58,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   #timeoutMs = 0;
   #openedBefore = 0;
   #status = 0;
-  readonly #order = new AnswerOrder();
+  readonly #order = new ResponseOrderValidator();
   #grpcStatus: number | undefined;
 
   constructor(
@@ -105,7 +105,13 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   #connectOverdue(): void {
     const limits = this.#limits;
     const hasTime = ticker.now < this.#dueTick;
-    const next = afterPoolWait(this.#pool, limits, this.#listener, this.#openedBefore, hasTime);
+    const next = decideAfterPoolWait(
+      this.#pool,
+      limits,
+      this.#listener,
+      this.#openedBefore,
+      hasTime,
+    );
     if (next === "wait") this.#awaitConnection();
     else if (next === "pool-full") this.foundNoRoom();
     else this.#end(next, 0, `no connection within ${limits.connectTimeoutMs} ms`);
@@ -121,7 +127,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     }
     this.#connection = connection;
     exchange.stream.dueTick = this.#dueTick;
-    this.#stream = connection.ask(this.#withTimeLeft(), !exchange.hasBody, this);
+    this.#stream = connection.openRequestStream(this.#withTimeLeft(), !exchange.hasBody, this);
     exchange.replay();
   }
 
@@ -129,7 +135,11 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   #withTimeLeft(): Buffer {
     const { elapsedMs, request } = this.#exchange;
     if (elapsedMs < 1) return this.#block;
-    return withValue(this.#block, "grpc-timeout", grpcTimeoutText(request.timeoutMs - elapsedMs));
+    return replaceHeaderBlockValue(
+      this.#block,
+      "grpc-timeout",
+      grpcTimeoutText(request.timeoutMs - elapsedMs),
+    );
   }
 
   yieldsToNewer(): boolean {
@@ -140,11 +150,11 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   }
 
   foundNoRoom(): void {
-    this.#end("pool-full", 0, whyNoRoom(this.#pool, this.#limits));
+    this.#end("pool-full", 0, explainPoolFull(this.#pool, this.#limits));
   }
 
   connectFailed(error: Error): void {
-    this.#end(connectEnd(error), 0, errorText(error));
+    this.#end(classifyConnectError(error), 0, errorText(error));
   }
 
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
@@ -177,10 +187,10 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     if (isHead) this.#begin(block, isEnd);
     this.#grpcStatus = block.grpcStatus ?? this.#grpcStatus;
     if (block.loadReport !== "" || block.grpcReport !== "") this.#readReport(block);
-    let bytes = withReport(block, isEnd, this.#resultStatus, request, this.#listener);
-    if (isHead && this.changes !== undefined) bytes = changedBlock(bytes, this.changes);
+    let bytes = blockWithLoadReport(block, isEnd, this.#resultStatus, request, this.#listener);
+    if (isHead && this.changes !== undefined) bytes = applyHeaderBlockChanges(bytes, this.changes);
     if (isHead && added !== undefined) {
-      for (const value of added.values) bytes = withField(bytes, added.name, value);
+      for (const value of added.values) bytes = appendHeaderBlockField(bytes, added.name, value);
     }
     stream.headers(bytes, isEnd);
     if (isEnd) this.#finish();
@@ -197,7 +207,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   }
 
   #readReport(block: ResponseBlock): void {
-    const report = reportIn(block);
+    const report = loadReportInBlock(block);
     if (report !== undefined) this.#listener.reported(report);
   }
 
@@ -231,7 +241,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     const message = `The endpoint at ${formatAddress(address, port)} ended the call: ${detail}.`;
     const hasHead = this.#phase === "relaying";
     stream.headers(
-      hasHead ? trailersOf(status, message) : trailersOnly(status, "UR", message),
+      hasHead ? grpcStatusTrailers(status, message) : trailersOnly(status, "UR", message),
       true,
     );
     this.#grpcStatus = status;
@@ -330,7 +340,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   }
 
   get #grpcCode(): number {
-    return this.#grpcStatus ?? grpcCodeOfAnswer(this.#status);
+    return this.#grpcStatus ?? grpcCodeOfPlainHttpResponse(this.#status);
   }
 
   /** The effective HTTP status. gRPC calls fail with HTTP 200, so their gRPC status is converted instead. */

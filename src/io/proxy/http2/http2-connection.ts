@@ -31,7 +31,7 @@ import {
 } from "./frames.ts";
 import { HeaderReader } from "./header-reader.ts";
 import type { Http2Stream, StreamCarrier } from "./http2-stream.ts";
-import { Link } from "./receive-window.ts";
+import { Http2LinkStats } from "./receive-window.ts";
 import { StreamTable } from "./stream-table.ts";
 
 /** Practically unlimited, because streams have their own windows, and a blocked one must not block others. */
@@ -49,7 +49,7 @@ const NOTHING = Buffer.alloc(0);
 export abstract class Http2Connection implements FrameUser, StreamCarrier {
   abstract readonly answers: boolean;
   readonly output: FrameOutput;
-  readonly link = new Link();
+  readonly link = new Http2LinkStats();
   readonly streams = new StreamTable<Http2Stream>();
   readonly blocked = new Set<Http2Stream>();
   heldBytes = 0;
@@ -166,7 +166,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
       this.stray(DATA, id);
       return;
     }
-    if (!stream.takes(length)) {
+    if (!stream.countReceivedData(length)) {
       this.failStream(stream, FLOW_CONTROL_ERROR, "it sent more data than its window allows");
       return;
     }
@@ -296,6 +296,6 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
  * Returns the connection error for an undecodable header block. It is fatal, because later blocks may refer to the
  * block.
  */
-export function unreadable({ fault }: HeaderReader): ConnectionFault {
+export function undecodableBlockFault({ fault }: HeaderReader): ConnectionFault {
   return new ConnectionFault(COMPRESSION_ERROR, `a header block cannot be read: ${fault}`);
 }

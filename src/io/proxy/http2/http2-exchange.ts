@@ -10,25 +10,25 @@ import type {
   AttemptTarget,
   Caller,
   Exchange,
+  ForwardedFailureKind,
   OwnResponse,
   ReasonFlag,
   RequestCopy,
   RoutedPath,
-  SeenFailure,
 } from "../../../ports/exchange.ts";
-import { datedIfPublic, type Refusal } from "../../http1/refusal.ts";
+import { addDateIfPublic, type Refusal } from "../../http1/refusal.ts";
 import { type EndpointPools, speaksHttp2 } from "../endpoint-pools.ts";
 import { reportFormat } from "../report-format.ts";
 import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
-import { UploadPace } from "../upload-pace.ts";
-import { isMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
+import { UploadRateMonitor } from "../upload-pace.ts";
+import { isBodyLengthMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
 import { CANCEL, errorName, INTERNAL_ERROR, PROTOCOL_ERROR, REFUSED_STREAM } from "./frames.ts";
 import { HeldBytes } from "./held-bytes.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
 import type { Http2Stream, StreamUser } from "./http2-stream.ts";
 import type { RequestBlock } from "./request-block.ts";
 import type { StreamAttempt, StreamClient, StreamExchange } from "./stream-attempt.ts";
-import { grpcCodeOf, refuseStream, trailersOf } from "./stream-refusal.ts";
+import { grpcCodeOf, grpcStatusTrailers, refuseStream } from "./stream-refusal.ts";
 
 /**
  * Longest body that is kept for a retry. Most messages are smaller, and 10,000 of them still fit in memory.
@@ -63,7 +63,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   #bodyLeft: number;
   #bodyBytes = 0;
   #maxBodyBytes = Number.POSITIVE_INFINITY;
-  readonly pace = new UploadPace();
+  readonly pace = new UploadRateMonitor();
   /** The received part of the body, while it may be needed for a retry. */
   readonly #kept = new HeldBytes();
   /** A `copy` callback that waits for the body to complete. */
@@ -171,7 +171,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     return isGrpc && ofClient === "" ? "" : reportFormat(ofClient, listener);
   }
 
-  reject(status: number, reason: ReasonFlag, message: string, seenAs?: SeenFailure): void {
+  reject(status: number, reason: ReasonFlag, message: string, seenAs?: ForwardedFailureKind): void {
     this.grpcStatus = grpcCodeOf(status);
     if (seenAs === "not-sent") this.stream.reset(REFUSED_STREAM);
     // A reset would make a call INTERNAL, while a broken connection makes it UNAVAILABLE.
@@ -198,7 +198,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     const whole = isComplete
       ? refusal
       : { ...refusal, headers: withDefaults(refusal.headers ?? [], ownHeaders), page };
-    const dated = datedIfPublic(whole, this.client.isPublic);
+    const dated = addDateIfPublic(whole, this.client.isPublic);
     refuseStream(this.stream, this.request, dated, this.grpcStatus);
   }
 
@@ -225,7 +225,8 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   breakOff(status: number, message: string, code: number): void {
     this.grpcStatus = grpcCodeOf(status);
-    if (this.request.isGrpc) this.stream.headers(trailersOf(grpcCodeOf(status), message), true);
+    if (this.request.isGrpc)
+      this.stream.headers(grpcStatusTrailers(grpcCodeOf(status), message), true);
     else this.stream.reset(code);
   }
 
@@ -266,7 +267,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   data(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
     const attempt = this.#attempt;
     this.#bodyLeft -= to - from;
-    if (isMismatch(this.#bodyLeft, isEnd)) {
+    if (isBodyLengthMismatch(this.#bodyLeft, isEnd)) {
       this.stream.reset(PROTOCOL_ERROR);
       attempt?.clientLeft("the body is not as long as its Content-Length says");
       return;
@@ -284,7 +285,8 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   /** The client has ended its body with trailers. @param block self-contained; may be empty. */
   trailers(block: Buffer): void {
-    const isRefused = isMismatch(this.#bodyLeft, true) || this.#bodyBytes > this.#maxBodyBytes;
+    const isRefused =
+      isBodyLengthMismatch(this.#bodyLeft, true) || this.#bodyBytes > this.#maxBodyBytes;
     if (block.length === 0 || isRefused) {
       this.data(NOTHING, 0, 0, true);
       return;

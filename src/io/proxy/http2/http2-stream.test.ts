@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeCarrier, FakeUser } from "../../../../test/support/proxy/fake-carrier.ts";
+import { FakeCarrier, FakeStreamUser } from "../../../../test/support/proxy/fake-carrier.ts";
 import { MAX_FRAME_BYTES } from "./frames.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { WindowBudget } from "./window-budget.ts";
@@ -9,7 +9,7 @@ const TRAILERS = Buffer.from("trailers");
 function streamOf({ window = 100, connectionWindow = 1_000, answers = false } = {}) {
   const carrier = new FakeCarrier(connectionWindow, answers);
   const stream = new Http2Stream(1, carrier, window, new WindowBudget(0));
-  const user = new FakeUser();
+  const user = new FakeStreamUser();
   stream.user = user;
   const say = (text: string, isEnd = false) => {
     const bytes = Buffer.from(text);
@@ -171,11 +171,11 @@ test("a reset stream drops its waiting data", () => {
 
 test("the peer's window is reopened for forwarded data, half a window at a time", () => {
   const { carrier, stream } = streamOf();
-  expect(stream.takes(65_535)).toBe(true);
+  expect(stream.countReceivedData(65_535)).toBe(true);
   stream.credit(32_766);
   expect(carrier.said).toEqual([]);
   stream.credit(1);
   expect(carrier.said).toEqual(["WINDOW_UPDATE 32767"]);
-  expect(stream.takes(32_767)).toBe(true);
-  expect(stream.takes(1)).toBe(false);
+  expect(stream.countReceivedData(32_767)).toBe(true);
+  expect(stream.countReceivedData(1)).toBe(false);
 });

@@ -10,7 +10,7 @@ import {
   WINDOW_UPDATE,
 } from "./frames.ts";
 import { HeldBytes } from "./held-bytes.ts";
-import { type Link, ReceiveWindow } from "./receive-window.ts";
+import { type Http2LinkStats, ReceiveWindow } from "./receive-window.ts";
 import { ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
@@ -31,7 +31,7 @@ export interface StreamUser {
 /** The view of a connection that its streams need. */
 export interface StreamCarrier {
   readonly output: FrameOutput;
-  readonly link: Link;
+  readonly link: Http2LinkStats;
   /** The peer's flow-control window for all streams together. */
   sendWindow: number;
   /** Streams whose data waits only for the connection, and not for their own windows. */
@@ -173,7 +173,7 @@ export class Http2Stream {
   }
 
   /** Counts received data. @returns `false` if the peer has exceeded its window. */
-  takes(byteCount: number): boolean {
+  countReceivedData(byteCount: number): boolean {
     return this.#window.take(byteCount);
   }
 

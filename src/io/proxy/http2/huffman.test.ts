@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { codedControls, decodeHuffman } from "./huffman.ts";
+import { decodeHuffman, huffmanHasControlChars } from "./huffman.ts";
 
 /** Source: RFC 7541, C.4 and C.6. */
 const EXAMPLES: readonly (readonly [text: string, hex: string])[] = [
@@ -19,7 +19,7 @@ const EXAMPLES: readonly (readonly [text: string, hex: string])[] = [
 test.each(EXAMPLES)("the Huffman decoder reads %j from %s at a buffer offset", (text, hex) => {
   const bytes = Buffer.from(`00${hex}00`, "hex");
   expect(decodeHuffman(bytes, 1, bytes.length - 1)).toBe(text);
-  expect(codedControls(bytes, 1, bytes.length - 1)).toBe(false);
+  expect(huffmanHasControlChars(bytes, 1, bytes.length - 1)).toBe(false);
 });
 
 test.each([
@@ -31,7 +31,7 @@ test.each([
 ])("a Huffman encoding that $what is invalid", ({ hex }) => {
   const bytes = Buffer.from(hex, "hex");
   expect(decodeHuffman(bytes, 0, bytes.length)).toBeUndefined();
-  expect(codedControls(bytes, 0, bytes.length)).toBeUndefined();
+  expect(huffmanHasControlChars(bytes, 0, bytes.length)).toBeUndefined();
 });
 
 /** Code words from RFC 7541, padded with ones. */
@@ -42,8 +42,11 @@ test.each([
   { character: "\r", hex: "fffffff7", isControl: true },
   { character: "\x7f", hex: "ffffffcf", isControl: true },
   { character: "\xff", hex: "fffffbbf", isControl: false },
-])("the Huffman-coded $character is detected as a control character: $isControl", ({ character, hex, isControl }) => {
-  const bytes = Buffer.from(hex, "hex");
-  expect(decodeHuffman(bytes, 0, bytes.length)).toBe(character);
-  expect(codedControls(bytes, 0, bytes.length)).toBe(isControl);
-});
+])(
+  "the Huffman-coded $character is detected as a control character: $isControl",
+  ({ character, hex, isControl }) => {
+    const bytes = Buffer.from(hex, "hex");
+    expect(decodeHuffman(bytes, 0, bytes.length)).toBe(character);
+    expect(huffmanHasControlChars(bytes, 0, bytes.length)).toBe(isControl);
+  },
+);

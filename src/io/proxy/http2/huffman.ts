@@ -105,7 +105,11 @@ export function isControlCode(code: number): boolean {
 }
 
 /** @returns whether the text contains control characters; `undefined` for an invalid encoding. */
-export function codedControls(bytes: Uint8Array, from: number, to: number): boolean | undefined {
+export function huffmanHasControlChars(
+  bytes: Uint8Array,
+  from: number,
+  to: number,
+): boolean | undefined {
   let step = MAY_END;
   let seen = 0;
   for (let at = from; at < to; at++) {

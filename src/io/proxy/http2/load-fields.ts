@@ -1,13 +1,20 @@
 import type { LoadReport } from "../../../core/balancing/load-report.ts";
 import { orcaReport, REPORT_HEADER, readOrcaReport } from "../../../core/balancing/orca-report.ts";
 import type { AttemptListener } from "../../../ports/exchange.ts";
-import { decodeOrcaReport, encodeOrcaReport, GRPC_REPORT } from "../../wire/orca-report.ts";
+import {
+  decodeOrcaReport,
+  encodeOrcaReport,
+  GRPC_LOAD_REPORT_TRAILER,
+} from "../../wire/orca-report.ts";
 import { literalField } from "./block-builder.ts";
 import type { RequestBlock } from "./request-block.ts";
 import type { ResponseBlock } from "./response-block.ts";
 
 /** Decodes the load report that `ResponseBlock` has extracted from a response's head or trailers. */
-export function reportIn({ loadReport, grpcReport }: ResponseBlock): LoadReport | undefined {
+export function loadReportInBlock({
+  loadReport,
+  grpcReport,
+}: ResponseBlock): LoadReport | undefined {
   if (grpcReport !== "") return decodeOrcaReport(Buffer.from(grpcReport, "base64"));
   return readOrcaReport(loadReport);
 }
@@ -17,7 +24,7 @@ export function reportIn({ loadReport, grpcReport }: ResponseBlock): LoadReport 
  * @param isEnd gRPC trailers always carry the report, because gRPC clients never request it but some read it.
  * @param status the response's status so far, as for `attemptEnded`
  */
-export function withReport(
+export function blockWithLoadReport(
   block: ResponseBlock,
   isEnd: boolean,
   status: number,
@@ -27,12 +34,25 @@ export function withReport(
   const { bytes, loadReport, grpcReport } = block;
   if (ownReport !== undefined) {
     if (isGrpc)
-      return isEnd ? withField(bytes, GRPC_REPORT, merged(ownReport(status), grpcReport)) : bytes;
+      return isEnd
+        ? appendHeaderBlockField(
+            bytes,
+            GRPC_LOAD_REPORT_TRAILER,
+            merged(ownReport(status), grpcReport),
+          )
+        : bytes;
     const isHead = reportFormat !== "" && block.status >= 200;
-    return isHead ? withField(bytes, REPORT_HEADER, orcaReport(ownReport(status))) : bytes;
+    return isHead
+      ? appendHeaderBlockField(bytes, REPORT_HEADER, orcaReport(ownReport(status)))
+      : bytes;
   }
-  if (reportFormat === "") return isGrpc ? withField(bytes, GRPC_REPORT, grpcReport) : bytes;
-  return withField(withField(bytes, REPORT_HEADER, loadReport), GRPC_REPORT, grpcReport);
+  if (reportFormat === "")
+    return isGrpc ? appendHeaderBlockField(bytes, GRPC_LOAD_REPORT_TRAILER, grpcReport) : bytes;
+  return appendHeaderBlockField(
+    appendHeaderBlockField(bytes, REPORT_HEADER, loadReport),
+    GRPC_LOAD_REPORT_TRAILER,
+    grpcReport,
+  );
 }
 
 /** Merges two ORCA reports by concatenating their protobuf encodings. The application's report is last, so it wins. */
@@ -43,6 +63,6 @@ function merged(own: Parameters<typeof encodeOrcaReport>[0], ofProgram: string):
 }
 
 /** Appends a field to a header block, unless `value` is empty. */
-export function withField(bytes: Buffer, name: string, value: string): Buffer {
+export function appendHeaderBlockField(bytes: Buffer, name: string, value: string): Buffer {
   return value === "" ? bytes : Buffer.concat([bytes, literalField(name, value)]);
 }

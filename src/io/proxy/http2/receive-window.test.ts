@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { DEFAULT_WINDOW } from "./frames.ts";
-import { Link, ReceiveWindow } from "./receive-window.ts";
+import { Http2LinkStats, ReceiveWindow } from "./receive-window.ts";
 import { MAX_CLIENT_BUDGET, MAX_STREAM_WINDOW, WindowBudget } from "./window-budget.ts";
 
 const MB = 1_000_000;
 
-class FakeLink extends Link {
+class FakeLink extends Http2LinkStats {
   timeMs = 0;
   override roundTripMs = 20;
 

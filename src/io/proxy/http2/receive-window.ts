@@ -17,7 +17,7 @@ const INITIAL_WINDOW_DECAY = 7 / 8;
 const SMALL_BYTES = 8 * 1024;
 
 /** The round trip time and initial window that the streams of one connection share. */
-export class Link {
+export class Http2LinkStats {
   /** The round trip time; 0 until it is measured. */
   roundTripMs = 0;
   /** The window that recent streams needed. New ones start with it, which saves the round trips of growing. */
@@ -40,7 +40,7 @@ export class Link {
  */
 export class ReceiveWindow {
   size = DEFAULT_WINDOW;
-  readonly #link: Link;
+  readonly #link: Http2LinkStats;
   readonly #budget: WindowBudget;
   /** Bytes that the peer may send now. */
   #left = DEFAULT_WINDOW;
@@ -49,7 +49,7 @@ export class ReceiveWindow {
   #uncredited = 0;
   #sinceMs = 0;
 
-  constructor(link: Link, budget: WindowBudget) {
+  constructor(link: Http2LinkStats, budget: WindowBudget) {
     this.#link = link;
     this.#budget = budget;
   }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { literalField } from "./block-builder.ts";
 import { HeaderReader } from "./header-reader.ts";
-import { RepeatedBlocks } from "./repeated-blocks.ts";
+import { CachingRequestBlockReader } from "./repeated-blocks.ts";
 import { RequestOrigin } from "./request-origin.ts";
 
 const HEAD = [
@@ -19,7 +19,7 @@ function remembered(name: string, value: string): Buffer {
 
 function newBlocks() {
   const reader = new HeaderReader();
-  const blocks = new RepeatedBlocks(reader, new RequestOrigin("10.0.0.9", "http"));
+  const blocks = new CachingRequestBlockReader(reader, new RequestOrigin("10.0.0.9", "http"));
   return (...fields: readonly Buffer[]) => {
     const bytes = Buffer.concat([...HEAD, ...fields]);
     const block = blocks.read(bytes, 0, bytes.length);

@@ -7,7 +7,7 @@ import type { RequestOrigin } from "./request-origin.ts";
 const MAX_KEPT_BYTES = 1_024;
 
 /** Reads a client's header blocks, and caches the latest, because most clients repeat it. Parsed blocks are immutable. */
-export class RepeatedBlocks {
+export class CachingRequestBlockReader {
   readonly #reader: HeaderReader;
   readonly #origin: RequestOrigin;
   #last: Buffer | undefined;

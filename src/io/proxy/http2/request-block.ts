@@ -5,8 +5,8 @@ import type { Refusal } from "../../http1/refusal.ts";
 import type { HeadFault } from "../../http1/request-head.ts";
 import { isRemovedAtEdge } from "../forwarding-headers.ts";
 import type { AdmittedHead } from "../http1/admission.ts";
-import { builder, literalField, TOO_LARGE } from "./block-builder.ts";
-import { changedBlock, fieldsIn, withValue } from "./block-fields.ts";
+import { HEADERS_TOO_LARGE_MESSAGE, literalField, sharedBlockBuilder } from "./block-builder.ts";
+import { applyHeaderBlockChanges, fieldsIn, replaceHeaderBlockValue } from "./block-fields.ts";
 import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
 import { INVALID_NAME } from "./field-names.ts";
 import { grpcTimeoutMs } from "./grpc-timeout.ts";
@@ -79,19 +79,19 @@ export class RequestBlock implements AdmittedHead {
     origin: RequestOrigin,
   ): RequestBlock | undefined {
     const block = new RequestBlock();
-    builder.begin(source);
+    sharedBlockBuilder.begin(source);
     reader.begin(source, from, to);
     while (reader.next()) {
       const isClaim = origin.isPublic && isRemovedAtEdge(reader.name.text, origin.isTrusted);
-      if (!isClaim && block.#keeps(reader)) builder.keep(reader);
-      else builder.drop(reader);
+      if (!isClaim && block.#keeps(reader)) sharedBlockBuilder.keep(reader);
+      else sharedBlockBuilder.drop(reader);
     }
     if (reader.fault !== "") return undefined;
     if (reader.hasControls) block.#refuse("a header holds a control character");
-    builder.finishCopy(reader);
-    builder.add(block.#forwardedFields(origin));
+    sharedBlockBuilder.finishCopy(reader);
+    sharedBlockBuilder.add(block.#forwardedFields(origin));
     block.fault = block.#findFault();
-    block.bytes = builder.finish();
+    block.bytes = sharedBlockBuilder.finish();
     if (block.#traceCount === 0) block.#traceStart = block.#traceEnd = block.bytes.length;
     return block;
   }
@@ -142,8 +142,8 @@ export class RequestBlock implements AdmittedHead {
     const { changes } = route;
     if (changes === undefined) return bytes;
     const hostField = this.#said.includes(":authority") ? ":authority" : "host";
-    if (changes.host !== undefined) bytes = withValue(bytes, hostField, changes.host);
-    return changes.request === undefined ? bytes : changedBlock(bytes, changes.request);
+    if (changes.host !== undefined) bytes = replaceHeaderBlockValue(bytes, hostField, changes.host);
+    return changes.request === undefined ? bytes : applyHeaderBlockChanges(bytes, changes.request);
   }
 
   #withPath({ path, strippedPrefix }: RoutedPath, format: string, traceparent?: string): Buffer {
@@ -239,7 +239,7 @@ export class RequestBlock implements AdmittedHead {
         return false;
       case "traceparent":
         this.#traceCount += 1;
-        this.#traceStart = builder.positionOf(reader);
+        this.#traceStart = sharedBlockBuilder.positionOf(reader);
         this.#traceEnd = this.#traceStart + lengthOf(reader);
         return true;
       default:
@@ -258,7 +258,7 @@ export class RequestBlock implements AdmittedHead {
         return true;
       case ":path":
         this.target = value;
-        this.#pathStart = builder.positionOf(reader);
+        this.#pathStart = sharedBlockBuilder.positionOf(reader);
         this.#pathEnd = this.#pathStart + lengthOf(reader);
         return true;
       case ":authority":
@@ -294,7 +294,7 @@ export class RequestBlock implements AdmittedHead {
     if (!PATH.test(this.target)) {
       this.#refuse("the path is missing, or holds a space, a control character or a #");
     }
-    if (builder.isOverfull) return { status: 431, message: TOO_LARGE };
+    if (sharedBlockBuilder.isOverfull) return { status: 431, message: HEADERS_TOO_LARGE_MESSAGE };
     return this.fault;
   }
 

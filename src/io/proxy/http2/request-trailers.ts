@@ -1,5 +1,5 @@
 import { isForbiddenTrailer } from "../../http1/chunk-scanner.ts";
-import { builder } from "./block-builder.ts";
+import { sharedBlockBuilder } from "./block-builder.ts";
 import type { HeaderReader } from "./header-reader.ts";
 
 /**
@@ -15,15 +15,17 @@ export function readTrailers(
   to: number,
 ): Buffer | undefined {
   let isValid = true;
-  builder.begin(source);
+  sharedBlockBuilder.begin(source);
   reader.begin(source, from, to);
   while (reader.next()) {
     const { kind, text } = reader.name;
     if (kind === "invalid" || kind.startsWith(":")) isValid = false;
-    if (kind === "hop" || isForbiddenTrailer(text, true)) builder.drop(reader);
-    else builder.keep(reader);
+    if (kind === "hop" || isForbiddenTrailer(text, true)) sharedBlockBuilder.drop(reader);
+    else sharedBlockBuilder.keep(reader);
   }
   if (reader.fault !== "") return undefined;
-  builder.finishCopy(reader);
-  return isValid && !reader.hasControls && !builder.isOverfull ? builder.finish() : undefined;
+  sharedBlockBuilder.finishCopy(reader);
+  return isValid && !reader.hasControls && !sharedBlockBuilder.isOverfull
+    ? sharedBlockBuilder.finish()
+    : undefined;
 }

@@ -1,4 +1,4 @@
-import { builder, literalField, TOO_LARGE } from "./block-builder.ts";
+import { HEADERS_TOO_LARGE_MESSAGE, literalField, sharedBlockBuilder } from "./block-builder.ts";
 import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
 import { INVALID_NAME } from "./field-names.ts";
 import type { HeaderReader } from "./header-reader.ts";
@@ -37,17 +37,17 @@ export class ResponseBlock {
     to: number,
   ): ResponseBlock | undefined {
     const block = new ResponseBlock();
-    builder.begin(source);
+    sharedBlockBuilder.begin(source);
     reader.begin(source, from, to);
     while (reader.next()) {
-      if (block.#keeps(reader)) builder.keep(reader);
-      else builder.drop(reader);
+      if (block.#keeps(reader)) sharedBlockBuilder.keep(reader);
+      else sharedBlockBuilder.drop(reader);
     }
     if (reader.fault !== "") return undefined;
-    builder.finishCopy(reader);
+    sharedBlockBuilder.finishCopy(reader);
     if (reader.hasControls) block.fault = "a header holds a control character";
-    if (builder.isOverfull) block.fault = TOO_LARGE;
-    block.bytes = builder.finish();
+    if (sharedBlockBuilder.isOverfull) block.fault = HEADERS_TOO_LARGE_MESSAGE;
+    block.bytes = sharedBlockBuilder.finish();
     return block;
   }
 

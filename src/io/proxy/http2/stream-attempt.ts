@@ -1,7 +1,7 @@
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 import type { AddedHeader, Caller } from "../../../ports/exchange.ts";
 import type { Admission } from "../../listener/admission.ts";
-import type { UploadPace } from "../upload-pace.ts";
+import type { UploadRateMonitor } from "../upload-pace.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import type { ClientKeepalive } from "./liveness.ts";
 import type { RequestBlock } from "./request-block.ts";
@@ -37,7 +37,7 @@ export interface StreamExchange {
   webStatus: number | undefined;
   /** Time since a gRPC call with a deadline arrived; 0 for all other requests. */
   readonly elapsedMs: number;
-  readonly pace: UploadPace;
+  readonly pace: UploadRateMonitor;
   /** Whether the client has sent the complete body. */
   readonly isUploaded: boolean;
   /** Whether a body or trailers follow the head, or may still follow. */

@@ -3,7 +3,7 @@ import { FakeCarrier } from "../../../../test/support/proxy/fake-carrier.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { Http2Stream } from "./http2-stream.ts";
-import { refuseStream, trailersOf } from "./stream-refusal.ts";
+import { grpcStatusTrailers, refuseStream } from "./stream-refusal.ts";
 import { WindowBudget } from "./window-budget.ts";
 
 function fieldsOf(block: Buffer): Record<string, string> {
@@ -21,12 +21,17 @@ test.each([
   { message: "übel ✗", text: "%C3%BCbel %E2%9C%97" },
   { message: 'a "b" ~', text: 'a "b" ~' },
 ])("the gRPC status message $message is percent-encoded as $text", ({ message, text }) => {
-  expect(fieldsOf(trailersOf(14, message))).toEqual({ "grpc-status": "14", "grpc-message": text });
+  expect(fieldsOf(grpcStatusTrailers(14, message))).toEqual({
+    "grpc-status": "14",
+    "grpc-message": text,
+  });
   expect(decodeURIComponent(text)).toBe(message);
 });
 
 test("a long message is truncated and stays valid", () => {
-  const { "grpc-message": text = "" } = fieldsOf(trailersOf(14, `${"✗".repeat(999)}😀 and more`));
+  const { "grpc-message": text = "" } = fieldsOf(
+    grpcStatusTrailers(14, `${"✗".repeat(999)}😀 and more`),
+  );
   expect(text.length).toBeLessThan(10_000);
   expect(() => decodeURIComponent(text)).not.toThrow();
 });

@@ -9,7 +9,7 @@ import {
   GRPC_UNAVAILABLE,
 } from "../../../core/resilience/grpc-status.ts";
 import type { ReasonFlag } from "../../../ports/exchange.ts";
-import { contentOf, type Refusal } from "../../http1/refusal.ts";
+import { type Refusal, refusalHeadersAndBody } from "../../http1/refusal.ts";
 import { CANCEL, ENHANCE_YOUR_CALM, INADEQUATE_SECURITY } from "./frames.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import { responseBlock } from "./response-block.ts";
@@ -34,7 +34,7 @@ export function grpcCodeOfReset(code: number): number {
 }
 
 /** Trailers that end a gRPC call. */
-export function trailersOf(code: number, message: string): Buffer {
+export function grpcStatusTrailers(code: number, message: string): Buffer {
   return responseBlock([
     ["grpc-status", String(code)],
     ["grpc-message", percentEncoded(message)],
@@ -48,7 +48,7 @@ export function trailersOnly(code: number, reason: ReasonFlag, message: string):
     ["content-type", "application/grpc"],
     ["x-weir-reason", reason],
   ]);
-  return Buffer.concat([head, trailersOf(code, message)]);
+  return Buffer.concat([head, grpcStatusTrailers(code, message)]);
 }
 
 /** The properties of a request that determine the form of its error response. */
@@ -90,7 +90,7 @@ function encoded(refusal: Refusal, grpcCode: number | undefined): Encoded {
     const fields = headers.filter(([name]) => !name.startsWith("content-"));
     return { head: Buffer.concat([trailers, responseBlock(fields)]), body: Buffer.alloc(0) };
   }
-  const { headers: fields, body } = contentOf(refusal);
+  const { headers: fields, body } = refusalHeadersAndBody(refusal);
   const head = responseBlock([[":status", String(status)], ...fields]);
   return { head, body: Buffer.from(body.buffer, body.byteOffset, body.length) };
 }

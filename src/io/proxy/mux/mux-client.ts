@@ -3,7 +3,7 @@ import { MAX_STREAM_ID } from "../http2/frames.ts";
 import { GO_AWAY, MAX_STREAMS, OPEN } from "./frames.ts";
 import { MuxConnection } from "./mux-connection.ts";
 import { MuxStream } from "./mux-stream.ts";
-import type { StreamPace } from "./stream-pace.ts";
+import type { StreamOpenThrottle } from "./stream-pace.ts";
 
 /** The client side of a multiplexed connection between two agents. */
 export class MuxClient extends MuxConnection implements ConnectionUser {
@@ -11,10 +11,10 @@ export class MuxClient extends MuxConnection implements ConnectionUser {
   #lastId = 0;
   #isLeaving = false;
 
-  readonly #pace: StreamPace | undefined;
+  readonly #pace: StreamOpenThrottle | undefined;
 
   /** @param pace records how long the server takes to accept each stream */
-  constructor(connection: EndpointConnection, pace?: StreamPace) {
+  constructor(connection: EndpointConnection, pace?: StreamOpenThrottle) {
     super(connection.socket);
     this.#pace = pace;
     this.connection = connection;

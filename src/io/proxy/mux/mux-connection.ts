@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { FrameOutput } from "../http2/frame-output.ts";
 import { CLOSE, CREDIT, DATA, END, HEAD_BYTES, MAX_PAYLOAD_BYTES, RESET } from "./frames.ts";
-import type { MuxStream, StreamHome } from "./mux-stream.ts";
+import type { MuxStream, MuxStreamParent } from "./mux-stream.ts";
 
 /** Streams stop writing while the connection has more unsent bytes than this. */
 const MAX_QUEUED_BYTES = 6 * 1024 * 1024;
@@ -15,7 +15,7 @@ const SPARE_WINDOW_BYTES = 32 * 1024 * 1024;
 const NOTHING = Buffer.alloc(0);
 
 /** The base class for both sides of a multiplexed connection. Parses frames and dispatches them to streams. */
-export abstract class MuxConnection implements StreamHome {
+export abstract class MuxConnection implements MuxStreamParent {
   readonly output: FrameOutput;
   readonly remoteAddress: string | undefined;
   spareBytes = SPARE_WINDOW_BYTES;

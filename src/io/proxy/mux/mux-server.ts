@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { admitConnection } from "../../listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
-import { readLent } from "../endpoint/socket-reader.ts";
+import { readBorrowedBytes } from "../endpoint/socket-reader.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { GO_AWAY, MAX_STREAMS, OPEN, RESET } from "./frames.ts";
 import { MuxConnection } from "./mux-connection.ts";
@@ -33,7 +33,7 @@ export class MuxServer extends MuxConnection implements ClientRelay {
     this.#options = options;
     if (!options.isVerified) this.spareBytes = 0;
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
-    readLent(socket, (bytes) => this.read(bytes));
+    readBorrowedBytes(socket, (bytes) => this.read(bytes));
     socket.on("drain", () => this.drained());
     socket.on("end", () => socket.destroy());
     socket.on("close", () => this.closed(undefined));

@@ -20,7 +20,7 @@ const WINDOWS_TO_GROW = 2;
 const TEXT = Buffer.allocUnsafeSlow(MAX_PAYLOAD_BYTES);
 
 /** The interface of a multiplexed connection that its streams use. */
-export interface StreamHome {
+export interface MuxStreamParent {
   readonly output: FrameOutput;
   readonly remoteAddress: string | undefined;
   /** Whether data must wait, because the peer does not read. */
@@ -45,7 +45,7 @@ export class MuxStream extends Duplex {
   isDeaf = false;
   /** Receives data in flowing mode, in a buffer that is valid only during the call. Returns `false` to pause. */
   onBytes: ((bytes: Buffer) => boolean) | undefined;
-  readonly #home: StreamHome;
+  readonly #home: MuxStreamParent;
   #sendable = FIRST_WINDOW_BYTES;
   #window = FIRST_WINDOW_BYTES;
   /** Bytes received since the last credit, and since the last write. A long run indicates one large body. */
@@ -57,7 +57,7 @@ export class MuxStream extends Duplex {
   #hasPeerEnded = false;
   #farewell = CLOSE;
 
-  constructor(id: number, home: StreamHome) {
+  constructor(id: number, home: MuxStreamParent) {
     super({ decodeStrings: false });
     this.id = id;
     this.#home = home;

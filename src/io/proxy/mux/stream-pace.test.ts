@@ -1,10 +1,13 @@
 import { expect, test } from "vitest";
-import { StreamPace } from "./stream-pace.ts";
+import { StreamOpenThrottle } from "./stream-pace.ts";
 
-test.each([1, 150])("with a round trip of %d ms, stream opening is throttled only after a late confirmation and with many streams", (ms) => {
-  const pace = new StreamPace();
-  for (let i = 0; i < 99; i++) pace.confirmed(ms);
-  expect(pace.maxOpening(1_000)).toBe(100);
-  pace.confirmed(3 * ms + 100);
-  expect([pace.maxOpening(1_000), pace.maxOpening(100)]).toEqual([1, 256]);
-});
+test.each([1, 150])(
+  "with a round trip of %d ms, stream opening is throttled only after a late confirmation and with many streams",
+  (ms) => {
+    const pace = new StreamOpenThrottle();
+    for (let i = 0; i < 99; i++) pace.confirmed(ms);
+    expect(pace.maxOpening(1_000)).toBe(100);
+    pace.confirmed(3 * ms + 100);
+    expect([pace.maxOpening(1_000), pace.maxOpening(100)]).toEqual([1, 256]);
+  },
+);

@@ -8,7 +8,7 @@ const MAX_LAG_MS = 20;
  * Throttles new streams when the peer agent is slow to confirm them. A slow application still gets all the streams it
  * needs. An overloaded agent's backlog stays in the caller's pool, where a cancelled request costs that agent nothing.
  */
-export class StreamPace {
+export class StreamOpenThrottle {
   #window = 1;
   #fastestMs = Number.POSITIVE_INFINITY;
 

@@ -6,10 +6,10 @@ import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-co
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { isDisconnected, resetSocket } from "../endpoint/reset-socket.ts";
 import { readTunnel } from "../endpoint/socket-reader.ts";
-import { isFull, writeLent } from "../endpoint/socket-writer.ts";
+import { isFull, writeBorrowedBytes } from "../endpoint/socket-writer.ts";
 
 /** How long an endpoint has to read the remaining data after the client has closed gracefully. */
-const MAX_FAREWELL_MS = 30_000;
+const MAX_FINAL_READ_MS = 30_000;
 
 /** The idle timeout for a client that still has unread data after the endpoint has closed the connection. */
 const MAX_UNREAD_MS = 300_000;
@@ -55,7 +55,7 @@ export class ByteRelay implements ConnectionUser {
     this.meter.received(bytes);
     // A TLS client that has closed its sending side receives nothing more.
     if (!this.#client.writable) return true;
-    writeLent(this.#client, "", bytes);
+    writeBorrowedBytes(this.#client, "", bytes);
     return !isFull(this.#client);
   }
 
@@ -105,7 +105,7 @@ export class ByteRelay implements ConnectionUser {
     setTimeout(() => {
       if (!this.#isOver) this.#connection.reset();
       this.#end("responded", "");
-    }, MAX_FAREWELL_MS).unref();
+    }, MAX_FINAL_READ_MS).unref();
   }
 
   #end(end: RelayEnd, detail: string): void {

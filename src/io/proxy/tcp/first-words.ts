@@ -1,7 +1,7 @@
 import { MAX_HEAD_BYTES } from "../../http1/request-head.ts";
 
 /** The protocol that a client's first bytes indicate. */
-export type FirstWords = "http" | "other" | "unclear";
+export type DetectedProtocol = "http" | "other" | "unclear";
 
 const METHOD = "[!#$%&'*+\\-.^_`|~0-9A-Za-z]";
 
@@ -18,7 +18,7 @@ const BEGINNING = new RegExp(
  * `PING`, look like HTTP methods.
  * @param bytes all bytes received so far.
  */
-export function firstWords(bytes: Buffer): FirstWords {
+export function detectClientProtocol(bytes: Buffer): DetectedProtocol {
   const lineEnd = bytes.indexOf("\n");
   const line = bytes.toString("latin1", 0, lineEnd === -1 ? bytes.length : lineEnd);
   if (lineEnd !== -1) return REQUEST_LINE.test(line) ? "http" : "other";

@@ -4,12 +4,12 @@ import { ipv6Groups, withoutIpv4Mapping } from "../../../core/model/ip-address.t
 /** The addresses in a header of HAProxy's PROXY protocol. Source: its proxy-protocol.txt. */
 export interface ProxiedAddresses {
   /** The client's address. */
-  readonly source: SocketPlace;
+  readonly source: IpAndPort;
   /** The address that the client connected to. */
-  readonly destination: SocketPlace;
+  readonly destination: IpAndPort;
 }
 
-export interface SocketPlace {
+export interface IpAndPort {
   /** IPv4 or IPv6, without brackets. */
   readonly address: string;
   readonly port: number;

@@ -11,7 +11,7 @@ import type {
   ReasonFlag,
   RoutedPath,
 } from "../../../ports/exchange.ts";
-import { connectEnd, errorText } from "../../error-text.ts";
+import { classifyConnectError, errorText } from "../../error-text.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import { systemClock } from "../../system-clock.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
@@ -177,7 +177,11 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
   closed(connection: EndpointConnection, error: Error | undefined): void {
     if (connection !== this.#connection || this.#relay !== undefined) return;
     if (error instanceof TunnelDenied) this.#listener?.refusedBy?.("access");
-    this.#ended(connectEnd(error), 0, errorText(error ?? new Error("it closed the connection")));
+    this.#ended(
+      classifyConnectError(error),
+      0,
+      errorText(error ?? new Error("it closed the connection")),
+    );
   }
 
   #clientClosed(): void {

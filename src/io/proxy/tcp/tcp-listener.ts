@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import type { ExchangeHandler } from "../../../ports/exchange.ts";
 import type { BindOptions } from "../../../ports/listener.ts";
 import type { Log } from "../../../ports/log.ts";
-import { dialAgain, neverDial } from "../../listener/dial.ts";
+import { blockDialing, unblockDialing } from "../../listener/dial.ts";
 import { type Listener, listen } from "../../listener/listen.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
@@ -56,7 +56,7 @@ export class TcpListener {
     } as const;
     this.#listener = await listen(address, port, (socket) => this.#accept(socket));
     const { bound } = this.#listener;
-    neverDial(bound);
+    blockDialing(bound);
     this.#options.log.info({ listen: bound, service: host }, "forwarding TCP connections");
     return bound;
   }
@@ -64,7 +64,7 @@ export class TcpListener {
   /** Stops accepting connections. Resolves when all are closed. @param graceMs closes the rest after this time. */
   async stop(graceMs: number): Promise<void> {
     const closed = this.#listener?.stop(graceMs);
-    dialAgain(this.#listener?.bound ?? "");
+    unblockDialing(this.#listener?.bound ?? "");
     await closed;
   }
 

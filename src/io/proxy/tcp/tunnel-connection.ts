@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
-import { datedIfPublic, type Refusal, refusalBytes } from "../../http1/refusal.ts";
+import { addDateIfPublic, type Refusal, refusalBytes } from "../../http1/refusal.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
-import { firstWords } from "./first-words.ts";
+import { detectClientProtocol } from "./first-words.ts";
 import { TcpExchange } from "./tcp-exchange.ts";
 
 const ESTABLISHED = "HTTP/1.1 200 Connection established\r\n\r\n";
@@ -11,10 +11,10 @@ const ESTABLISHED = "HTTP/1.1 200 Connection established\r\n\r\n";
  * How long to wait for the rest of a possible HTTP request line before treating the connection as raw TCP.
  * Per-connection balancing works for every protocol, so a slow HTTP client is still served.
  */
-const MAX_UNCLEAR_MS = 1_000;
+const PROTOCOL_DETECTION_TIMEOUT_MS = 1_000;
 
 /** How long a client that has sent nothing waits for the service's first instance before it is rejected. */
-const MAX_UNGREETED_MS = 3_000;
+const FIRST_INSTANCE_TIMEOUT_MS = 3_000;
 
 /** How long a refused client may take to read its response and close the connection. */
 const MAX_LINGER_MS = 5_000;
@@ -64,7 +64,7 @@ export class TunnelConnection implements ClientRelay {
     if (this.#phase === "passive") return;
     this.#waitedMs += elapsedMs;
     const isUnclear = this.#phase === "listening" && this.#heard.length > 0;
-    if (isUnclear && this.#waitedMs >= MAX_UNCLEAR_MS) this.#passOn("other");
+    if (isUnclear && this.#waitedMs >= PROTOCOL_DETECTION_TIMEOUT_MS) this.#passOn("other");
     if (this.#isSilent) this.#askAgain();
     const maxMs = this.#phase === "refused" ? MAX_LINGER_MS : this.#context.maxIdleMs;
     if (!isUnclear && this.#waitedMs > maxMs) this.#socket.destroy();
@@ -79,7 +79,7 @@ export class TunnelConnection implements ClientRelay {
 
   /** Looks up the service's protocol again. It is unknown until an instance exists, and the client may await a greeting. */
   #askAgain(): void {
-    const fallback = this.#waitedMs < MAX_UNGREETED_MS ? "http1" : "tcp";
+    const fallback = this.#waitedMs < FIRST_INSTANCE_TIMEOUT_MS ? "http1" : "tcp";
     this.#context.handler.protocolOf(this.#tunnel.host, fallback).then(
       (protocol) => protocol === "tcp" && this.#isSilent && this.#passOn("other"),
       () => undefined,
@@ -99,7 +99,7 @@ export class TunnelConnection implements ClientRelay {
   readonly #received = (bytes: Buffer): void => {
     if (this.#heard.length === 0) this.#waitedMs = 0;
     this.#heard = Buffer.concat([this.#heard, bytes]);
-    const words = firstWords(this.#heard);
+    const words = detectClientProtocol(this.#heard);
     if (words !== "unclear") this.#passOn(words);
   };
 
@@ -148,7 +148,7 @@ export class TunnelConnection implements ClientRelay {
 
   #refuse(refusal: Refusal): void {
     this.#phase = "refused";
-    const dated = datedIfPublic(refusal, this.#context.trusts !== undefined);
+    const dated = addDateIfPublic(refusal, this.#context.trusts !== undefined);
     this.#socket.end(refusalBytes(dated, "connection: close\r\n\r\n", false));
     // Bytes that stay unread would reset the connection, and the client would lose this response.
     this.#socket.resume();

@@ -6,7 +6,7 @@ import { type AnsweredRequest, ResponseHead } from "../http1/response-head.ts";
 import { responseBlock } from "../http2/response-block.ts";
 
 /** Receives a response in the form of HTTP/2. */
-export interface AnswerUser {
+export interface TranslatedResponseSink {
   headers(block: Buffer, isEnd: boolean): void;
   /** @param bytes valid only during the call. */
   data(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
@@ -15,13 +15,13 @@ export interface AnswerUser {
 const NOTHING = Buffer.alloc(0);
 
 /** Translates the response to one request from HTTP/1.1 to HTTP/2. */
-export class AnswerReader {
+export class Http1ResponseTranslator {
   isDone = false;
   readonly #request: AnsweredRequest;
-  readonly #user: AnswerUser;
+  readonly #user: TranslatedResponseSink;
   #body: BodyFraming | undefined;
 
-  constructor(request: AnsweredRequest, user: AnswerUser) {
+  constructor(request: AnsweredRequest, user: TranslatedResponseSink) {
     this.#request = request;
     this.#user = user;
   }
@@ -62,7 +62,8 @@ export class AnswerReader {
       this.#user.data(bytes, runs[i] ?? 0, runs[i + 1] ?? 0, isLast);
     }
     if (endsHere && runs.length === 0) this.#user.data(NOTHING, 0, 0, true);
-    if (this.isDone && !endsHere) this.#user.headers(responseBlock(fieldsOf(trailers)), true);
+    if (this.isDone && !endsHere)
+      this.#user.headers(responseBlock(parseEndToEndHeaders(trailers)), true);
     return end;
   }
 }
@@ -78,7 +79,7 @@ const HOP: ReadonlySet<string> = new Set([
 const reader = new HeadFields();
 
 /** @param lines complete header lines. @returns names in lower case, with their values. */
-export function fieldsOf(lines: string): [name: string, value: string][] {
+export function parseEndToEndHeaders(lines: string): [name: string, value: string][] {
   const fields: [string, string][] = [];
   reader.begin(lines, 0, lines.length);
   while (reader.next()) {
@@ -90,5 +91,5 @@ export function fieldsOf(lines: string): [name: string, value: string][] {
 
 function blockOf(status: string, head: string): Buffer {
   const lines = head.slice(head.indexOf("\r\n") + 2, -2);
-  return responseBlock([[":status", status], ...fieldsOf(lines)]);
+  return responseBlock([[":status", status], ...parseEndToEndHeaders(lines)]);
 }

@@ -13,7 +13,7 @@ export interface BodySink {
  * Buffers an HTTP/2 stream's data for an HTTP/1.1 peer. Data within the stream's window must be accepted, so it is held
  * here, where it counts against the budget, and not in the socket's buffer.
  */
-export class Backlog {
+export class StreamBodyBuffer {
   readonly #held: HeldBytes;
   readonly #sink: BodySink;
   #isPaused = false;

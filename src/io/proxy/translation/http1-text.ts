@@ -3,7 +3,7 @@ import { fieldsIn } from "../http2/block-fields.ts";
 const LINE_END = Buffer.from("\r\n");
 
 /** Formats a self-contained HPACK block as HTTP/1.1 header lines. @param without the name of a field to omit. */
-export function linesOf(block: Buffer, without = ""): string {
+export function headerBlockToLines(block: Buffer, without = ""): string {
   let lines = "";
   for (const [name, value] of fieldsIn(block)) {
     if (name !== ":status" && name !== without) lines += `${name}: ${value}\r\n`;
@@ -12,11 +12,14 @@ export function linesOf(block: Buffer, without = ""): string {
 }
 
 /** @param part must not be empty. */
-export function chunkOf(part: Buffer): Buffer {
+export function encodeBodyChunk(part: Buffer): Buffer {
   return Buffer.concat([Buffer.from(`${part.length.toString(16)}\r\n`), part, LINE_END]);
 }
 
 /** Encodes the end of a chunked body. @param trailers a self-contained HPACK block. */
 export function lastChunk(trailers?: Buffer): Buffer {
-  return Buffer.from(`0\r\n${trailers === undefined ? "" : linesOf(trailers)}\r\n`, "latin1");
+  return Buffer.from(
+    `0\r\n${trailers === undefined ? "" : headerBlockToLines(trailers)}\r\n`,
+    "latin1",
+  );
 }

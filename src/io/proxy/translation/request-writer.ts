@@ -1,7 +1,7 @@
-import { BodyFraming, LENGTH } from "../../http1/body-framing.ts";
+import { BodyFraming, CONTENT_LENGTH_PATTERN } from "../../http1/body-framing.ts";
 import { literalField } from "../http2/block-builder.ts";
 import { GRPC_TYPE } from "../http2/request-block.ts";
-import { fieldsOf } from "./answer-reader.ts";
+import { parseEndToEndHeaders } from "./answer-reader.ts";
 
 /** An HTTP/1.1 request in the form of HTTP/2. */
 export interface TranslatedRequest {
@@ -21,7 +21,7 @@ export function translateRequest(head: string): TranslatedRequest {
   const lineEnd = head.indexOf("\r\n");
   const [method = "", path = ""] = head.slice(0, lineEnd).split(" ");
   const lines = head.slice(lineEnd + 2, -2);
-  const fields = fieldsOf(lines);
+  const fields = parseEndToEndHeaders(lines);
   const field = (wanted: string): string => fields.find(([name]) => name === wanted)?.[1] ?? "";
   const isWebSocket = /^upgrade: websocket\r$/im.test(lines);
   const blocks = [
@@ -46,5 +46,5 @@ export function translateRequest(head: string): TranslatedRequest {
 
 function bodyOf(lines: string, length: string): BodyFraming {
   if (/^transfer-encoding:/im.test(lines)) return new BodyFraming("chunked");
-  return new BodyFraming("length", LENGTH.test(length) ? Number(length) : 0);
+  return new BodyFraming("length", CONTENT_LENGTH_PATTERN.test(length) ? Number(length) : 0);
 }

@@ -3,7 +3,7 @@ import { REPORT_HEADER } from "../../../core/balancing/orca-report.ts";
 import { STATUS_CODES } from "../../node-http.ts";
 import { UNKNOWN_LENGTH } from "../http2/body-length.ts";
 import type { ResponseBlock } from "../http2/response-block.ts";
-import { linesOf } from "./http1-text.ts";
+import { headerBlockToLines } from "./http1-text.ts";
 
 /** The head of an HTTP/2 response in the form of HTTP/1.1. */
 export interface TranslatedHead {
@@ -23,11 +23,11 @@ export function translateHead(
   mayHaveBody: boolean,
   isEnd: boolean,
 ): TranslatedHead {
-  let lines = linesOf(bytes);
+  let lines = headerBlockToLines(bytes);
   const hasLength = contentLength !== UNKNOWN_LENGTH;
   // Only a chunked body can end with trailers.
   const isChunked = mayHaveBody && !isEnd && (!hasLength || /^trailer:/m.test(lines));
-  if (isChunked && hasLength) lines = linesOf(bytes, "content-length");
+  if (isChunked && hasLength) lines = headerBlockToLines(bytes, "content-length");
   if (isChunked) lines += "transfer-encoding: chunked\r\n";
   else if (mayHaveBody && !hasLength) lines += "content-length: 0\r\n";
   if (loadReport !== "") lines += `${REPORT_HEADER}: ${loadReport}\r\n`;
@@ -35,10 +35,10 @@ export function translateHead(
 }
 
 /** Builds the 101 response for a WebSocket that the endpoint has accepted. */
-export function switchingHead({ bytes }: ResponseBlock, key: string): Buffer {
+export function webSocketUpgradeHead({ bytes }: ResponseBlock, key: string): Buffer {
   const accept = createHash("sha1").update(`${key}${WEB_SOCKET_GUID}`).digest("base64");
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-accept: ${accept}\r\n`;
-  return headOf(101, linesOf(bytes, "sec-websocket-accept") + upgrade);
+  return headOf(101, headerBlockToLines(bytes, "sec-websocket-accept") + upgrade);
 }
 
 function headOf(status: number, lines: string): Buffer {

@@ -1,19 +1,22 @@
 import {
   type ConnectionUser,
-  NotBegun,
   type RequestCarrier,
+  RequestNotStartedError,
 } from "../endpoint/endpoint-connection.ts";
-import { AnswerOrder } from "../http2/answer-order.ts";
-import type { AnswerUser, Http2EndpointConnection } from "../http2/endpoint-connection.ts";
+import { ResponseOrderValidator } from "../http2/answer-order.ts";
+import type {
+  Http2EndpointConnection,
+  Http2ResponseReceiver,
+} from "../http2/endpoint-connection.ts";
 import { CANCEL, ENHANCE_YOUR_CALM, errorName, REFUSED_STREAM } from "../http2/frames.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
 import { type ResponseBlock, responseBlock } from "../http2/response-block.ts";
 import { agentBudget } from "../http2/window-budget.ts";
-import { fieldsOf } from "./answer-reader.ts";
-import { Backlog } from "./backlog.ts";
-import { chunkOf, lastChunk } from "./http1-text.ts";
+import { parseEndToEndHeaders } from "./answer-reader.ts";
+import { StreamBodyBuffer } from "./backlog.ts";
+import { encodeBodyChunk, lastChunk } from "./http1-text.ts";
 import { type TranslatedRequest, translateRequest } from "./request-writer.ts";
-import { switchingHead, translateHead } from "./response-writer.ts";
+import { translateHead, webSocketUpgradeHead } from "./response-writer.ts";
 
 /**
  * How long a stream may be idle after the client's half-close, which HTTP/2 cannot forward. An active stream needs no
@@ -24,7 +27,7 @@ const HALF_CLOSED_SILENCE_MS = 2_000;
 const NOTHING = Buffer.alloc(0);
 
 /** Sends an HTTP/1.1 request to an HTTP/2 endpoint. Presents the stream to the HTTP/1.1 relay as an endpoint connection. */
-export class StreamCarrier implements RequestCarrier, AnswerUser {
+export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
   user: ConnectionUser | undefined;
   readonly answeredCount = 0;
   /** No per-client budget is needed: an HTTP/1.1 connection has one stream at a time, bounded by the maximum window. */
@@ -35,9 +38,9 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
   readonly #isGrpcPort: boolean;
   #stream: Http2Stream | undefined;
   #request: TranslatedRequest | undefined;
-  readonly #order = new AnswerOrder();
-  readonly #backlog = new Backlog(this.budget, {
-    write: (part) => this.#pass(this.#isChunked ? chunkOf(part) : part),
+  readonly #order = new ResponseOrderValidator();
+  readonly #backlog = new StreamBodyBuffer(this.budget, {
+    write: (part) => this.#pass(this.#isChunked ? encodeBodyChunk(part) : part),
     credit: (byteCount) => this.#stream?.credit(byteCount),
   });
   #isChunked = false;
@@ -110,7 +113,7 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
 
   lost(detail: string, isRefused: boolean): void {
     if (!this.#hasEnded) {
-      this.#close(isRefused ? new NotBegun(detail, "refused") : new Error(detail));
+      this.#close(isRefused ? new RequestNotStartedError(detail, "refused") : new Error(detail));
       return;
     }
     // The response is complete, so the reset only discards the rest of the request.
@@ -129,9 +132,10 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
 
   #ask(request: TranslatedRequest): TranslatedRequest {
     const fault = this.#connection.headFault(request.block);
-    if (fault === "") this.#stream = this.#connection.ask(request.block, request.body.isDone, this);
+    if (fault === "")
+      this.#stream = this.#connection.openRequestStream(request.block, request.body.isDone, this);
     // Report the failure asynchronously, as a socket does for a write.
-    else queueMicrotask(() => this.#close(new NotBegun(fault, "too-large")));
+    else queueMicrotask(() => this.#close(new RequestNotStartedError(fault, "too-large")));
     return request;
   }
 
@@ -147,7 +151,8 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
       this.#stream?.data(bytes, runs[i] ?? 0, runs[i + 1] ?? 0, isLast);
     }
     if (endsWithData && runs.length === 0) this.#stream?.data(NOTHING, 0, 0, true);
-    if (hasTrailers) this.#stream?.headers(responseBlock(fieldsOf(body.trailers)), true);
+    if (hasTrailers)
+      this.#stream?.headers(responseBlock(parseEndToEndHeaders(body.trailers)), true);
   }
 
   /** Closes the carrier and returns `false` on a `fault`, the protocol error in the latest response part (`""` if none). */
@@ -162,7 +167,7 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
     const key = this.#request?.webSocketKey;
     if (key !== undefined && hasHead && block.status < 300) {
       this.#isWebSocket = true;
-      this.#pass(switchingHead(block, key));
+      this.#pass(webSocketUpgradeHead(block, key));
       return;
     }
     const { bytes, isChunked } = translateHead(block, hasHead && !isWhole, this.#hasEnded);

@@ -15,9 +15,9 @@ import { ShadowCopy } from "../http1/shadow-copy.ts";
 import { INTERNAL_ERROR } from "../http2/frames.ts";
 import type { StreamAttempt, StreamExchange } from "../http2/stream-attempt.ts";
 import { LazyTimer } from "../lazy-timer.ts";
-import { AnswerReader } from "./answer-reader.ts";
-import { Backlog } from "./backlog.ts";
-import { chunkOf, lastChunk } from "./http1-text.ts";
+import { Http1ResponseTranslator } from "./answer-reader.ts";
+import { StreamBodyBuffer } from "./backlog.ts";
+import { encodeBodyChunk, lastChunk } from "./http1-text.ts";
 
 const NOTHING = Buffer.alloc(0);
 
@@ -38,16 +38,16 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
   readonly #exchange: StreamExchange;
   readonly #pools: EndpointPools;
   #inner: Http1Exchange | undefined;
-  #answer: AnswerReader | undefined;
+  #answer: Http1ResponseTranslator | undefined;
   #isChunked = false;
-  readonly #backlog: Backlog;
+  readonly #backlog: StreamBodyBuffer;
   #wasBlocked = false;
 
   constructor(exchange: StreamExchange, pools: EndpointPools) {
     this.#exchange = exchange;
     this.#pools = pools;
-    this.#backlog = new Backlog(exchange.client.budget, {
-      write: (part) => this.#send(this.#isChunked ? chunkOf(part) : part),
+    this.#backlog = new StreamBodyBuffer(exchange.client.budget, {
+      write: (part) => this.#send(this.#isChunked ? encodeBodyChunk(part) : part),
       credit: (byteCount) => exchange.uploaded(byteCount),
     });
   }
@@ -74,7 +74,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
       return;
     }
     this.#isChunked = head.isChunked;
-    this.#answer = new AnswerReader(
+    this.#answer = new Http1ResponseTranslator(
       { isHead: head.isHead, isOld: false, asksForReport: true },
       exchange.stream,
     );
@@ -190,7 +190,7 @@ export function copyOfStream(
 ): RequestCopy | undefined {
   const head = RequestHead.read(headText(exchange));
   if (!(head instanceof RequestHead)) return undefined;
-  const chunks = body.length === 0 ? [] : [chunkOf(body)];
+  const chunks = body.length === 0 ? [] : [encodeBodyChunk(body)];
   const framed = head.isChunked ? Buffer.concat([...chunks, lastChunk(undefined)]) : body;
   const open = (client: ExchangeClient) => new Http1Exchange(pools, client, head, exchange);
   return new ShadowCopy({ address: "", scheme: "http" }, open, framed);

@@ -1,9 +1,9 @@
 /** `npm run e2e -- gateway-conformance`: runs the Gateway API conformance suite against Weir's Helm chart. */
 import { dirname, join } from "node:path";
-import { type Run, runOf } from "../../../e2e/harness/scale.ts";
+import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { runToEnd } from "../../suite.ts";
-import { runInside } from "../inside.ts";
+import { runInNamespaces } from "../inside.ts";
 import {
   asOperator,
   type GatewayApiFiles,
@@ -36,7 +36,7 @@ export async function gatewayConformance(
   const files = await gatewayApiFiles();
   const suite = join(dirname(files.echo), "gateway-conformance");
   await go("test", "-c", "-o", suite, ".");
-  return runInside<Run>(import.meta.url, "scenario", { ...files, suite, only }, say);
+  return runInNamespaces<Run>(import.meta.url, "scenario", { ...files, suite, only }, say);
 }
 
 /** Runs inside the cluster's namespaces. */
@@ -71,6 +71,6 @@ export function scenario(options: Options, say: (line: string) => void): Promise
       shortfalls.push(`only ${results.length} tests ran`);
     if (exit !== 0) shortfalls.push(`the suite ended with ${exit}`);
     const figures = { passed: results.length - failures.length, failed: failures.length };
-    return runOf("gateway-conformance", figures, shortfalls);
+    return buildRunOutcome("gateway-conformance", figures, shortfalls);
   });
 }

@@ -1,6 +1,6 @@
 /** Objects for the namespace `shop`, all valid under Pod Security `restricted`. */
 import { readFileSync } from "node:fs";
-import { RESTRICTED } from "../../../../src/apps/kubernetes/injection/core/pod-access.ts";
+import { RESTRICTED_SECURITY_CONTEXT } from "../../../../src/apps/kubernetes/injection/core/pod-access.ts";
 import type { PairFiles } from "../../../support/security/certificates.ts";
 
 const API = "gateway.networking.k8s.io/v1";
@@ -14,7 +14,7 @@ function object(apiVersion: string, kind: string, name: string, fields: object) 
 /** A Service with one pod, which responds with its name. @param hasAgent whether the webhook injects an agent */
 export function backend(name: string, hasAgent: boolean): object[] {
   const container = {
-    ...{ name: "echo", image: "echo-basic", securityContext: RESTRICTED },
+    ...{ name: "echo", image: "echo-basic", securityContext: RESTRICTED_SECURITY_CONTEXT },
     env: [{ name: "POD_NAME", value: name }],
     readinessProbe: { httpGet: { path: "/health", port: 3_000 }, periodSeconds: 1 },
   };

@@ -2,12 +2,12 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
-import { type Run, runOf } from "../../../e2e/harness/scale.ts";
+import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
 import { TestCa } from "../../../support/security/certificates.ts";
 import type { Cluster } from "../cluster.ts";
-import { runInside } from "../inside.ts";
+import { runInNamespaces } from "../inside.ts";
 import { restrictedNamespace } from "../mesh/workloads.ts";
 import {
   asOperator,
@@ -37,7 +37,7 @@ const QUIET_MS = 12_000;
 const CLIENTS = 4;
 
 export async function gatewayOperation(say: (line: string) => void): Promise<Run> {
-  return runInside<Run>(import.meta.url, "scenario", await gatewayApiFiles(), say);
+  return runInNamespaces<Run>(import.meta.url, "scenario", await gatewayApiFiles(), say);
 }
 
 /** Runs inside the cluster's namespaces. */
@@ -67,7 +67,7 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
     await cluster.apply([route("Gateway", "edge", { "/": "plain" })]);
     await shop.leadsTo("plain");
     stage.note("the route has moved to a Service that was not imported");
-    const idleWrites = await disturb(stage, shop);
+    const idleWrites = await disruptControllers(stage, shop);
     const { requests, failures } = await stopLoad();
     await shop.kubectl("delete", "gateway/edge", "httproute/orders");
     await waitUntil(
@@ -85,7 +85,7 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
       ...failures.slice(0, 10),
       ...(idleWrites > 0 ? ["objects were written without a change"] : []),
     ];
-    return runOf(
+    return buildRunOutcome(
       "gateway-api",
       { requests, failed: failures.length, idle_writes: idleWrites },
       shortfalls,
@@ -189,7 +189,7 @@ async function routeInMesh(stage: Stage, shop: Shop): Promise<void> {
  * Adds a second controller, restarts the API server and changes a route. @returns the number of writes by the idle
  * controllers
  */
-async function disturb(stage: Stage, shop: Shop): Promise<number> {
+async function disruptControllers(stage: Stage, shop: Shop): Promise<number> {
   const { cluster } = shop;
   const controller = ["--namespace=weir", "deployment/weir-controller"];
   await cluster.kubectl(["scale", "--replicas=2", ...controller]);

@@ -13,7 +13,11 @@ export interface Target {
 }
 
 /** Runs a probe or a hook once, aborting on `signal`. @returns whether it succeeded */
-export function perform(action: Action, target: Target, signal: AbortSignal): Promise<boolean> {
+export function runProbeOrHook(
+  action: Action,
+  target: Target,
+  signal: AbortSignal,
+): Promise<boolean> {
   const { exec, httpGet: http, tcpSocket, sleep } = action;
   const named = (http ?? tcpSocket)?.port;
   const port = target.spec.ports?.find(({ name }) => name === named)?.containerPort ?? named;

@@ -4,9 +4,9 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { constants } from "node:os";
 import type { Image } from "../images.ts";
 import type { PodNetwork } from "../network.ts";
-import { perform, type Target } from "./actions.ts";
+import { runProbeOrHook, type Target } from "./actions.ts";
 import { rootScript } from "./container-root.ts";
-import { containerFiles, type Running } from "./files.ts";
+import { containerFiles, type RunningContainer } from "./files.ts";
 import type { ContainerSpec, PodObject, Probe } from "./objects.ts";
 import { expand, type PodInputs } from "./pod-inputs.ts";
 import { log, type Node, pause } from "./shared.ts";
@@ -18,7 +18,7 @@ const RESTART_DELAY_MS = 1_000;
 const MAX_RESTART_DELAY_MS = 10_000;
 
 /** The pod's dependencies that a container uses. */
-export interface Surroundings {
+export interface ContainerDependencies {
   readonly node: Node;
   readonly pod: PodObject;
   readonly network: PodNetwork;
@@ -34,16 +34,16 @@ export class Container {
   /** The exit code of the last run; `undefined` before the first run and while running. */
   exitCode: number | undefined;
   isReady = false;
-  readonly #deps: Surroundings;
+  readonly #deps: ContainerDependencies;
   readonly #stopping = new AbortController();
   readonly #started = Promise.withResolvers<void>();
   #done: Promise<void> = Promise.resolve();
-  #running: (Running & Target) | undefined;
+  #running: (RunningContainer & Target) | undefined;
   #startedAt: Date | undefined;
   #isStarted = false;
   #restartCount = 0;
 
-  constructor(spec: ContainerSpec, deps: Surroundings) {
+  constructor(spec: ContainerSpec, deps: ContainerDependencies) {
     this.spec = spec;
     this.#deps = deps;
     deps.killed.addEventListener("abort", () => this.#killGroup());
@@ -89,7 +89,7 @@ export class Container {
     if (!this.#stopping.signal.aborted) {
       this.#stopping.abort();
       const hook = this.spec.lifecycle?.preStop;
-      if (hook && this.#running) await perform(hook, this.#running, this.#deps.killed);
+      if (hook && this.#running) await runProbeOrHook(hook, this.#running, this.#deps.killed);
       await earlier;
       if (this.#running) signalProcess(this.#running.pid, "SIGTERM");
     }
@@ -202,7 +202,11 @@ async function* verdicts(probe: Probe | undefined, target: Target, ended: AbortS
   if (probe === undefined) return;
   await pause((probe.initialDelaySeconds ?? 0) * 1_000, ended);
   for (let failures = 0; !ended.aborted; await pause(probe.periodSeconds * 1_000, ended)) {
-    const isGood = await perform(probe, target, AbortSignal.timeout(probe.timeoutSeconds * 1_000));
+    const isGood = await runProbeOrHook(
+      probe,
+      target,
+      AbortSignal.timeout(probe.timeoutSeconds * 1_000),
+    );
     failures = isGood ? 0 : failures + 1;
     if (!ended.aborted && (isGood || failures >= probe.failureThreshold)) yield isGood;
   }

@@ -11,7 +11,7 @@ export interface KubeletSettings {
 }
 
 /** The record that the fake kubelet writes for a running container. */
-export interface Running {
+export interface RunningContainer {
   readonly pid: number;
   /** A command prefix that runs a command inside the container. */
   readonly within: readonly string[];

@@ -7,7 +7,7 @@ import type { KubeletSettings } from "./files.ts";
 import type { DataObject, PodObject } from "./objects.ts";
 import { Pod } from "./pod.ts";
 import { serveServices } from "./services.ts";
-import { type Node, persist } from "./shared.ts";
+import { type Node, retryApiWrite } from "./shared.ts";
 
 const ZONES = { "node-a": "zone-a", "node-b": "zone-b" };
 const NODES = Object.keys(ZONES);
@@ -27,7 +27,7 @@ function schedule({ metadata: { namespace, name, uid } }: PodObject): void {
   const target = { name: NODES[scheduled.size % NODES.length] };
   scheduled.add(uid);
   const path = `/api/v1/namespaces/${namespace}/pods/${name}/binding`;
-  void persist(() => api.call("POST", path, { metadata: { name, uid }, target }));
+  void retryApiWrite(() => api.call("POST", path, { metadata: { name, uid }, target }));
 }
 
 function onPod(object: PodObject, isDeleted: boolean): void {
@@ -59,7 +59,9 @@ for (const [name, zone] of Object.entries(ZONES)) {
     conditions: [{ type: "Ready", status: "True" }],
     addresses: [{ type: "InternalIP", address: NODE_IP }],
   };
-  await persist(() => api.call("POST", "/api/v1/nodes", { metadata: { name, labels }, status }));
+  await retryApiWrite(() =>
+    api.call("POST", "/api/v1/nodes", { metadata: { name, labels }, status }),
+  );
 }
 process.once("SIGTERM", () => {
   for (const pod of pods.values()) pod.kill();

@@ -2,7 +2,7 @@ import { createPodNetwork, NODE_IP, type PodNetwork } from "../network.ts";
 import { Container } from "./container.ts";
 import type { PodObject } from "./objects.ts";
 import { PodInputs } from "./pod-inputs.ts";
-import { log, type Node, pause, persist } from "./shared.ts";
+import { log, type Node, pause, retryApiWrite } from "./shared.ts";
 
 /** The polling interval for missing volume sources. `REFRESH_MS` is the interval for token renewal checks. */
 const WAIT_MS = 500;
@@ -57,7 +57,7 @@ export class Pod {
     const options = { gracePeriodSeconds: 0, preconditions: { uid: this.#object.metadata.uid } };
     void Promise.all([this.#stop(), this.#ended])
       .then(() => this.#reports)
-      .then(() => persist(() => this.#node.api.call("DELETE", this.#path, options)));
+      .then(() => retryApiWrite(() => this.#node.api.call("DELETE", this.#path, options)));
   }
 
   kill(): void {
@@ -127,7 +127,7 @@ export class Pod {
       await this.#node.api.call("PATCH", `${this.#path}/status`, patch);
       this.#reported = JSON.stringify(patch);
     };
-    this.#reports = this.#reports.then(() => persist(send));
+    this.#reports = this.#reports.then(() => retryApiWrite(send));
   }
 
   #status(): object {

@@ -4,7 +4,7 @@ import dns from "dns-packet";
 import type { Api } from "../api.ts";
 import { loadBalancerIp, NODE_IP } from "../network.ts";
 import type { ServiceObject, SliceObject } from "./objects.ts";
-import { log, persist } from "./shared.ts";
+import { log, retryApiWrite } from "./shared.ts";
 
 const NAME = /^(?:([^.]+)\.)?([^.]+)\.([^.]+)\.svc\.cluster\.local$/;
 const NAME_ERROR = 3;
@@ -93,7 +93,7 @@ function assignAddress(api: Api, { metadata, spec, status }: ServiceObject): voi
   if (spec.type !== "LoadBalancer" || status.loadBalancer?.ingress !== undefined) return;
   const path = `/api/v1/namespaces/${metadata.namespace}/services/${metadata.name}/status`;
   const ingress = [{ ip: loadBalancerIp(spec.clusterIP ?? "") }];
-  void persist(() => api.call("PATCH", path, { status: { loadBalancer: { ingress } } }));
+  void retryApiWrite(() => api.call("PATCH", path, { status: { loadBalancer: { ingress } } }));
 }
 
 function serveNames(resolve: (name: string) => string[]): void {

@@ -18,7 +18,7 @@ export function log(line: string): void {
 }
 
 /** Retries a write until it succeeds or the API server rejects it permanently. */
-export async function persist(write: () => Promise<unknown>): Promise<void> {
+export async function retryApiWrite(write: () => Promise<unknown>): Promise<void> {
   for (;;) {
     try {
       await write();

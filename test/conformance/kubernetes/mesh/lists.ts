@@ -18,7 +18,7 @@ interface Slice extends ApiObject {
 }
 
 /** Checks the endpoint lists of an agent outside the cluster, and the EndpointSlices in Kubernetes. */
-export class Lists {
+export class EndpointListChecker {
   /** The minimum and maximum number of pods that the `legacy` service may list. */
   legacy: readonly [number, number] = [2, 2];
   readonly wrong: string[] = [];

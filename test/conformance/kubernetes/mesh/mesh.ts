@@ -5,15 +5,15 @@
 import { createSocket } from "node:dgram";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { type Run, runOf } from "../../../e2e/harness/scale.ts";
+import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
 import { Cluster } from "../cluster.ts";
-import { runInside } from "../inside.ts";
+import { runInNamespaces } from "../inside.ts";
 import { NODE_IP } from "../network.ts";
 import { containerRuntime } from "../programs.ts";
 import { Installation, STEP_MS } from "./installation.ts";
-import { Lists } from "./lists.ts";
+import { EndpointListChecker } from "./lists.ts";
 import { PlainApplication } from "./plain-application.ts";
 import type { CallReport } from "./shop.ts";
 import * as shop from "./workloads.ts";
@@ -32,12 +32,12 @@ interface Fixture {
   readonly stage: Stage;
   readonly cluster: Cluster;
   readonly weir: Installation;
-  readonly lists: Lists;
+  readonly lists: EndpointListChecker;
 }
 
 export async function kubernetesMesh(say: (line: string) => void): Promise<Run> {
   await containerRuntime();
-  return runInside<Run>(import.meta.url, "scenario", {}, say);
+  return runInNamespaces<Run>(import.meta.url, "scenario", {}, say);
 }
 
 /** The entry point that `runInNamespaces` calls. @public */
@@ -48,7 +48,7 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     const weir = new Installation(stage, cluster);
     await weir.install();
     const credentials = await weir.credentials();
-    const lists = new Lists(cluster, OUTSIDE.admin);
+    const lists = new EndpointListChecker(cluster, OUTSIDE.admin);
     stage.onClose(() => void lists.stop());
     const fixture = { stage, cluster, weir, lists };
     await deploy(fixture);
@@ -83,7 +83,7 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     );
     await cluster.cutPower();
     await plain.callsReach(2);
-    await untilRight(lists);
+    await waitForCorrectLists(lists);
     stage.note("the power was cut, and all is back");
     const runtime = "-o=jsonpath={.status.nodeInfo.containerRuntimeVersion}";
     const isReal = (await cluster.kubectl(["get", "node/node", runtime])).startsWith("containerd");
@@ -121,7 +121,7 @@ async function deploy(fixture: Fixture): Promise<void> {
     `--admin ${OUTSIDE.admin} --config-text {"subscribe":["shop/orders","shop/legacy"]}`,
   );
   await kubectl(cluster, "wait", "--for=condition=Ready", "pod/web");
-  await untilRight(lists);
+  await waitForCorrectLists(lists);
 }
 
 async function rollOut({ stage, cluster }: Fixture, version: string): Promise<void> {
@@ -164,7 +164,7 @@ async function runJob({ stage, cluster, weir }: Fixture, name: string): Promise<
   stage.note(`the job ${name} is complete`);
 }
 
-function untilRight(lists: Lists): Promise<boolean> {
+function waitForCorrectLists(lists: EndpointListChecker): Promise<boolean> {
   return waitUntil(
     "the lists are right",
     async () => {
@@ -210,16 +210,16 @@ async function rollOutWithoutNats(fixture: Fixture): Promise<void> {
   await rollOut(fixture, "v3");
 }
 
-interface Seen {
+interface ScenarioObservations {
   readonly reports: Record<string, CallReport>;
   readonly edges: readonly string[];
-  readonly lists: Lists;
+  readonly lists: EndpointListChecker;
   readonly plain: PlainApplication;
   readonly isReal: boolean;
 }
 
 function verdict(
-  { reports, edges, lists, plain, isReal }: Seen,
+  { reports, edges, lists, plain, isReal }: ScenarioObservations,
   shortfalls: readonly string[],
 ): Run {
   const sides = Object.entries(reports);
@@ -240,7 +240,7 @@ function verdict(
   };
   const instances = 3 * shop.ORDERS_PODS + 1;
   const partial = sides.filter(([, report]) => Object.keys(report.instances).length < instances);
-  return runOf("kubernetes", figures, [
+  return buildRunOutcome("kubernetes", figures, [
     ...failures.slice(0, 10),
     ...lists.wrong.slice(0, 10),
     ...shortfalls,

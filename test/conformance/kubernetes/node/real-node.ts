@@ -87,7 +87,7 @@ export class RealNode {
   }
 
   boot(): void {
-    this.#first = this.#stage.foreign("node", this.#command);
+    this.#first = this.#stage.spawnCommand("node", this.#command);
   }
 
   /** Kills every process of the node, and keeps its disk. */

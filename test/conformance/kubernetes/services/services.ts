@@ -4,13 +4,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { SliceObject } from "../../../../src/apps/kubernetes/services/core/objects.ts";
 import { connectApi } from "../../../../src/io/grpc/client/api-client.ts";
-import { type Run, runOf } from "../../../e2e/harness/scale.ts";
+import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
 import { anInstance } from "../../../support/registry/builders.ts";
 import { Cluster } from "../cluster.ts";
 import { scriptImage } from "../images.ts";
-import { runInside } from "../inside.ts";
+import { runInNamespaces } from "../inside.ts";
 import { NODE_IP } from "../network.ts";
 
 const SERVER = new URL("named-server.ts", import.meta.url);
@@ -56,7 +56,7 @@ spec:
 type Say = (line: string) => void;
 
 export function kubernetesServices(say: Say): Promise<Run> {
-  return runInside(import.meta.url, "scenario", {}, say);
+  return runInNamespaces(import.meta.url, "scenario", {}, say);
 }
 
 /** Runs in the cluster's namespaces, where the default ports are free. */
@@ -191,7 +191,7 @@ export function scenario(_options: unknown, say: Say): Promise<Run> {
         withRights === "[pod-without-agent]",
     };
     const shortfalls = Object.entries(expectations).flatMap(([what, holds]) => (holds ? [] : what));
-    return runOf("kubernetes-services", figures, shortfalls);
+    return buildRunOutcome("kubernetes-services", figures, shortfalls);
   });
 }
 

@@ -1,10 +1,15 @@
 import type { History } from "../history.ts";
 import { lostChanges, refusedChanges } from "./change-laws.ts";
 import { wronglyAllowed, wronglyRefused } from "./credential-laws.ts";
-import { failedRecoveries, neverReady, unaskedExits, wrongEnd } from "./end-laws.ts";
+import {
+  failedRecoveries,
+  finalStateViolations,
+  neverReady,
+  unexpectedExitViolations,
+} from "./end-laws.ts";
 import { failedRequests } from "./request-laws.ts";
 import { Timeline, type Violation } from "./timeline.ts";
-import { lostTrust, refusedTrustChanges, wrongTrustAtEnd } from "./trust-laws.ts";
+import { finalTrustViolations, lostTrust, refusedTrustChanges } from "./trust-laws.ts";
 import { misleadingViews, wrongDenials } from "./view-laws.ts";
 
 const LAWS: readonly ((timeline: Timeline) => Violation[])[] = [
@@ -17,10 +22,10 @@ const LAWS: readonly ((timeline: Timeline) => Violation[])[] = [
   wronglyRefused,
   refusedTrustChanges,
   lostTrust,
-  wrongTrustAtEnd,
-  wrongEnd,
+  finalTrustViolations,
+  finalStateViolations,
   neverReady,
-  unaskedExits,
+  unexpectedExitViolations,
   failedRecoveries,
 ];
 

@@ -1,5 +1,5 @@
 import { NO_IDENTITY, type ProbeRecord } from "../history.ts";
-import { overlap, SPREAD_MS, type Timeline, type Violation } from "./timeline.ts";
+import { overlap, PROPAGATION_ALLOWANCE_MS, type Timeline, type Violation } from "./timeline.ts";
 
 /**
  * Reports probes that were accepted without an identity, or with a credential that the replica or agent had already
@@ -22,7 +22,10 @@ export function wronglyRefused(timeline: Timeline): Violation[] {
   const { probes, trustChanges } = timeline.history;
   return probes.flatMap((probe) => {
     const { credential, outcome, startMs, endMs, detail } = probe;
-    if (outcome === "allowed" || !timeline.isCalm({ startMs: startMs - SPREAD_MS, endMs }))
+    if (
+      outcome === "allowed" ||
+      !timeline.isCalm({ startMs: startMs - PROPAGATION_ALLOWANCE_MS, endMs })
+    )
       return [];
     const [issue, end] = trustChanges.filter(({ subjects }) => subjects.includes(credential));
     if (issue?.action !== "issue" || timeline.knownFrom(issue.endMs) > startMs) return [];

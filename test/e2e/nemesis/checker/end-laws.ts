@@ -3,7 +3,7 @@ import { nameOf, type Timeline, type Violation } from "./timeline.ts";
 import { violationIn } from "./view-laws.ts";
 
 /** Checks that, after all repairs, every viewer lists exactly the latest running process of each instance id. */
-export function wrongEnd(timeline: Timeline): Violation[] {
+export function finalStateViolations(timeline: Timeline): Violation[] {
   const { views, stamps } = timeline.history.last;
   const unanswered = stamps
     .filter(({ stamp }) => stamp === undefined)
@@ -31,7 +31,7 @@ export function neverReady({ history }: Timeline): Violation[] {
 }
 
 /** Reports programs that exited unexpectedly. */
-export function unaskedExits({ history }: Timeline): Violation[] {
+export function unexpectedExitViolations({ history }: Timeline): Violation[] {
   return history.exits.map(({ atMs, program, exit }) => ({
     ...{ law: "program-ended", atMs },
     ...{ subject: program, detail: `with ${exit}` },

@@ -2,8 +2,8 @@ import type { RequestRecord } from "../history.ts";
 import {
   nameOf,
   overlap,
+  PROPAGATION_ALLOWANCE_MS,
   RECOVERY_MS,
-  SPREAD_MS,
   type Timeline,
   type Violation,
 } from "./timeline.ts";
@@ -27,7 +27,7 @@ function ableToServe(timeline: Timeline, request: RequestRecord) {
   const isCutOff = faults.some(
     ({ cutsOff = [], stops = [], startMs, endMs }) =>
       [...cutsOff, ...stops].includes(caller) &&
-      overlap({ startMs, endMs: endMs + RECOVERY_MS + SPREAD_MS }, request),
+      overlap({ startMs, endMs: endMs + RECOVERY_MS + PROPAGATION_ALLOWANCE_MS }, request),
   );
   // Only an agent's /serving endpoint guarantees that callers can discover an instance.
   const ready = isCutOff

@@ -13,7 +13,7 @@ import {
 export const RECOVERY_MS = 25_000;
 
 /** The time allowed for a change to propagate. It normally takes milliseconds; the rest is for a busy machine. */
-export const SPREAD_MS = 8_000;
+export const PROPAGATION_ALLOWANCE_MS = 8_000;
 
 /** A replica waits 30 s for its peers. This is shorter, because the replica starts before its fault ends. */
 const WAITS_FOR_PEERS_MS = 20_000;
@@ -41,7 +41,7 @@ export class Timeline {
     this.history = history;
     this.#stalls = history.stalls.map(({ startMs, endMs }) => ({
       startMs,
-      endMs: endMs + SPREAD_MS,
+      endMs: endMs + PROPAGATION_ALLOWANCE_MS,
     }));
     const faults = history.faults.map(({ startMs, endMs }) => ({
       startMs,
@@ -59,9 +59,10 @@ export class Timeline {
   knownFrom(atMs: number): number {
     let fromMs = atMs;
     for (const trouble of this.#troubles) {
-      if (overlap(trouble, { startMs: fromMs, endMs: fromMs + SPREAD_MS })) fromMs = trouble.endMs;
+      if (overlap(trouble, { startMs: fromMs, endMs: fromMs + PROPAGATION_ALLOWANCE_MS }))
+        fromMs = trouble.endMs;
     }
-    return fromMs + SPREAD_MS;
+    return fromMs + PROPAGATION_ALLOWANCE_MS;
   }
 
   /** Whether the confirming replica lost its disk before the change was guaranteed to have replicated. */

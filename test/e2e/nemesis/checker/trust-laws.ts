@@ -31,7 +31,7 @@ export function refusedTrustChanges(timeline: Timeline): Violation[] {
  * Checks that, after all repairs, every replica accepts the operator, all nodes share one root, and all members have
  * renewed their certificates.
  */
-export function wrongTrustAtEnd({ history: { lastTrust } }: Timeline): Violation[] {
+export function finalTrustViolations({ history: { lastTrust } }: Timeline): Violation[] {
   const { attempts, members, roots } = lastTrust;
   const all = [...roots, ...members];
   const detail = all.map(({ viewer, pin }) => `${viewer}: ${pin.slice(0, 8)}`).join("; ");

@@ -1,5 +1,5 @@
 import type { ViewRecord } from "../history.ts";
-import { nameOf, SPREAD_MS, type Timeline, type Violation } from "./timeline.ts";
+import { nameOf, PROPAGATION_ALLOWANCE_MS, type Timeline, type Violation } from "./timeline.ts";
 
 /** Reports registry responses with missing or deregistered instances, and errors while no fault was active. */
 export function misleadingViews(timeline: Timeline): Violation[] {
@@ -32,7 +32,7 @@ function omissions(timeline: Timeline, view: ViewRecord): Violation[] {
   const { service, serving, failing, isPartial } = view;
   const due = timeline.due(service, view);
   if (serving.length + failing.length === 0 && !isPartial) {
-    const lately = { startMs: view.startMs - SPREAD_MS, endMs: view.endMs };
+    const lately = { startMs: view.startMs - PROPAGATION_ALLOWANCE_MS, endMs: view.endMs };
     const ready = timeline.live(service, lately).filter(({ way }) => way === "agent");
     const [one] = [...due, ...ready];
     return one ? [violationIn(view, "service-denied", `empty, although ${nameOf(one)} lives`)] : [];
@@ -56,6 +56,6 @@ function returns(timeline: Timeline, view: ViewRecord): Violation[] {
 }
 
 function needlessRefusal(timeline: Timeline, view: ViewRecord): Violation[] {
-  const lately = { startMs: view.startMs - SPREAD_MS, endMs: view.endMs };
+  const lately = { startMs: view.startMs - PROPAGATION_ALLOWANCE_MS, endMs: view.endMs };
   return timeline.isCalm(lately) ? [violationIn(view, "view-refused", view.refusal ?? "")] : [];
 }

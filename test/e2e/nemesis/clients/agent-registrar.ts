@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { ANY_REPLICA } from "../history.ts";
 import { httpCall } from "../http-call.ts";
-import { Supervised } from "../supervised.ts";
+import { SupervisedTestProgram } from "../supervised.ts";
 import type { Registrant, Registrar } from "./registrar.ts";
 
 /** The readiness polling interval, typical of a deploy tool. */
@@ -27,7 +27,7 @@ export async function startAgentRegistrar(
     // No machine can join while NATS lacks a majority, so deploys reuse an identity that joined earlier.
     identity: join(stage.directory, "hosts-identity"),
   });
-  const process = new Supervised(recorder, `http://${admin}/healthz`, () =>
+  const process = new SupervisedTestProgram(recorder, `http://${admin}/healthz`, () =>
     stage.weir(name, ["agent", "--config", config]),
   );
   await process.start();

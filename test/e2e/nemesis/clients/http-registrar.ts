@@ -1,5 +1,5 @@
 import type { Confirmation } from "../history.ts";
-import type { Answer, Call } from "../http-call.ts";
+import type { Call, HttpCallOutcome } from "../http-call.ts";
 import { ZONES } from "../schedule.ts";
 import { REPORT_MS, type Registrant, type Registrar } from "./registrar.ts";
 
@@ -66,7 +66,9 @@ export class HttpRegistrar implements Registrar {
     record.readyMs ??= confirmation.endMs;
   }
 
-  async #send(request: Request): Promise<Answer & { readonly confirmation: Confirmation }> {
+  async #send(
+    request: Request,
+  ): Promise<HttpCallOutcome & { readonly confirmation: Confirmation }> {
     const { mesh, isPinned } = this.#registrant;
     const { port, report } = this.#protocol;
     for (let attempt = 1; ; attempt++) {

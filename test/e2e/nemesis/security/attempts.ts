@@ -2,11 +2,11 @@
 import { Agent } from "node:https";
 import { CONTROL_PLANE_NAME } from "../../../../src/core/identity/trust.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
-import { joined, renewed } from "../../../../src/io/member/enrol.ts";
+import { joinWithNewKey, renewSavedIdentity } from "../../../../src/io/member/enrol.ts";
 import { credentialOf } from "../../../../src/io/member/join-credential.ts";
 import { systemClock as clock } from "../../../../src/io/system-clock.ts";
 import type { ProbeRecord } from "../history.ts";
-import { describe, httpCall, KEEP_ALIVE } from "../http-call.ts";
+import { formatHttpOutcome, httpCall, KEEP_ALIVE } from "../http-call.ts";
 import type { Credential } from "./credentials.ts";
 
 /** Whether a port accepted a credential, rejected it, or did not respond. */
@@ -20,14 +20,14 @@ const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 const agents = new WeakMap<Credential, Agent>();
 
 /** Sends a GET with the credential, on a new connection or one that was used in the last few seconds. */
-export async function request(url: string, credential: Credential): Promise<Verdict> {
+export async function probeWithGet(url: string, credential: Credential): Promise<Verdict> {
   const answer = await httpCall(url, {
     ...(url.startsWith("https:") && { agent: agentOf(credential) }),
     ...("token" in credential && { headers: { authorization: `Bearer ${credential.token}` } }),
   });
   if (answer.status === 200 || RECOGNISED.test(answer.text)) return { outcome: "allowed" };
   const isRefusal = answer.status === 401 || answer.status === 403;
-  return { outcome: isRefusal ? "refused" : "unanswered", detail: describe(answer) };
+  return { outcome: isRefusal ? "refused" : "unanswered", detail: formatHttpOutcome(answer) };
 }
 
 /** Requests a certificate: joins with a join token, or renews with an identity. */
@@ -35,8 +35,8 @@ export async function enrol(address: string, credential: Credential): Promise<Ve
   const enrolling = { addresses: [address], clock, log: SILENT };
   const token = "token" in credential ? credentialOf({ join: credential.token }) : undefined;
   try {
-    if ("identity" in credential) await renewed(credential.identity, enrolling);
-    else if (token !== undefined) await joined(token, enrolling);
+    if ("identity" in credential) await renewSavedIdentity(credential.identity, enrolling);
+    else if (token !== undefined) await joinWithNewKey(token, enrolling);
     else throw new Error(`${credential.name} cannot ask for a certificate`);
     return { outcome: "allowed" };
   } catch (error) {

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import {
-  namesOf,
+  idAndHolderOf,
   readIdentity,
   type SavedIdentity,
 } from "../../../../src/io/member/identity-folder.ts";
@@ -20,7 +20,7 @@ export const GRANTS = ["bearer", "reader", "service"] as const;
 export type Grant = (typeof GRANTS)[number];
 
 /** The empty credential of an anonymous caller. */
-export const STRANGER: Credential = { kind: "none", name: NO_IDENTITY };
+export const ANONYMOUS_CREDENTIAL: Credential = { kind: "none", name: NO_IDENTITY };
 
 const OPTIONS: Readonly<Record<Grant, readonly string[]>> = {
   bearer: ["--bearer", "--role=reader", "--name=guest"],
@@ -32,21 +32,21 @@ const OPTIONS: Readonly<Record<Grant, readonly string[]>> = {
  * @returns a bearer token, or a reusable join token and an identity that joined with it
  * @throws Error with the stderr of `weir`
  */
-export async function issue(
+export async function issueGuestCredentials(
   mesh: Mesh,
   grant: Grant,
   server: string,
   more: readonly string[] = [],
 ): Promise<Credential[]> {
   const create = ["token", "create", ...OPTIONS[grant], ...more, "-o", "json"];
-  const { token, id } = JSON.parse(await mesh.demand(create, [server]));
+  const { token, id } = JSON.parse(await mesh.runCommandOrThrow(create, [server]));
   if (grant === "bearer") return [{ kind: grant, name: id, token }];
   const folder = join(mesh.stage.directory, "guests", id);
-  await mesh.demand(["join", token, "--identity", folder], [server]);
+  await mesh.runCommandOrThrow(["join", token, "--identity", folder], [server]);
   const identity = readIdentity(folder);
   if (identity === undefined) throw new Error(`weir join left no identity in ${folder}`);
   return [
     { kind: "join-token", name: id, token },
-    { kind: grant, name: namesOf(identity).holder, identity },
+    { kind: grant, name: idAndHolderOf(identity).holder, identity },
   ];
 }

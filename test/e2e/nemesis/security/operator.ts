@@ -4,7 +4,13 @@ import type { Mesh } from "../mesh.ts";
 import { pick } from "../schedule.ts";
 import type { ZoneReplica } from "../zones.ts";
 import { Backups } from "./backups.ts";
-import { type Credential, GRANTS, type Grant, issue, STRANGER } from "./credentials.ts";
+import {
+  ANONYMOUS_CREDENTIAL,
+  type Credential,
+  GRANTS,
+  type Grant,
+  issueGuestCredentials,
+} from "./credentials.ts";
 import { generationOfOperator } from "./trust-readings.ts";
 
 /** The lifetime of a token that expires before the first fault. */
@@ -18,7 +24,7 @@ type Outcome = Pick<TrustChangeRecord, "action" | "subjects" | "generation">;
  */
 export class Operator {
   /** The credentials to probe. A join token is added only after its deletion, because each use creates a holder. */
-  readonly tried: Credential[] = [STRANGER];
+  readonly tried: Credential[] = [ANONYMOUS_CREDENTIAL];
   readonly backups: Backups;
   readonly #mesh: Mesh;
   readonly #random: Random;
@@ -39,7 +45,7 @@ export class Operator {
     for (const grant of GRANTS) await this.#issue(replica, grant);
     const doomed = this.#valid.splice(0);
     for (const grant of GRANTS) await this.#issue(replica, grant);
-    const brief = await issue(this.#mesh, "bearer", replica.address("grpc"), [
+    const brief = await issueGuestCredentials(this.#mesh, "bearer", replica.address("grpc"), [
       `--ttl=${SHORT_LIFE_MS}ms`,
     ]);
     const startMs = recorder.nowMs();
@@ -65,9 +71,9 @@ export class Operator {
   async rotate(): Promise<void> {
     const replica = pick(this.#random, this.#mesh.replicas);
     await this.#record(replica, { action: "rotate", subjects: [] }, async (server) => {
-      await this.#mesh.demand(["ca", "rotate"], [server]).catch((error: Error) => {
+      await this.#mesh.runCommandOrThrow(["ca", "rotate"], [server]).catch((error: Error) => {
         if (!error.message.includes("the last rotation has not ended")) throw error;
-        return this.#mesh.demand(["ca", "rotate", "--issuers"], [server]);
+        return this.#mesh.runCommandOrThrow(["ca", "rotate", "--issuers"], [server]);
       });
       return { generation: ++this.#generation };
     });
@@ -77,7 +83,7 @@ export class Operator {
   tryEverywhere(): Promise<TrustChangeRecord[]> {
     const attempts = this.#mesh.replicas.map((replica) =>
       this.#attempt(replica, { action: "issue", subjects: [] }, async (server) => {
-        await issue(this.#mesh, "bearer", server);
+        await issueGuestCredentials(this.#mesh, "bearer", server);
         return {};
       }),
     );
@@ -86,7 +92,7 @@ export class Operator {
 
   async #issue(replica: ZoneReplica, grant: Grant): Promise<void> {
     await this.#record(replica, { action: "issue", subjects: [] }, async (server) => {
-      const credentials = await issue(this.#mesh, grant, server);
+      const credentials = await issueGuestCredentials(this.#mesh, grant, server);
       this.#valid.push(...credentials);
       this.tried.push(...credentials.filter(({ kind }) => kind !== "join-token"));
       return { subjects: credentials.map(({ name }) => name) };
@@ -96,7 +102,7 @@ export class Operator {
   async #withdraw(replica: ZoneReplica, credential: Credential): Promise<void> {
     const action = "token" in credential ? "delete" : "revoke";
     await this.#record(replica, { action, subjects: [credential.name] }, async (server) => {
-      await this.#mesh.demand(["token", action, credential.name], [server]);
+      await this.#mesh.runCommandOrThrow(["token", action, credential.name], [server]);
       if (credential.kind === "join-token") this.tried.push(credential);
       return {};
     });

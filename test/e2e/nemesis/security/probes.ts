@@ -3,7 +3,7 @@ import type { Caller } from "../callers.ts";
 import type { Mesh } from "../mesh.ts";
 import { pick } from "../schedule.ts";
 import type { ZoneReplica } from "../zones.ts";
-import { enrol, request, type Verdict } from "./attempts.ts";
+import { enrol, probeWithGet, type Verdict } from "./attempts.ts";
 import type { Credential } from "./credentials.ts";
 
 /** A port, and the kinds of credentials that are tried at it. */
@@ -32,7 +32,7 @@ export class Probes {
   atReplica(replica: ZoneReplica): () => void {
     const paths = { admin: "/status", consul: "/v1/catalog/services", eureka: "/eureka/apps" };
     const get = (scheme: string, port: keyof typeof paths) => (credential: Credential) =>
-      request(`${scheme}://${replica.address(port)}${paths[port]}`, credential);
+      probeWithGet(`${scheme}://${replica.address(port)}${paths[port]}`, credential);
     const plain = (["admin", "consul", "eureka"] as const).map((port) => ({
       ...{ door: `${port} in plaintext`, pauseMs: 1_000, attempt: get("http", port) },
       kinds: ["none"] as const,
@@ -60,11 +60,11 @@ export class Probes {
     this.#keepTrying(name, [
       {
         ...{ door: "inbound", pauseMs: 700, kinds: ["none", "service"] },
-        attempt: (credential) => request(`https://${inbound}/`, credential),
+        attempt: (credential) => probeWithGet(`https://${inbound}/`, credential),
       },
       {
         ...{ door: "inbound in plaintext", pauseMs: 1_000, kinds: ["none"] },
-        attempt: (credential) => request(`http://${inbound}/`, credential),
+        attempt: (credential) => probeWithGet(`http://${inbound}/`, credential),
       },
     ]);
   }

@@ -20,13 +20,13 @@ export function whyNotSecure(mesh: SecureMesh, changes: TrustChanges): string | 
     if (replica.ca?.problem) return `${name} says: ${replica.ca.problem}`;
     const refused = changes.validTokens.find((token) => !token.isAcceptedBy(replica));
     if (refused) return `${name} refuses the valid ${refused.name}`;
-    const why = members.map((member) => whyApart(member, replica)).find(Boolean);
+    const why = members.map((member) => whyTrustDiffers(member, replica)).find(Boolean);
     if (why) return why;
   }
   return laws.whyNotConverged(members);
 }
 
-function whyApart(member: SimMember, replica: CaProcess): string | undefined {
+function whyTrustDiffers(member: SimMember, replica: CaProcess): string | undefined {
   const [own, trust] = [member.identity?.trust(), replica.ca?.members.trust];
   const { name } = replica.process;
   const refusal =

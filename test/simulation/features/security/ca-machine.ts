@@ -6,7 +6,7 @@ import type { SavedResources } from "../../../../src/apps/control-plane/resource
 import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import { publicKeyOf } from "../../../../src/io/identity/keys.ts";
-import { keepCopyOn } from "../../jetstream/sim-store.ts";
+import { saveResourcesOn } from "../../jetstream/sim-store.ts";
 import type { SimProcess } from "../../sim-process.ts";
 import type { SimReplica } from "../../sim-replica.ts";
 import type { World } from "../../world.ts";
@@ -92,7 +92,7 @@ export class CaMachine {
     this.#world.count("lost_disk");
     this.isRestored = folder?.isRestored ?? false;
     if (folder !== undefined) this.files = folder.files;
-    if (folder?.resources !== undefined) keepCopyOn(replica.disk, folder.resources);
+    if (folder?.resources !== undefined) saveResourcesOn(replica.disk, folder.resources);
     replica.startIn(500);
   }
 

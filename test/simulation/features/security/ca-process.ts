@@ -1,6 +1,6 @@
 import {
   authorityStore,
-  lackingIn,
+  missingCapabilityFinder,
 } from "../../../../src/apps/control-plane/identity/authority-store.ts";
 import { MemberCalls } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
 import { ClusterCa } from "../../../../src/apps/control-plane/identity/io/cluster-ca.ts";
@@ -9,7 +9,7 @@ import type {
   ReplicaFiles,
   SignedAuthority,
 } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
-import { Unjoined } from "../../../../src/apps/control-plane/identity/unjoined.ts";
+import { UnjoinedReplicaGate } from "../../../../src/apps/control-plane/identity/unjoined.ts";
 import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import {
@@ -42,7 +42,7 @@ export class CaProcess {
   readonly process: SimProcess;
   readonly clock: Clock;
   readonly ca: ClusterCa | undefined;
-  readonly unjoined: Unjoined | undefined;
+  readonly unjoined: UnjoinedReplicaGate | undefined;
   readonly isRestored: boolean;
   readonly #tls: SimTls;
   readonly #authenticator: Authenticator;
@@ -63,7 +63,7 @@ export class CaProcess {
         allowsStrangers: true,
         newKey: () => Promise.reject(new Error("no step replaces a replica's key")),
       });
-    this.unjoined = files ? undefined : new Unjoined();
+    this.unjoined = files ? undefined : new UnjoinedReplicaGate();
     this.#authenticator = new Authenticator(undefined, this.ca ? { mesh: this.ca.callers } : {});
   }
 
@@ -72,7 +72,7 @@ export class CaProcess {
     this.#plane = plane;
     this.unjoined?.follow(plane.resources.store, quietLog, end);
     this.ca?.whenRevoked(end);
-    this.ca?.start(authorityStore(plane.resources, lackingIn(plane)), () => ({
+    this.ca?.start(authorityStore(plane.resources, missingCapabilityFinder(plane)), () => ({
       ids: [],
       addresses: [],
     }));

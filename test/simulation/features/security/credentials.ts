@@ -20,7 +20,7 @@ export interface SimToken extends Credential {
   readonly isBearer: boolean;
 }
 
-export const STRANGER: Credential = {
+export const ANONYMOUS_CREDENTIAL: Credential = {
   name: "a caller without an identity",
   isAcceptedBy: (replica) => replica.acceptsStranger(),
   isEndedIn: ({ strictSinceMs }) => strictSinceMs > 0,

@@ -1,15 +1,15 @@
 import { DAY_MS } from "../../../../src/apps/control-plane/identity/core/authority.ts";
 import {
+  parseVerifiedAuthority,
   secretsFor,
-  verified,
 } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { readJoinToken } from "../../../../src/core/identity/token-text.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import { serviceKey } from "../../../../src/core/model/names.ts";
 import { resourceKey } from "../../../../src/core/resources/resource.ts";
 import { newKey, publicKeyOf } from "../../../../src/io/identity/keys.ts";
-import { copyOn } from "../../jetstream/sim-store.ts";
-import { call } from "../../operator.ts";
+import { savedResourcesOn } from "../../jetstream/sim-store.ts";
+import { runOperatorCall } from "../../operator.ts";
 import type { Step } from "../../plan.ts";
 import type { SimReplica } from "../../sim-replica.ts";
 import type { CaMachine } from "./ca-machine.ts";
@@ -21,7 +21,7 @@ const MONTHS_MS = 60 * DAY_MS;
 const UNSIGNED = /^the key ([\w-]+)\.([\w-]+)\.(\w+) .* apply the resource again/;
 
 /** Injects machine faults, and performs the operator's recovery steps for replicas. */
-export class Mishaps {
+export class MachineFaults {
   readonly #mesh: SecureMesh;
   /** The one machine whose clock is wrong. */
   #wrong: { offsetMs: number } | undefined;
@@ -39,7 +39,7 @@ export class Mishaps {
     mesh.backup = {
       ...mesh.backup,
       files: { key, state: files.state },
-      resources: copyOn(replica.disk),
+      resources: savedResourcesOn(replica.disk),
     };
   }
 
@@ -58,7 +58,7 @@ export class Mishaps {
     const { files, replica, isRestored } = original;
     if (files === undefined || copy === original) return false;
     this.#mesh.world.say(`${copy.replica.name} becomes a copy of ${replica.name}`);
-    copy.replace({ files, isRestored, resources: copyOn(replica.disk) });
+    copy.replace({ files, isRestored, resources: savedResourcesOn(replica.disk) });
     return true;
   }
 
@@ -90,7 +90,7 @@ export class Mishaps {
   }
 
   /** Follows the runbook for each replica without a CA: rejoins it, or restores it from the backup. */
-  mend(): void {
+  recoverReplicas(): void {
     const { machines, running, world } = this.#mesh;
     for (const machine of machines) {
       applyAgain(machine.replica);
@@ -125,7 +125,7 @@ export class Mishaps {
       { ...request, serviceAccountToken: "", presentId: "", natsAddress: "", natsPin: "" },
       "",
     );
-    const state = verified(authority, readJoinToken(token).pin);
+    const state = parseVerifiedAuthority(authority, readJoinToken(token).pin);
     if (!state || !secretsFor(state.authority, key) || disk.machine !== count) return;
     world.say(`${replicaId} has joined again`);
     machine.replace({ files: { key, state }, resources: undefined, isRestored: false });
@@ -152,5 +152,8 @@ function applyAgain(replica: SimReplica): void {
   if (store === undefined || namespace === undefined) return;
   const key = resourceKey(kind, serviceKey(namespace, name));
   const change = { key, spec: store.history.get(key)?.spec, expected: "", changedBy: ADMIN.name };
-  call(replica, async () => void (await store.write({ ...change, changeId: crypto.randomUUID() })));
+  runOperatorCall(
+    replica,
+    async () => void (await store.write({ ...change, changeId: crypto.randomUUID() })),
+  );
 }

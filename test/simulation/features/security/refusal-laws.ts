@@ -4,7 +4,7 @@ import {
   refusalsOf,
 } from "../../../../src/apps/control-plane/identity/core/refusals.ts";
 import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
-import { storeLawsOf } from "../../jetstream/store-laws.ts";
+import { storeInvariantsOf } from "../../jetstream/store-laws.ts";
 import type { World } from "../../world.ts";
 import type { CaProcess } from "./ca-process.ts";
 import type { Credential } from "./credentials.ts";
@@ -13,7 +13,7 @@ import type { SimMember } from "./sim-member.ts";
 const STORED = "whose end JetStream held when it started";
 
 /** The credentials that one replica process must reject. */
-interface Duties {
+interface RequiredRejections {
   /** Credentials that must always be rejected, with the reason. */
   readonly always: Map<Credential, string>;
   /** Invalidations held by JetStream since process start. Enforced after a restore, or once JetStream is read. */
@@ -22,7 +22,7 @@ interface Duties {
 }
 
 /** Checks that no replica or member accepts an invalidated credential once it has, or could have, been notified. */
-export class RefusalLaws {
+export class RevocationInvariants {
   readonly #world: World;
   /** Credentials whose invalidation was requested. */
   readonly #asked = new Set<Credential>();
@@ -30,7 +30,7 @@ export class RefusalLaws {
   readonly #confirmed = new Map<Credential, number>();
   /** The expiry times of tokens that expire during the run. */
   readonly #expiring = new Map<Credential, number>();
-  readonly #duties = new Map<CaProcess, Duties>();
+  readonly #duties = new Map<CaProcess, RequiredRejections>();
   readonly #members = new Map<SimMember, { heard: Set<Credential>; pins: string[] }>();
   /** The invalidated credentials in the last stored CA state. Stale if JetStream has been replaced since. */
   #stored: { readonly ended: Set<Credential>; readonly replacedCount: number } | undefined;
@@ -44,7 +44,7 @@ export class RefusalLaws {
       const ended = this.#endedIn(refusalsOf(authority));
       this.#stored = { ended, replacedCount: jetStream.replacedCount };
       // A repair may put back an earlier state.
-      for (const { stored } of storeLawsOf(world).hasRepair ? this.#duties.values() : [])
+      for (const { stored } of storeInvariantsOf(world).hasRepair ? this.#duties.values() : [])
         for (const one of stored) if (!ended.has(one)) stored.delete(one);
     });
   }
@@ -67,7 +67,7 @@ export class RefusalLaws {
     for (const one of ended) this.#asked.add(one);
     await change();
     for (const one of ended) this.#confirmed.set(one, replacedCount);
-    this.#oblige(replica, ended, "whose end it has confirmed");
+    this.#requireRejection(replica, ended, "whose end it has confirmed");
   }
 
   follow(replica: CaProcess): void {
@@ -78,9 +78,14 @@ export class RefusalLaws {
     const look = (): void => {
       if (shared === undefined) return;
       const { authority } = shared.current;
-      this.#oblige(replica, this.#endedIn(refusalsOf(authority)), "which it has refused before");
+      this.#requireRejection(
+        replica,
+        this.#endedIn(refusalsOf(authority)),
+        "which it has refused before",
+      );
       for (const [one, atMs] of this.#expiring)
-        if (atMs <= (authority.endedMs ?? 0)) this.#oblige(replica, [one], "which has expired");
+        if (atMs <= (authority.endedMs ?? 0))
+          this.#requireRejection(replica, [one], "which has expired");
     };
     shared?.onChange(look);
     look();
@@ -92,7 +97,11 @@ export class RefusalLaws {
     const [shown, pin] = [[...heard], pins.at(-1)];
     return () => {
       if (replica.ca?.shared.current.authority.roots.some((root) => root.pin === pin))
-        this.#oblige(replica, shown, `whose end ${member.name} knew of when it connected`);
+        this.#requireRejection(
+          replica,
+          shown,
+          `whose end ${member.name} knew of when it connected`,
+        );
     };
   }
 
@@ -103,7 +112,8 @@ export class RefusalLaws {
     // A replica restored from before a root rotation cannot verify a later receipt.
     const isBack = pins.includes(pin) && pin !== pins.at(-1);
     const forgotten = isBack ? undefined : [...heard].find((one) => !ended.has(one));
-    if (forgotten) this.#world.allowWrongly(`${member.name} forgets the end of ${forgotten.name}`);
+    if (forgotten)
+      this.#world.reportWronglyAllowed(`${member.name} forgets the end of ${forgotten.name}`);
     this.#members.set(member, { heard: ended, pins: [...pins.filter((one) => one !== pin), pin] });
   }
 
@@ -116,9 +126,9 @@ export class RefusalLaws {
       if (duties.replacedCount !== replacedCount) duties.stored.clear();
       const refuse = (one: Credential, why: string): void => {
         if (one.isAcceptedBy(replica))
-          this.#world.allowWrongly(`${replica.process.name} accepts ${one.name}, ${why}`);
+          this.#world.reportWronglyAllowed(`${replica.process.name} accepts ${one.name}, ${why}`);
       };
-      if (replica.hasReadStore) this.#oblige(replica, duties.stored, STORED);
+      if (replica.hasReadStore) this.#requireRejection(replica, duties.stored, STORED);
       else if (replica.isRestored) for (const one of duties.stored) refuse(one, STORED);
       for (const [one, why] of duties.always) refuse(one, why);
     }
@@ -131,7 +141,7 @@ export class RefusalLaws {
   whyNotConverged(members: readonly SimMember[]): string | undefined {
     const replicas = [...this.#duties].filter(([{ process }]) => process.isAlive);
     const { replacedCount } = jetStreamOf(this.#world);
-    const { hasRepair } = storeLawsOf(this.#world);
+    const { hasRepair } = storeInvariantsOf(this.#world);
     const heardBy = (member: SimMember) =>
       this.#members.get(member)?.heard ?? new Set<Credential>();
     const ended = new Set([
@@ -152,7 +162,7 @@ export class RefusalLaws {
     return undefined;
   }
 
-  #oblige(replica: CaProcess, ended: Iterable<Credential>, why: string): void {
+  #requireRejection(replica: CaProcess, ended: Iterable<Credential>, why: string): void {
     const { always } = this.#duties.get(replica) ?? {};
     for (const one of ended) if (!always?.has(one)) always?.set(one, why);
   }

@@ -4,7 +4,7 @@ import {
   withReplica,
 } from "../../../../src/apps/control-plane/identity/core/authority.ts";
 import { Issuer } from "../../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
-import { founded } from "../../../../src/apps/control-plane/identity/io/certificates/roots.ts";
+import { createAuthority } from "../../../../src/apps/control-plane/identity/io/certificates/roots.ts";
 import { certify } from "../../../../src/apps/control-plane/identity/io/enrolment/enrolment.ts";
 import {
   holderOf,
@@ -14,13 +14,13 @@ import {
   type OpenAuthority,
   seal,
 } from "../../../../src/apps/control-plane/identity/io/state/sealed-secrets.ts";
-import { signed } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
+import { signAuthorityState } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { newKey, publicKeyOf } from "../../../../src/io/identity/keys.ts";
 import type { World } from "../../world.ts";
 import { CaMachine, type StateFolder } from "./ca-machine.ts";
 import type { CaProcess } from "./ca-process.ts";
 import { type Credential, certificateOf } from "./credentials.ts";
-import { RefusalLaws } from "./refusal-laws.ts";
+import { RevocationInvariants } from "./refusal-laws.ts";
 import { type MemberDependencies, SimMember } from "./sim-member.ts";
 import { simSigner } from "./sim-signer.ts";
 import { SimTls } from "./sim-tls.ts";
@@ -32,7 +32,7 @@ const SHORT_LIFE_MS = 300_000;
 export class SecureMesh implements MemberDependencies {
   readonly world: World;
   readonly tls = new SimTls();
-  readonly laws: RefusalLaws;
+  readonly laws: RevocationInvariants;
   readonly machines: readonly CaMachine[];
   /** The members that have joined, with their certificates. */
   readonly members = new Map<SimMember, Credential>();
@@ -43,17 +43,17 @@ export class SecureMesh implements MemberDependencies {
 
   constructor(world: World) {
     this.world = world;
-    this.laws = new RefusalLaws(world);
+    this.laws = new RevocationInvariants(world);
     this.machines = world.replicas.map((replica) => new CaMachine(world, replica, this.tls));
     this.operator = new SimMember(this, "the operator");
   }
 
   /** Sets up the state after `weir init`, with all replicas and two services joined. */
-  async found(): Promise<void> {
+  async initCluster(): Promise<void> {
     const { random } = this.world;
     const nowMs = this.operator.process.clock.wallMs();
     const keys = this.machines.map(newKey);
-    const { secrets, authority: first } = await founded({
+    const { secrets, authority: first } = await createAuthority({
       ...{ trustDomain: "weir", mode: "permissive", replicaKey: keys[0] ?? "" },
       ...{ leafLifeMs: random() < 0.5 ? DAY_MS : SHORT_LIFE_MS, sign: simSigner, nowMs },
     });
@@ -67,7 +67,7 @@ export class SecureMesh implements MemberDependencies {
         sealed: seal(secrets, publicKey),
       });
     }, first);
-    const state = signed(authority, secrets);
+    const state = signAuthorityState(authority, secrets);
     for (const [i, machine] of this.machines.entries())
       machine.files = { key: keys[i] ?? "", state };
     this.backup = { files: { key: keys[0] ?? "", state }, resources: undefined, isRestored: true };

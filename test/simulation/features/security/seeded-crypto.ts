@@ -1,7 +1,7 @@
 import crypto, { type KeyObject } from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import type { Random } from "../../../../src/core/model/random.ts";
-import { replaced } from "../../breaks.ts";
+import { patchMember } from "../../breaks.ts";
 
 /** The length of half of all DER-encoded ECDSA P-256 signatures. */
 const SIGNATURE_BYTES = 71;
@@ -34,9 +34,9 @@ export function seedCrypto(random: Random): () => void {
       verify(hash, data, publicOf(key), signature),
   };
   const repairs = [
-    replaced(Math, "random", random),
+    patchMember(Math, "random", random),
     ...Object.entries(standIns).map(([name, by]) =>
-      replaced(crypto as unknown as Record<string, unknown>, name, by),
+      patchMember(crypto as unknown as Record<string, unknown>, name, by),
     ),
   ];
   syncBuiltinESMExports();

@@ -1,9 +1,9 @@
 import { readJoinToken } from "../../../../src/core/identity/token-text.ts";
-import { type Enrolling, joined } from "../../../../src/io/member/enrol.ts";
+import { type EnrolmentOptions, joinWithNewKey } from "../../../../src/io/member/enrol.ts";
 import { followTrust } from "../../../../src/io/member/follow-trust.ts";
-import { namesOf, type SavedIdentity } from "../../../../src/io/member/identity-folder.ts";
+import { idAndHolderOf, type SavedIdentity } from "../../../../src/io/member/identity-folder.ts";
 import { tokenCredential } from "../../../../src/io/member/join-credential.ts";
-import { KeptIdentity } from "../../../../src/io/member/kept-identity.ts";
+import { ManagedIdentity } from "../../../../src/io/member/kept-identity.ts";
 import { quietLog } from "../../../support/control-plane/control-plane.ts";
 import { SimProcess } from "../../sim-process.ts";
 import type { World } from "../../world.ts";
@@ -26,7 +26,7 @@ export class SimMember {
   holder = "";
   process: SimProcess;
   /** Set once the member has joined. */
-  identity: KeptIdentity | undefined;
+  identity: ManagedIdentity | undefined;
   readonly #deps: MemberDependencies;
   #saved: SavedIdentity | undefined;
 
@@ -42,20 +42,20 @@ export class SimMember {
 
   /** @throws MeshError */
   async join(token: string): Promise<void> {
-    this.start(await joined(tokenCredential(readJoinToken(token)), this.#enrolling()));
+    this.start(await joinWithNewKey(tokenCredential(readJoinToken(token)), this.#enrolling()));
   }
 
   start(saved = this.#saved): void {
     if (saved === undefined) return;
     this.#saved = saved;
-    this.holder = namesOf(saved).holder;
+    this.holder = idAndHolderOf(saved).holder;
     this.process.kill();
     this.process = this.#newProcess();
     const enrolling = this.#enrolling();
     const save = async (_folder: string, next: SavedIdentity): Promise<void> => {
       this.#saved = next;
     };
-    this.identity = new KeptIdentity(saved, { ...enrolling, folder: "", save });
+    this.identity = new ManagedIdentity(saved, { ...enrolling, folder: "", save });
     this.identity.onChange(() => this.#deps.learned(this));
     this.#deps.learned(this);
     this.identity.keepFresh();
@@ -66,7 +66,7 @@ export class SimMember {
     return new SimProcess(this.name, this.#deps.world.timeline, () => this.offsetMs);
   }
 
-  #enrolling(): Enrolling {
+  #enrolling(): EnrolmentOptions {
     const deps = this.#deps;
     const { world } = deps;
     const { clock } = this.process;

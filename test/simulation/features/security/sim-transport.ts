@@ -1,10 +1,10 @@
 import type { MemberCalls } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import {
-  anchorsSince,
   type IdentityApi,
   type IdentityConnection,
   type IdentityTransport,
+  trustAnchorsForPin,
 } from "../../../../src/io/grpc/client/identity-client.ts";
 import { ANONYMOUS, principalOf } from "../../../../src/io/listener/authenticator.ts";
 import type { Principal } from "../../../../src/ports/authorizer.ts";
@@ -29,7 +29,7 @@ export interface TransportOptions {
 }
 
 /** A client's certificate and trusted roots. Without `roots`, the client does not verify the server. */
-interface Shown {
+interface ClientTls {
   readonly roots?: string;
   readonly cert?: string;
 }
@@ -38,24 +38,24 @@ type Handler<T> = (calls: MemberCalls, principal: Principal, signal: AbortSignal
 
 /** Simulates a member's transport to the identity service, including TLS and authentication checks. */
 export function simTransport(options: TransportOptions): IdentityTransport {
-  const connect = (address: string, shown: Shown) => new SimConnection(options, address, shown);
+  const connect = (address: string, shown: ClientTls) => new SimConnection(options, address, shown);
   return {
     dialerOf: (identity: MeshIdentity) => (address) =>
       connect(address, { roots: identity.trust().roots, cert: identity.svids()[0].cert }),
     callWith: (address, roots, call) => call(connect(address, { roots }).api),
     pinnedRoots: async (address, pin) =>
-      anchorsSince((await connect(address, {}).api.getRoots({})).roots, pin, address),
+      trustAnchorsForPin((await connect(address, {}).api.getRoots({})).roots, pin, address),
   };
 }
 
 class SimConnection implements IdentityConnection {
   readonly #options: TransportOptions;
   readonly #replica: CaProcess | undefined;
-  readonly #shown: Shown;
+  readonly #shown: ClientTls;
   readonly #whyFailed: string | undefined;
   readonly #closed = new AbortController();
 
-  constructor(options: TransportOptions, address: string, shown: Shown) {
+  constructor(options: TransportOptions, address: string, shown: ClientTls) {
     this.#options = options;
     this.#replica = options.find(address);
     this.#shown = shown;

@@ -3,11 +3,11 @@ import type { Administration } from "../../../../src/apps/control-plane/identity
 import { isRevoked } from "../../../../src/core/identity/trust.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
-import { storeLawsOf } from "../../jetstream/store-laws.ts";
+import { storeInvariantsOf } from "../../jetstream/store-laws.ts";
 import type { Step } from "../../plan.ts";
 import { WALL_START_MS } from "../../sim-process.ts";
 import type { CaProcess } from "./ca-process.ts";
-import { type Credential, type SimToken, STRANGER, tokenOf } from "./credentials.ts";
+import { ANONYMOUS_CREDENTIAL, type Credential, type SimToken, tokenOf } from "./credentials.ts";
 import type { SecureMesh } from "./secure-mesh.ts";
 import type { SimMember } from "./sim-member.ts";
 
@@ -25,7 +25,7 @@ const SHORT_TTL_MS = 5_000;
 export const ADMIN = { name: "spiffe://weir/operator/admin", peer: "" };
 
 /** A token whose creation was confirmed, and that does not expire during the run. */
-interface Made {
+interface CreatedToken {
   readonly token: SimToken;
   /** JetStream's `replacedCount` when the token was created. */
   readonly replacedCount: number;
@@ -35,7 +35,7 @@ interface Made {
 /** Operator actions on tokens, holders, the security mode and the root, also on machines with a wrong clock. */
 export class TrustChanges {
   readonly #mesh: SecureMesh;
-  readonly #made: Made[] = [];
+  readonly #made: CreatedToken[] = [];
   readonly #revoked: string[] = [];
   #rotationCount = 0;
   /** JetStream's `replacedCount` at the first root rotation. */
@@ -87,7 +87,7 @@ export class TrustChanges {
       await member.join(token.text);
       mesh.admit(member);
       if (++made.joinCount > 1 && this.#isKept(replacedCount))
-        mesh.world.allowWrongly(`${token.name} is used twice`);
+        mesh.world.reportWronglyAllowed(`${token.name} is used twice`);
     });
   }
 
@@ -114,7 +114,7 @@ export class TrustChanges {
   }
 
   turnStrict({ who }: Step): void {
-    this.#end(who, "turns strict", [STRANGER], (one) => one.setMode("strict"));
+    this.#end(who, "turns strict", [ANONYMOUS_CREDENTIAL], (one) => one.setMode("strict"));
   }
 
   rotate({ who, what }: Step): void {
@@ -141,7 +141,9 @@ export class TrustChanges {
 
   #isKept(replacedCount: number): boolean {
     const { world } = this.#mesh;
-    return jetStreamOf(world).replacedCount === replacedCount && !storeLawsOf(world).hasRepair;
+    return (
+      jetStreamOf(world).replacedCount === replacedCount && !storeInvariantsOf(world).hasRepair
+    );
   }
 
   #end(

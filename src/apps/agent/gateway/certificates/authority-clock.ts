@@ -1,7 +1,7 @@
 import { formatDuration } from "../../../../core/model/duration-text.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
-import { waitAfter } from "./core/turns.ts";
+import { orderBackoffMs } from "./core/turns.ts";
 import type { Authority } from "./ports/acme.ts";
 
 /** The time is resynchronized this often, because the monotonic clock stops while a machine is suspended. */
@@ -48,12 +48,12 @@ export class AuthorityClock {
     return false;
   }
 
-  keepTime(): void {
+  syncIfStale(): void {
     this.isReachable(ASK_EVERY_MS);
   }
 
   /** Cancels the backoff after a failed request. */
-  hurry(): void {
+  cancelBackoff(): void {
     if (Number.isFinite(this.#asksAtMs)) this.#asksAtMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -62,7 +62,7 @@ export class AuthorityClock {
     const answer = await this.#authority.wallMs();
     const [nowMs, ownMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
     if (!("value" in answer)) {
-      const waitMs = waitAfter("away", ++this.#failureCount, answer.retryAfterMs);
+      const waitMs = orderBackoffMs("away", ++this.#failureCount, answer.retryAfterMs);
       [this.problem, this.#asksAtMs] = [answer.problem, nowMs + waitMs];
       const fields = { problem: answer.problem, retryIn: formatDuration(waitMs) };
       this.#log.warn(

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AcmeFixture, Disk, SHOP } from "../../../../../test/support/security/acme-fixture.ts";
-import { orderable } from "./core/hosts.ts";
-import { waitAfter } from "./core/turns.ts";
+import { partitionOrderableHosts } from "./core/hosts.ts";
+import { orderBackoffMs } from "./core/turns.ts";
 
 const YEAR_MS = 365 * 86_400_000;
 
@@ -107,7 +107,7 @@ test("a host that fails validation does not block other hosts, and backs off acr
   await fixture.pass(120);
   expect(attempts()).toBe(2);
   fixture.misdirected.clear();
-  again.manager.hurry();
+  again.manager.retryFailedOrders();
   await fixture.pass(15);
   expect([attempts(), again.certs().length]).toEqual([3, 2]);
 });
@@ -117,7 +117,7 @@ test("all gateways obey the CA's rate limit until it ends, even after a reload",
   fixture.refusal = { kind: "limited", problem: "too many", retryAfterMs: 200_000 };
   const { a, b } = await twoGateways(fixture);
   fixture.refusal = undefined;
-  for (const { manager } of [a, b]) manager.hurry();
+  for (const { manager } of [a, b]) manager.retryFailedOrders();
   await fixture.pass(175);
   expect(fixture.orders).toHaveLength(0);
   await fixture.pass(30);
@@ -200,13 +200,13 @@ test("hosts with a certificate file get no order, and ineligible hosts report th
     "it is no DNS name",
   ]);
   const many = Array.from({ length: 251 }, (_, i) => `h${i}.example.com`);
-  expect(orderable(many, (host) => host === many[250]).refused).toEqual([
+  expect(partitionOrderableHosts(many, (host) => host === many[250]).refused).toEqual([
     { host: many[249], problem: expect.stringContaining("250 hosts at most") },
   ]);
 });
 
 test("the backoff after rejected orders allows at most five per hour, and every delay is capped", () => {
-  const minutes = [1, 2, 3, 4, 5, 5_000].map((count) => waitAfter("refused", count) / 60_000);
+  const minutes = [1, 2, 3, 4, 5, 5_000].map((count) => orderBackoffMs("refused", count) / 60_000);
   expect(minutes).toEqual([1, 3, 9, 27, 81, 360]);
-  expect(waitAfter("limited", 1, YEAR_MS)).toBe(48 * 3_600_000);
+  expect(orderBackoffMs("limited", 1, YEAR_MS)).toBe(48 * 3_600_000);
 });

@@ -1,11 +1,11 @@
 import { formatDuration } from "../../../../core/model/duration-text.ts";
 import type { CertificateState, GatewayNotes } from "../../../../core/model/gateway-report.ts";
-import type { Issued } from "../../../../ports/gateway.ts";
+import type { AcmeIssuedState } from "../../../../ports/gateway.ts";
 import { pause } from "../../../../timing/pause.ts";
 import { AuthorityClock } from "./authority-clock.ts";
-import { orderable } from "./core/hosts.ts";
-import { ALONE_AFTER_MS, isDue, toldToOthers, turnOf } from "./core/turns.ts";
-import type { Note } from "./note.ts";
+import { partitionOrderableHosts } from "./core/hosts.ts";
+import { ALONE_AFTER_MS, decideOrderAction, failureForPeers, isRenewalDue } from "./core/turns.ts";
+import type { GatewayPeerNote } from "./note.ts";
 import { completeOrder } from "./order.ts";
 import { Peers } from "./peers.ts";
 import type { Authority, AuthorityFailure, Challenge } from "./ports/acme.ts";
@@ -27,11 +27,11 @@ export interface CertificateManagerDependencies extends SiteDependencies {
 }
 
 /** The gateway operations that the certificate manager uses. */
-export interface KeptGateway {
+export interface ManagedGateway {
   /** Returns the Route's hosts; `undefined` while the Route is unknown. */
   hosts(): readonly string[] | undefined;
   hasFileFor(host: string, wallMs: number): boolean;
-  serve(issued: Issued): void;
+  serve(issued: AcmeIssuedState): void;
 }
 
 /** Obtains and renews the certificates of a Route's hosts, in coordination with other gateways. See README.md. */
@@ -41,10 +41,10 @@ export class CertificateManager {
   readonly #peers: Peers;
   /** Includes hosts removed from the Route until their certificates expire, so that a rollback needs no new order. */
   readonly #sites = new Map<string, Site>();
-  #gateway: KeptGateway | undefined;
+  #gateway: ManagedGateway | undefined;
   #wanted: readonly Site[] = [];
-  #refused: ReturnType<typeof orderable>["refused"] = [];
-  #served: Issued = { certificates: [], challenges: [] };
+  #refused: ReturnType<typeof partitionOrderableHosts>["refused"] = [];
+  #served: AcmeIssuedState = { certificates: [], challenges: [] };
   #hostsText: string | undefined;
   #roundCount = 0;
   #hasCaughtUp = false;
@@ -58,7 +58,7 @@ export class CertificateManager {
     this.#serve();
   }
 
-  get issued(): Issued {
+  get issued(): AcmeIssuedState {
     return this.#served;
   }
 
@@ -68,7 +68,7 @@ export class CertificateManager {
     return isOrdering || this.#peers.parcels(this.#sites).length > 0;
   }
 
-  start(gateway: KeptGateway): void {
+  start(gateway: ManagedGateway): void {
     this.#gateway = gateway;
   }
 
@@ -79,8 +79,8 @@ export class CertificateManager {
   }
 
   /** Retries failed orders immediately, without waiting for their backoff. */
-  hurry(): void {
-    this.#time.hurry();
+  retryFailedOrders(): void {
+    this.#time.cancelBackoff();
     for (const site of this.#wanted)
       site.isHurried = [site, ...this.#peers.of(site.host)].some(({ failure }) => failure);
   }
@@ -106,7 +106,7 @@ export class CertificateManager {
   /** Starts a coordination round. @returns the JSON note to send to the other gateways */
   note(): string {
     this.#followRoute();
-    const note: Note = {
+    const note: GatewayPeerNote = {
       directory: this.#deps.directory,
       publicKey: this.#deps.keys.publicKey,
       hosts: this.#wanted.map((site) => ({
@@ -114,7 +114,7 @@ export class CertificateManager {
         validFromMs: site.ownLife?.validFromMs ?? 0,
         claim: claimOf(site),
         resumes: this.#resumes(site) || undefined,
-        failure: toldToOthers(site.failure),
+        failure: failureForPeers(site.failure),
       })),
       challenges: this.#challenges,
       serves: this.#peers.challenges.map(({ token }) => token),
@@ -124,10 +124,10 @@ export class CertificateManager {
   }
 
   /** Ends a coordination round with the peers' notes. @param answer `undefined` if no control plane was reached */
-  heard(answer: GatewayNotes | undefined): void {
+  endRound(answer: GatewayNotes | undefined): void {
     this.#roundCount++;
-    this.#peers.heard(answer, this.#sites);
-    this.#time.keepTime();
+    this.#peers.receiveNotes(answer, this.#sites);
+    this.#time.syncIfStale();
     for (const site of this.#wanted) if (!site.isOrdering) this.#takeTurn(site);
     this.#serve();
     this.#hasCaughtUp ||= this.#isCaughtUp();
@@ -165,7 +165,7 @@ export class CertificateManager {
     this.#forgetExpired(all);
     if (hosts.join() === this.#hostsText) return;
     this.#hostsText = hosts.join();
-    const { wanted, refused } = orderable(
+    const { wanted, refused } = partitionOrderableHosts(
       hosts,
       (host) => this.#sites.get(host)?.life !== undefined,
     );
@@ -190,10 +190,10 @@ export class CertificateManager {
   }
 
   #takeTurn(site: Site): void {
-    for (const other of this.#peers.of(site.host)) site.learn(other);
+    for (const other of this.#peers.of(site.host)) site.adoptPeerFailure(other);
     const claimedRounds = site.claimedRounds === undefined ? 0 : site.claimedRounds + 1;
     const turn = () =>
-      turnOf({
+      decideOrderAction({
         ...{ runId: this.#deps.runId, wallMs: this.#time.wallMs(), claimedRounds },
         ...{ life: site.ownLife, failure: site.failure, isHurried: site.isHurried },
         resumes: this.#resumes(site),
@@ -222,14 +222,15 @@ export class CertificateManager {
       wallMs: () => this.#time.wallMs(),
       isStopped: () => this.#gateway === undefined,
     });
-    const failure = "value" in answer ? this.#judged(site, site.take(answer.value)) : answer;
+    const failure =
+      "value" in answer ? this.#judged(site, site.adoptCertificate(answer.value)) : answer;
     site.isOrdering = false;
     // The order is cleared even if the issued certificate is unusable.
     if ("value" in answer && site.order !== undefined) void site.saveOrder(undefined);
     if (this.#gateway === undefined) return;
     if (failure === undefined) log.info({ host }, "a certificate was issued");
     else {
-      const retryIn = formatDuration(site.failed(failure, Math.max(...counts) + 1));
+      const retryIn = formatDuration(site.recordFailure(failure, Math.max(...counts) + 1));
       log.error({ host, problem: failure.problem, retryIn }, "the order of a certificate failed");
     }
     this.#serve();
@@ -238,7 +239,7 @@ export class CertificateManager {
   #judged({ ownLife }: Site, why: string | undefined): AuthorityFailure | undefined {
     if (why !== undefined)
       return { kind: "refused", problem: `the issued certificate is unusable: ${why}` };
-    if (ownLife === undefined || !isDue(ownLife, this.#time.wallMs())) return undefined;
+    if (ownLife === undefined || !isRenewalDue(ownLife, this.#time.wallMs())) return undefined;
     return { kind: "refused", problem: "the issued certificate is due for renewal already" };
   }
 
@@ -268,7 +269,7 @@ export class CertificateManager {
 
 const NO_MEETING = "no control plane tells whether another gateway orders it";
 
-function claimOf({ isOrdering, claimedRounds }: Site): Note["hosts"][number]["claim"] {
+function claimOf({ isOrdering, claimedRounds }: Site): GatewayPeerNote["hosts"][number]["claim"] {
   if (isOrdering) return "ordering";
   return claimedRounds === undefined ? undefined : "wanted";
 }

@@ -6,16 +6,16 @@ import { systemClock as clock } from "../../../../io/system-clock.ts";
 import { readCaBundle } from "../../../../io/tls/certificate-checks.ts";
 import type { ControlPlaneApi } from "../../../../ports/control-plane-api.ts";
 import type {
+  AcmeIssuedState,
   AcmeSettings,
   ExposedRoute,
   GatewaySettings,
-  Issued,
   PublicCertificates,
 } from "../../../../ports/gateway.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { CertificateManager } from "./certificate-manager.ts";
 import { hostsOf } from "./core/hosts.ts";
-import { type RoundsDependencies, startRounds } from "./rounds.ts";
+import { type CertificateReportDependencies, startCertificateReports } from "./rounds.ts";
 
 export interface CertificatesOptions {
   readonly gateway: GatewaySettings;
@@ -26,12 +26,12 @@ export interface CertificatesOptions {
   readonly openApi: (address: string) => ControlPlaneApi;
   readonly served: PublicCertificates;
   /** Notifies the workers of changed certificates and challenges. */
-  readonly onIssued: (issued: Issued) => void;
+  readonly onIssued: (issued: AcmeIssuedState) => void;
   readonly log: Log;
 }
 
 /** The certificate management that runs in a gateway's primary process. */
-export interface KeptCertificates {
+export interface GatewayCertificateService {
   /** Must be called after the ports are open. */
   start(): void;
   states(): CertificateState[];
@@ -42,12 +42,14 @@ export interface KeptCertificates {
 }
 
 /** Sets up certificate management, and loads the saved certificates before the first connection. @throws MeshError */
-export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
+export async function openGatewayCertificates(
+  options: CertificatesOptions,
+): Promise<GatewayCertificateService> {
   const { gateway, plane, served, log } = options;
   const runId = randomUUID();
   const manager = gateway.acme && (await newCertificateManager(gateway.acme, runId, options));
   const route = gateway.ports[0]?.route;
-  const serve = (issued: Issued): void => {
+  const serve = (issued: AcmeIssuedState): void => {
     served.useIssued(issued);
     options.onIssued(issued);
   };
@@ -67,12 +69,12 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
         serve,
       });
       const { report, close } = reporter(runId, route, options);
-      const stop = startRounds({ manager, states, report, clock, log });
+      const stop = startCertificateReports({ manager, states, report, clock, log });
       stopRounds = () => stop().finally(close);
     },
     states,
     whyNotReady: () => manager?.whyNotReady() ?? [],
-    retryNow: () => manager?.hurry(),
+    retryNow: () => manager?.retryFailedOrders(),
     async stop() {
       await Promise.all([stopRounds?.(), manager?.stop()]);
     },
@@ -114,7 +116,7 @@ function reporter(
     open?.api.close();
     open = undefined;
   };
-  const report: RoundsDependencies["report"] = async (certificates, note) => {
+  const report: CertificateReportDependencies["report"] = async (certificates, note) => {
     const { isConnected, address } = plane.connection;
     if (!isConnected || open?.address !== address) close();
     if (!isConnected) return undefined;

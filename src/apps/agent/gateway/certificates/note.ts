@@ -31,12 +31,12 @@ const schema = z.object({
 });
 
 /** The state that a gateway reports to the other gateways that serve its Route. */
-export type Note = z.infer<typeof schema>;
+export type GatewayPeerNote = z.infer<typeof schema>;
 
-export type Peer = Note & { readonly runId: string };
+export type Peer = GatewayPeerNote & { readonly runId: string };
 
 /** Parses another gateway's note. @returns `undefined` if the note is invalid */
-export function peerOf({ runId, note }: { runId: string; note: string }): Peer | undefined {
+export function parsePeerNote({ runId, note }: { runId: string; note: string }): Peer | undefined {
   try {
     return { ...schema.parse(JSON.parse(note)), runId };
   } catch {

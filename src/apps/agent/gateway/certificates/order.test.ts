@@ -3,9 +3,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { quietLog as log } from "../../../../../test/support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import {
+  acmeProblem,
   BoulderMock,
   ORDER_STEPS,
-  problem,
   type Reply,
 } from "../../../../../test/support/security/boulder-mock.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -68,7 +68,7 @@ test.each(
   ]),
 )("an order continues after the %s of the step %s is lost", async (lost, step) => {
   const { mock, attempt, counts } = await aCustomer();
-  let failure: Reply | undefined = problem(503, "rateLimited");
+  let failure: Reply | undefined = acmeProblem(503, "rateLimited");
   if (lost === "request") mock.before = (one) => (one === step ? failure : undefined);
   else mock.after = async (one, reply) => (one === step && failure) || reply;
   expect(await attempt()).toMatchObject({ kind: "away" });
@@ -91,13 +91,13 @@ test("an unreachable host costs one validation, and its order is dropped", async
 
 test("a 409 response to a challenge is treated as a validation in progress", async () => {
   const { mock, attempt } = await aCustomer();
-  mock.after = async (step, reply) => (step === "challenge" ? problem(409, "conflict") : reply);
+  mock.after = async (step, reply) => (step === "challenge" ? acmeProblem(409, "conflict") : reply);
   expect(await attempt()).toMatchObject(ISSUED);
 });
 
 test.each<[string, Reply]>([
-  ["404", problem(404, "malformed")],
-  ["403", problem(403, "unauthorized")],
+  ["404", acmeProblem(404, "malformed")],
+  ["403", acmeProblem(403, "unauthorized")],
   ["a web page", [200, "<p>Maintenance"]],
 ])("an issued certificate is not lost when its download returns %s", async (_, reply) => {
   const { mock, attempt } = await aCustomer();
@@ -174,7 +174,7 @@ test.each(["open", "finalize"])(
       if (step !== last) return reply;
       gateway.isStopped = true;
       await store.write(saved);
-      return step === "open" ? reply : problem(403, "unauthorized");
+      return step === "open" ? reply : acmeProblem(403, "unauthorized");
     };
     await attempt();
     expect(store.read(HOST)).toEqual(saved);
@@ -183,7 +183,7 @@ test.each(["open", "finalize"])(
 
 test.each<[string, Reply]>([
   ["the page of a firewall", [403, "<p>Blocked"]],
-  ["badNonce", problem(400, "badNonce")],
+  ["badNonce", acmeProblem(400, "badNonce")],
 ])("an issued certificate is not lost when polling its order returns %s", async (_, reply) => {
   const { mock, attempt } = await aCustomer();
   mock.before = (step) => (step === "order" && mock.count("issued") > 0 ? reply : undefined);
@@ -197,12 +197,12 @@ test("during CA outages, a gateway causes at most five failed validations per ho
   const { mock, deps, time, attempt } = await aCustomer();
   mock.fetchAnswer = async () => undefined;
   mock.after = async (step, reply) =>
-    step === "challenge" ? problem(503, "serverInternal") : reply;
+    step === "challenge" ? acmeProblem(503, "serverInternal") : reply;
   for (let count = 1; time.nowMs < 3_600_000; count++) {
     const outcome = await attempt();
     if ("value" in outcome) throw new Error("the host should be unreachable");
     const site = new Site(HOST, deps);
-    time.nowMs += site.failed(outcome, count);
+    time.nowMs += site.recordFailure(outcome, count);
     await site.file.finished();
   }
   expect(mock.count("challenge")).toBe(4);
@@ -210,7 +210,7 @@ test("during CA outages, a gateway causes at most five failed validations per ho
 
 test("a stuck validation marks the order as rejected, so that other gateways can order", async () => {
   const { mock, store, attempt } = await aCustomer();
-  mock.before = (step) => (step === "challenge" ? problem(409, "conflict") : undefined);
+  mock.before = (step) => (step === "challenge" ? acmeProblem(409, "conflict") : undefined);
   mock.after = async (_, [status, body, headers]) => [
     status,
     body,

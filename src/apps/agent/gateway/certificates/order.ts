@@ -1,13 +1,13 @@
 import type { Clock } from "../../../../ports/clock.ts";
 import { pause } from "../../../../timing/pause.ts";
 import type {
-  Answer,
   Authority,
   AuthorityFailure,
+  AuthorityResult,
+  CertificateKeyOperations,
   Challenge,
-  Keys,
   OrderState,
-  Pair,
+  PemCertificatePair,
   SavedOrder,
 } from "./ports/acme.ts";
 import type { Site } from "./site.ts";
@@ -37,7 +37,7 @@ const UNFINISHED: AuthorityFailure = {
 
 export interface OrderDependencies {
   readonly authority: Authority;
-  readonly keys: Keys;
+  readonly keys: CertificateKeyOperations;
   readonly clock: Clock;
   /** The authority's time, in milliseconds since 1970. */
   readonly wallMs: () => number;
@@ -46,10 +46,13 @@ export interface OrderDependencies {
   readonly isStopped: () => boolean;
 }
 
-type Outcome = Awaited<Answer<Pair>>;
+type Outcome = Awaited<AuthorityResult<PemCertificatePair>>;
 
 /** Completes the site's saved order, or a new one. After a failure, the site keeps the order unless it is invalid or has expired. */
-export async function completeOrder(site: Site, deps: OrderDependencies): Answer<Pair> {
+export async function completeOrder(
+  site: Site,
+  deps: OrderDependencies,
+): AuthorityResult<PemCertificatePair> {
   const wasInterrupted = isValidating(site) && site.failure !== undefined;
   if (site.order !== undefined) {
     const resumed = new OrderAttempt(site, site.order, deps);
@@ -100,7 +103,7 @@ class OrderAttempt {
     return this.#accepted.size > 0;
   }
 
-  async run(): Answer<Pair> {
+  async run(): AuthorityResult<PemCertificatePair> {
     const { authority, clock, isStopped } = this.#deps;
     await this.#save({ expiresAtMs: this.#expiresAtMs, isRejected: undefined });
     for (let polls = 1; !isStopped(); polls++) {
@@ -149,7 +152,7 @@ class OrderAttempt {
 
   async #request(
     step: SavedOrder["requested"],
-    send: () => Answer<unknown>,
+    send: () => AuthorityResult<unknown>,
     challenge?: Challenge,
   ): Promise<Outcome | undefined> {
     const mayBeRunning = step === this.#inherited && this.#elapsedMs < REPEAT_AFTER_MS;
@@ -171,7 +174,7 @@ class OrderAttempt {
   }
 
   /** Ends a timed-out attempt. An order that was never found counts as deleted, as no CA replica lags that long. */
-  async #postpone(retryAfterMs: number): Answer<Pair> {
+  async #postpone(retryAfterMs: number): AuthorityResult<PemCertificatePair> {
     if (!this.#wasFound) return this.#drop(this.#obstacle.problem);
     const isStuck =
       this.#inherited === "validation" &&
@@ -183,7 +186,7 @@ class OrderAttempt {
     return { ...this.#obstacle, kind: "refused", retryAfterMs };
   }
 
-  async #drop(problem: string): Answer<Pair> {
+  async #drop(problem: string): AuthorityResult<PemCertificatePair> {
     this.isDropped = true;
     await this.#write(undefined);
     return { kind: "refused", problem };

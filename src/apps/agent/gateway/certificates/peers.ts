@@ -1,6 +1,6 @@
 import type { GatewayNotes } from "../../../../core/model/gateway-report.ts";
-import type { Situation } from "./core/turns.ts";
-import { type Note, type Peer, peerOf } from "./note.ts";
+import type { OrderDecisionInput } from "./core/turns.ts";
+import { type GatewayPeerNote, type Peer, parsePeerNote } from "./note.ts";
 import type { Challenge } from "./ports/acme.ts";
 import type { Site, SiteDependencies } from "./site.ts";
 
@@ -12,7 +12,7 @@ export class Peers {
   readonly #runId: string;
   readonly #deps: SiteDependencies;
   #all: readonly Peer[] = [];
-  #byHost = new Map<string, Situation["others"]>();
+  #byHost = new Map<string, OrderDecisionInput["others"]>();
   /** The unusable certificates received, by peer run id and host. This gateway ignores those offers. */
   readonly #refused = new Map<string, Map<string, number>>();
   /** The monotonic time since which the peer list may be incomplete; `undefined` while it is complete. */
@@ -39,17 +39,17 @@ export class Peers {
   }
 
   /** Returns the states of a host as reported by the peers that use the same CA. */
-  of(host: string): Situation["others"] {
+  of(host: string): OrderDecisionInput["others"] {
     return this.#byHost.get(host) ?? [];
   }
 
   /** Stores the peers' notes, and imports the certificates in them. @param answer `undefined` without a control plane */
-  heard(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, Site>): void {
+  receiveNotes(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, Site>): void {
     if (answer?.complete) this.#unsureSinceMs = undefined;
     else this.#unsureSinceMs ??= this.#deps.clock.nowMs();
     // Without a response, peers' challenges are kept, but their claims and backoffs are dropped as they could never
     // end.
-    if (answer !== undefined) this.#all = answer.notes.flatMap((note) => peerOf(note) ?? []);
+    if (answer !== undefined) this.#all = answer.notes.flatMap((note) => parsePeerNote(note) ?? []);
     const alike = answer === undefined ? [] : this.#alike();
     for (const runId of this.#refused.keys())
       if (!alike.some((peer) => peer.runId === runId)) this.#refused.delete(runId);
@@ -64,7 +64,7 @@ export class Peers {
   }
 
   /** Returns the certificates that peers lack, each encrypted for its recipient. */
-  parcels(sites: ReadonlyMap<string, Site>): Note["parcels"] {
+  parcels(sites: ReadonlyMap<string, Site>): GatewayPeerNote["parcels"] {
     const lacking = this.#alike().flatMap((peer) =>
       peer.hosts.flatMap(({ host, validFromMs }) => {
         const { pair, ownLife } = sites.get(host) ?? {};
@@ -73,7 +73,7 @@ export class Peers {
     );
     // The starting point rotates every second, so that a peer that accepts no certificates cannot starve the others.
     const first = Math.floor(this.#deps.clock.nowMs() / 1_000) % Math.max(1, lacking.length);
-    const parcels: Note["parcels"] = [];
+    const parcels: GatewayPeerNote["parcels"] = [];
     let size = 0;
     for (const { peer, host, pair } of [...lacking.slice(first), ...lacking.slice(0, first)]) {
       const sealed = this.#deps.keys.seal(pair, peer.publicKey);
@@ -107,7 +107,7 @@ export class Peers {
     const { keys, log } = this.#deps;
     const { host } = site;
     const pair = keys.open(sealed);
-    const problem = pair === undefined ? "it cannot be decrypted" : site.take(pair);
+    const problem = pair === undefined ? "it cannot be decrypted" : site.adoptCertificate(pair);
     if (problem === undefined) log.info({ host }, "a certificate came from another gateway");
     else log.warn({ host, problem }, "the certificate of another gateway cannot be used");
   }

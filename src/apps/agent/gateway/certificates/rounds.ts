@@ -2,7 +2,7 @@ import {
   type CertificateState,
   type GatewayNotes,
   REPORT_LIFE_MS,
-  reportable,
+  truncateCertificateStates,
 } from "../../../../core/model/gateway-report.ts";
 import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -15,8 +15,8 @@ const ROUND_MS = 1_000;
 /** The report interval without ACME, when only alarms use the reports. It tolerates one lost report. */
 const REPORT_MS = REPORT_LIFE_MS / 3;
 
-export interface RoundsDependencies {
-  readonly manager: Pick<CertificateManager, "note" | "heard" | "isAhead"> | undefined;
+export interface CertificateReportDependencies {
+  readonly manager: Pick<CertificateManager, "note" | "endRound" | "isAhead"> | undefined;
   readonly states: () => CertificateState[];
   /** Sends a report. @returns the peers' notes, or `undefined` without a control plane connection. @throws MeshError */
   readonly report: (
@@ -28,18 +28,18 @@ export interface RoundsDependencies {
 }
 
 /** Reports the certificates to the control plane periodically. @returns a function that stops the reports */
-export function startRounds({
+export function startCertificateReports({
   manager,
   states,
   report,
   clock,
   log,
-}: RoundsDependencies): () => Promise<void> {
+}: CertificateReportDependencies): () => Promise<void> {
   let [isStopped, hasFailed, hasReported] = [false, false, false];
   let cancel = (): void => undefined;
   const round = async (): Promise<void> => {
     const note = manager?.note() ?? "";
-    const certificates = reportable(states());
+    const certificates = truncateCertificateStates(states());
     const isSilent = note === "" && certificates.length === 0;
     const reported = isSilent ? Promise.resolve(undefined) : report(certificates, note);
     const answer = await reported.catch((error: unknown) => {
@@ -53,7 +53,7 @@ export function startRounds({
     });
     if (isStopped) return;
     if (answer !== undefined) [hasFailed, hasReported] = [false, true];
-    manager?.heard(answer);
+    manager?.endRound(answer);
     cancel = clock.after(manager || !hasReported ? ROUND_MS : REPORT_MS, () => void round());
   };
   void round();

@@ -2,12 +2,18 @@ import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { RetriedSave } from "../../../../timing/retried-save.ts";
-import { type Failure, type HostNote, type Life, MAX_WAIT_MS, waitAfter } from "./core/turns.ts";
+import {
+  type CertificateValidity,
+  type Failure,
+  type HostNote,
+  MAX_WAIT_MS,
+  orderBackoffMs,
+} from "./core/turns.ts";
 import type {
   AuthorityFailure,
+  CertificateKeyOperations,
   HostStore,
-  Keys,
-  Pair,
+  PemCertificatePair,
   SavedHost,
   SavedOrder,
 } from "./ports/acme.ts";
@@ -15,7 +21,7 @@ import type {
 export interface SiteDependencies {
   readonly directory: string;
   readonly store: HostStore;
-  readonly keys: Keys;
+  readonly keys: CertificateKeyOperations;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -29,7 +35,7 @@ export class Site {
   isOrdering = false;
   isHurried = false;
   /** The validity period of the certificate, regardless of which CA issued it. */
-  life: Life | undefined;
+  life: CertificateValidity | undefined;
   readonly #deps: SiteDependencies;
   #saved: SavedHost;
   /** The monotonic time at which the backoff ends. */
@@ -46,12 +52,12 @@ export class Site {
     this.load();
   }
 
-  get pair(): Pair | undefined {
+  get pair(): PemCertificatePair | undefined {
     return this.#saved.certificate;
   }
 
   /** The certificate's validity period; `undefined` if a previous CA issued it, although it is still served. */
-  get ownLife(): Life | undefined {
+  get ownLife(): CertificateValidity | undefined {
     return this.#own(this.#saved.certificate) && this.life;
   }
 
@@ -86,7 +92,7 @@ export class Site {
   }
 
   /** Adopts and saves a certificate. @returns the reason if the certificate is rejected */
-  take(pair: Pair): string | undefined {
+  adoptCertificate(pair: PemCertificatePair): string | undefined {
     const { keys, directory } = this.#deps;
     const life = keys.lifeOf(pair, this.host);
     if (typeof life === "string") return life;
@@ -107,14 +113,14 @@ export class Site {
   }
 
   /** Records a failed order. @param count consecutive failures across all gateways. @returns the backoff in ms */
-  failed({ kind, problem, retryAfterMs }: AuthorityFailure, count: number): number {
-    const waitMs = waitAfter(kind, count, retryAfterMs);
+  recordFailure({ kind, problem, retryAfterMs }: AuthorityFailure, count: number): number {
+    const waitMs = orderBackoffMs(kind, count, retryAfterMs);
     this.#wait({ kind, count, waitMs }, problem);
     return waitMs;
   }
 
   /** Copies a peer's more recent failure, so that the backoff persists if that peer exits. */
-  learn({ validFromMs, failure }: HostNote): void {
+  adoptPeerFailure({ validFromMs, failure }: HostNote): void {
     if (failure === undefined || validFromMs !== (this.ownLife?.validFromMs ?? 0)) return;
     if (failure.count > (this.failure?.count ?? 0))
       this.#wait(failure, "the order failed at another gateway");

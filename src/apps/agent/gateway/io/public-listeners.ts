@@ -97,7 +97,10 @@ export class PublicListeners {
     const certificatesFor = (name: string) => {
       const index = this.#keys.indexOf(key);
       // Connections may still wait for their handshakes when a reload has replaced this listener.
-      return this.certificates.chosen(index >= 0 ? index : this.#addresses.indexOf(listen), name);
+      return this.certificates.selectCertificates(
+        index >= 0 ? index : this.#addresses.indexOf(listen),
+        name,
+      );
     };
     const acceptor = publicAcceptor({
       admission,
@@ -120,7 +123,7 @@ function withChallenges(handler: ExchangeHandler, known: GatewayCertificates): E
     handle(exchange) {
       const { path } = exchange;
       const message =
-        path.startsWith(ACME_PREFIX) && known.answerTo(path.slice(ACME_PREFIX.length));
+        path.startsWith(ACME_PREFIX) && known.challengeResponse(path.slice(ACME_PREFIX.length));
       if (!message) return handler.handle(exchange);
       exchange.respond({ status: 200, reason: "RD", message, headers: [] });
     },

@@ -2,13 +2,13 @@ import { type CertificateState, isOverdue } from "../../../../core/model/gateway
 import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import {
   certificatesFor,
-  fitting,
+  certificatesMatchingName,
   type NamedCertificate,
   namedCertificate,
 } from "../../../../io/tls/named-certificates.ts";
-import { SiteFiles } from "../../../../io/tls/site-files.ts";
+import { PublicCertificateLoader } from "../../../../io/tls/site-files.ts";
 import type { Clock } from "../../../../ports/clock.ts";
-import type { Issued, PublicCertificates, PublicPort } from "../../../../ports/gateway.ts";
+import type { AcmeIssuedState, PublicCertificates, PublicPort } from "../../../../ports/gateway.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { Change } from "../../runtime/ports/change.ts";
 
@@ -20,9 +20,9 @@ export class GatewayCertificates implements PublicCertificates {
   readonly #clock: Clock;
   readonly #log: Log;
   #ports: readonly PublicPort[] = [];
-  #files: readonly (readonly SiteFiles[])[] = [];
+  #files: readonly (readonly PublicCertificateLoader[])[] = [];
   #issued: readonly NamedCertificate[] = [];
-  #challenges: Issued["challenges"] = [];
+  #challenges: AcmeIssuedState["challenges"] = [];
 
   constructor(clock: Clock, log: Log) {
     [this.#clock, this.#log] = [clock, log];
@@ -34,11 +34,12 @@ export class GatewayCertificates implements PublicCertificates {
    * @throws MeshError INVALID_ARGUMENT
    */
   prepare(ports: readonly PublicPort[], needed: NeededFiles, change: Change): void {
-    const keyOf = ({ cert, key, host }: SiteFiles["paths"]) => JSON.stringify([cert, key, host]);
+    const keyOf = ({ cert, key, host }: PublicCertificateLoader["paths"]) =>
+      JSON.stringify([cert, key, host]);
     const known = new Map(this.#files.flat().map((one) => [keyOf(one.paths), one]));
-    const added: SiteFiles[] = [];
-    const open = (paths: SiteFiles["paths"]): SiteFiles => {
-      const one = new SiteFiles(paths, this.#clock, this.#log);
+    const added: PublicCertificateLoader[] = [];
+    const open = (paths: PublicCertificateLoader["paths"]): PublicCertificateLoader => {
+      const one = new PublicCertificateLoader(paths, this.#clock, this.#log);
       known.set(keyOf(paths), one);
       added.push(one);
       change.onRollback(() => one.stop());
@@ -57,25 +58,25 @@ export class GatewayCertificates implements PublicCertificates {
     });
   }
 
-  useIssued({ certificates, challenges }: Issued): void {
+  useIssued({ certificates, challenges }: AcmeIssuedState): void {
     const known = new Map(this.#issued.map((one) => [one.cert, one]));
     this.#issued = certificates.map((pair) => known.get(pair.cert) ?? namedCertificate(pair));
     this.#challenges = challenges;
   }
 
-  chosen(port: number, name: string): NamedCertificate[] {
+  selectCertificates(port: number, name: string): NamedCertificate[] {
     const issued = this.#ports[port]?.takesIssued ? this.#issued : [];
     return certificatesFor([...this.#ofFiles(port), ...issued], name, this.#clock.wallMs());
   }
 
-  answerTo(token: string): string | undefined {
+  challengeResponse(token: string): string | undefined {
     return this.#challenges.find((one) => one.token === token)?.answer;
   }
 
   hasFileFor(host: string, wallMs: number): boolean {
     const own = this.#ofFiles(this.#ports.findIndex(({ takesIssued }) => takesIssued));
     const valid = own.filter((one) => !isOverdue(one, wallMs));
-    return fitting(valid, host).length > 0;
+    return certificatesMatchingName(valid, host).length > 0;
   }
 
   states(): CertificateState[] {

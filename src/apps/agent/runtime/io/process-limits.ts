@@ -4,7 +4,7 @@ import { limitHeapGrowth, releaseStartMemory } from "../../../../io/release-memo
 import type { Log } from "../../../../ports/log.ts";
 
 /** Sets the memory and file limits of the process. Call it when the start is complete. */
-export function finishStart({
+export function applyProcessLimits({
   log,
   admission,
 }: {

@@ -7,7 +7,7 @@ import { httpProber } from "../../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
 import { EndpointPools } from "../../../../io/proxy/endpoint-pools.ts";
 import { openInbound } from "../../../../io/proxy/inbound-listener.ts";
-import { ownExchange } from "../../../../io/proxy/own-exchange.ts";
+import { createInternalExchange } from "../../../../io/proxy/own-exchange.ts";
 import { tunnelProber } from "../../../../io/proxy/tcp/tunnel-prober.ts";
 import { sessionSigner } from "../../../../io/tls/session-signer.ts";
 import { openOtlpSpanWriter } from "../../../../io/traces/otlp-span-writer.ts";
@@ -60,9 +60,9 @@ export async function requestDependencies(
 
 function filterDependencies(pools: EndpointPools, stateDir: string): FilterDependencies {
   return {
-    exchangeFor: (call, done) => ownExchange(pools, call, done),
+    exchangeFor: (call, done) => createInternalExchange(pools, call, done),
     async tokenTools() {
-      const [{ keysOf }, { download }, { keySetFiles }] = await Promise.all([
+      const [{ parseVerifyingKeys: keysOf }, { download }, { keySetFiles }] = await Promise.all([
         import("../../../../io/tokens/verifying-keys.ts"),
         import("../../../../io/tokens/download.ts"),
         import("../../../../io/file/key-set-files.ts"),

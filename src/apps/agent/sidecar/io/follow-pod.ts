@@ -15,7 +15,7 @@ const POLL_TIMEOUT_MS = 35_000;
  * Long-polls the replicas in turn for the kubelet's readiness result for this pod. @returns a function that stops
  * polling
  */
-export function followPod(
+export function watchPodReadiness(
   identity: MeshIdentity,
   addresses: readonly string[],
   clock: Clock,

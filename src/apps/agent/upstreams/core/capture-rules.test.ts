@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
-import { captureRules, tableOf } from "./capture-rules.ts";
+import { captureRules, captureTableName } from "./capture-rules.ts";
 
 const placed = (names: string[], address: string) =>
   ({ names, address, port: 5432, listen: "127.130.0.9:15004" }) as unknown as PlacedUpstream;
@@ -28,5 +28,5 @@ test("changed capture rules replace the agent's table, and have a different proo
   expect(after.script).toContain(`delete table inet ${before.table}\n`);
   expect(after.script).not.toContain("reject");
   expect(after.proofAddress).not.toBe(before.proofAddress);
-  expect(tableOf("two")).not.toBe(before.table);
+  expect(captureTableName("two")).not.toBe(before.table);
 });

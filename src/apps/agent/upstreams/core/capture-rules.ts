@@ -29,7 +29,7 @@ export function captureRules({
   closedPorts,
   allowed,
 }: CaptureOptions): CaptureRules {
-  const table = tableOf(salt);
+  const table = captureTableName(salt);
   const redirects = upstreams.flatMap(({ names, address, port, listen = "" }) =>
     names.length === 0 ? [] : redirect(address, port, splitHostPort(listen).host),
   );
@@ -54,7 +54,7 @@ export function captureRules({
   return { table, script: script.join("\n"), proofAddress };
 }
 
-export function tableOf(salt: string): string {
+export function captureTableName(salt: string): string {
   return `weir_${hash64(salt).toString(16)}`;
 }
 

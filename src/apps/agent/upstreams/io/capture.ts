@@ -30,7 +30,7 @@ const NO_PRIVILEGES =
   "this change needs other --capture rules, and the agent lacks the privileges to set them. Run `weir capture` with the new settings as root, and restart the agent";
 
 /** Keeps the rules of one proxy in force: sets them, replaces them on a reload, and restores them after a firewall flush. */
-export class KeptCapture {
+export class CaptureRuleManager {
   readonly #log: Log;
   #options: CaptureOptions | undefined;
   #rules: CaptureRules | undefined;
@@ -99,7 +99,7 @@ export class KeptCapture {
   }
 
   async #set(rules: CaptureRules): Promise<void> {
-    this.#remove = await capture(rules);
+    this.#remove = await applyCaptureRules(rules);
     this.#rules = rules;
     if (this.#isStopped) this.#remove?.();
   }
@@ -134,7 +134,7 @@ export class KeptCapture {
  * @returns a function that removes the rules unless a successor replaced them; `undefined` if this process set none
  * @throws MeshError
  */
-export async function capture(rules: CaptureRules): Promise<(() => void) | undefined> {
+export async function applyCaptureRules(rules: CaptureRules): Promise<(() => void) | undefined> {
   const { output, problem } = nft(["--echo", "--handle", "--file", "-"], rules.script);
   if (!(await isInForce(rules))) {
     const why = problem ?? "the rules have no effect";
@@ -157,12 +157,12 @@ function nft(args: readonly string[], input = ""): { output: string; problem: st
 async function isInForce({ proofAddress: host }: CaptureRules): Promise<boolean> {
   const port = { name: "--capture", flag: "another program's settings", takeOver: true };
   const proof = await listen(`${host}:${CAPTURE_PORT}`, port, (socket) => socket.destroy());
-  const ok = await accepts({ host, port: PROOF_PORT });
+  const ok = await acceptsTcpConnections({ host, port: PROOF_PORT });
   await proof.stop();
   return ok;
 }
 
-export async function accepts(address: HostPort): Promise<boolean> {
+export async function acceptsTcpConnections(address: HostPort): Promise<boolean> {
   const target = { kind: "tcp", ...address } as const;
   return (await tcpProber.probe(target, PROOF_TIMEOUT_MS, new AbortController().signal)).ok;
 }

@@ -89,7 +89,7 @@ function systemText(): string {
 }
 
 /** A private hosts file for a child program. */
-export interface OwnHosts {
+export interface PrivateHostsFile {
   /** Returns the wrapper to put before the program's command. The program keeps its pid, user and environment. */
   prefix(env: Readonly<Record<string, string | undefined>>): string[];
   /** Deletes the hosts file. Call it after the program has exited. */
@@ -102,10 +102,10 @@ export interface OwnHosts {
  * @param ownPorts the ports on which the program must still be able to listen
  * @returns the hosts file, or the reason why it does not work
  */
-export function ownHosts(
+export function createPrivateHostsFile(
   entries: ReadonlyMap<string, readonly string[]>,
   ownPorts: readonly number[] = [],
-): OwnHosts | string {
+): PrivateHostsFile | string {
   let folder = "";
   const remove = (): void => void (folder && rmSync(folder, { recursive: true, force: true }));
   try {

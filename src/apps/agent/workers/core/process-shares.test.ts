@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { serviceKey } from "../../../../core/model/names.ts";
-import { agentDemand, nameOf, processShares } from "./process-shares.ts";
+import { agentDemand, processShares, rateLimitKey } from "./process-shares.ts";
 
 const NAME = { service: serviceKey("default", "orders"), limit: "all", key: "" };
 
@@ -11,7 +11,7 @@ test.each([
   ["of a shared rate, only the agent's part", [300, 100], 0.4, [0.3, 0.1]],
 ])("rate limit shares of processes: %s", (_, perSeconds, part, expected) => {
   const all = perSeconds.map((perSecond) => [{ ...NAME, perSecond, rate: 100, isShared: true }]);
-  const parts = new Map(part === undefined ? [] : [[nameOf(NAME), part]]);
+  const parts = new Map(part === undefined ? [] : [[rateLimitKey(NAME), part]]);
   const shares = all.map((own) => processShares(own, agentDemand(all), parts)[0]?.share);
   expect(shares).toEqual(expected.map((share) => expect.closeTo(share)));
 });

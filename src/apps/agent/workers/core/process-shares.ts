@@ -7,7 +7,7 @@ export interface ProcessDemand extends LimitDemand {
   readonly isShared: boolean;
 }
 
-export function nameOf({ service, limit, key }: LimitName): string {
+export function rateLimitKey({ service, limit, key }: LimitName): string {
   return `${service} ${limit} ${key}`;
 }
 
@@ -17,8 +17,8 @@ export type AgentDemand = ProcessDemand & { readonly processCount: number };
 export function agentDemand(all: Iterable<readonly ProcessDemand[]>): Map<string, AgentDemand> {
   const sums = new Map<string, AgentDemand>();
   for (const one of [...all].flat()) {
-    const { perSecond = 0, processCount = 0 } = sums.get(nameOf(one)) ?? {};
-    sums.set(nameOf(one), {
+    const { perSecond = 0, processCount = 0 } = sums.get(rateLimitKey(one)) ?? {};
+    sums.set(rateLimitKey(one), {
       ...one,
       perSecond: perSecond + one.perSecond,
       processCount: processCount + 1,
@@ -39,8 +39,8 @@ export function processShares(
   return own.map((one) => {
     const { service, limit, key, perSecond, rate } = one;
     const { perSecond: total = perSecond, processCount: agentCount = 1 } =
-      sums.get(nameOf(one)) ?? {};
-    const part = parts.get(nameOf(one)) ?? 1;
+      sums.get(rateLimitKey(one)) ?? {};
+    const part = parts.get(rateLimitKey(one)) ?? 1;
     const share = shareOf(perSecond / (rate * part), { total: total / (rate * part), agentCount });
     return { service, limit, key, share: part * share };
   });

@@ -6,7 +6,7 @@ import type { MetricFamily } from "../../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
 import type { TrafficCounters } from "../../../../core/tap/traffic-counters.ts";
 import type { ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
-import type { Issued } from "../../../../ports/gateway.ts";
+import type { AcmeIssuedState } from "../../../../ports/gateway.ts";
 import type { Svid } from "../../../../ports/mesh-identity.ts";
 import type { PermitNotice, PermitRequest } from "../core/permit-ledger.ts";
 import type { ProcessDemand } from "../core/process-shares.ts";
@@ -32,14 +32,14 @@ export interface Credentials {
 }
 
 /** The queries that the primary can send to a worker, with the response type of each. */
-export interface Answers {
+export interface WorkerResponses {
   readonly metrics: readonly MetricFamily[];
   readonly traffic: TrafficCounters;
   /** Answered when all reloads that were sent earlier have been applied. */
   readonly reloaded: true;
 }
 
-export type Question = keyof Answers;
+export type WorkerQuery = keyof WorkerResponses;
 
 export type ToWorker<Settings> =
   | ServiceChange
@@ -48,18 +48,18 @@ export type ToWorker<Settings> =
       readonly type: "start";
       readonly settings: Settings;
       readonly credentials: Credentials | undefined;
-      readonly issued?: Issued | undefined;
+      readonly issued?: AcmeIssuedState | undefined;
     }
-  | { readonly type: "issued"; readonly issued: Issued }
+  | { readonly type: "issued"; readonly issued: AcmeIssuedState }
   | { readonly type: "reload"; readonly settings: Settings }
   | { readonly type: "credentials"; readonly credentials: Credentials }
   | { readonly type: "shares"; readonly shares: readonly LimitShare[] }
-  | { readonly type: "ask"; readonly id: number; readonly question: Question }
+  | { readonly type: "ask"; readonly id: number; readonly question: WorkerQuery }
   | { readonly type: "tap"; readonly service: string }
   | { readonly type: "stop" };
 
 /** A worker's counts of requests in flight to draining or removed endpoints. */
-export interface Busy {
+export interface WorkerInFlightCounts {
   readonly type: "busy";
   readonly key: ServiceKey;
   /** The sequence number of the last applied service change; 0 if only the counts changed. */
@@ -68,14 +68,14 @@ export interface Busy {
 }
 
 export type ToPrimary =
-  | Busy
+  | WorkerInFlightCounts
   | PermitRequest
   | { readonly type: "listening" }
   | { readonly type: "subscribe" | "unsubscribe"; readonly key: ServiceKey }
   /** Sent once a second, even without traffic. */
   | { readonly type: "traffic"; readonly traffic: readonly ServiceTraffic[] }
   | { readonly type: "demand"; readonly demands: readonly ProcessDemand[] }
-  | { readonly type: "answer"; readonly id: number; readonly answer: Answers[Question] }
+  | { readonly type: "answer"; readonly id: number; readonly answer: WorkerResponses[WorkerQuery] }
   | { readonly type: "tapped"; readonly records: readonly unknown[] };
 
 /** The primary's handle to a worker. Messages are delivered in order until the worker exits. */

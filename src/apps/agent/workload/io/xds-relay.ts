@@ -4,7 +4,7 @@ import { connect as connectTls, type TLSSocket } from "node:tls";
 import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
 import { splitHostPort } from "../../../../core/model/host-port.ts";
 import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import { nameIn } from "../../../../io/listener/credentials.ts";
+import { nameInCertificate } from "../../../../io/listener/credentials.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { WorkloadIdentity } from "./workload-identity.ts";
 
@@ -87,7 +87,7 @@ export class XdsRelay {
     const secure = connectTls({
       ...{ socket, cert, key, ca: roots, ALPNProtocols: ["h2"] },
       checkServerIdentity(_host, certificate) {
-        const name = nameIn(certificate) ?? "";
+        const name = nameInCertificate(certificate) ?? "";
         const peer = parseSpiffeId(name);
         const isReplica = peer?.role === "replica" && peer.trustDomain === trustDomain;
         return isReplica ? undefined : new Error(`${name} is not a replica of the control plane`);

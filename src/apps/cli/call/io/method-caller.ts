@@ -10,7 +10,7 @@ import type { FileDescriptorProto } from "@bufbuild/protobuf/wkt";
 import { Client, status as Code, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
 import type { CallEnd, MethodCall, MethodCaller } from "../ports/method-caller.ts";
-import { reflectedFiles } from "./method-reflection.ts";
+import { fetchDescriptorsByReflection } from "./method-reflection.ts";
 import { MethodRegistry, pathName } from "./method-registry.ts";
 
 /** Calls methods by name at a gRPC target such as `weir:orders`. */
@@ -40,9 +40,9 @@ export class GrpcMethodCaller implements MethodCaller {
   }
 
   async #files({ protoFiles }: MethodCall): Promise<FileDescriptorProto[]> {
-    if (protoFiles.length === 0) return reflectedFiles(this.#client);
+    if (protoFiles.length === 0) return fetchDescriptorsByReflection(this.#client);
     // Most calls use reflection and never need this parser.
-    const { writtenFiles } = await import("./method-protos.ts");
+    const { loadProtoDescriptors: writtenFiles } = await import("./method-protos.ts");
     return writtenFiles(protoFiles);
   }
 

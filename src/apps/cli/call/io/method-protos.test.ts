@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { type JsonValue, toBinary, toJson } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
-import { writtenFiles } from "./method-protos.ts";
+import { loadProtoDescriptors } from "./method-protos.ts";
 import { MethodRegistry } from "./method-registry.ts";
 
 const ORDERS = `
@@ -45,7 +45,7 @@ async function registryOfFiles(): Promise<MethodRegistry> {
   mkdirSync(join(folder, "shop/money/v1"), { recursive: true });
   writeFileSync(path, ORDERS);
   writeFileSync(join(folder, "shop/money/v1/money.proto"), MONEY);
-  return new MethodRegistry(await writtenFiles([path]));
+  return new MethodRegistry(await loadProtoDescriptors([path]));
 }
 
 test("every kind of proto field survives a JSON round trip", async () => {
@@ -82,10 +82,13 @@ test.each([
 test.each([
   { name: "Find", says: /several methods are called Find; .*Orders\/Find, .*Other\/Find$/ },
   { name: "Lose", says: /no method Lose; .*Orders\/Find, .*Other\/Find, .*Other\/Drop$/ },
-])("the ambiguous or unknown method name $name is rejected with a list of candidates", async ({ name, says }) => {
-  const registry = await registryOfFiles();
-  expect(() => registry.method(name)).toThrow(says);
-});
+])(
+  "the ambiguous or unknown method name $name is rejected with a list of candidates",
+  async ({ name, says }) => {
+    const registry = await registryOfFiles();
+    expect(() => registry.method(name)).toThrow(says);
+  },
+);
 
 test.each([
   {
@@ -103,7 +106,7 @@ test.each([
 test("the error for a missing or invalid proto file names the file", async () => {
   const folder = scratchFolder();
   const path = join(folder, "bad.proto");
-  await expect(writtenFiles([path])).rejects.toThrow(/cannot use .*bad\.proto/);
+  await expect(loadProtoDescriptors([path])).rejects.toThrow(/cannot use .*bad\.proto/);
   writeFileSync(path, "hello");
-  await expect(writtenFiles([path])).rejects.toThrow(/cannot use .*bad\.proto.*hello/);
+  await expect(loadProtoDescriptors([path])).rejects.toThrow(/cannot use .*bad\.proto.*hello/);
 });

@@ -15,7 +15,9 @@ import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
  *
  * @throws MeshError INVALID_ARGUMENT when a file cannot be read or parsed.
  */
-export async function writtenFiles(paths: readonly string[]): Promise<FileDescriptorProto[]> {
+export async function loadProtoDescriptors(
+  paths: readonly string[],
+): Promise<FileDescriptorProto[]> {
   const absolute = paths.map((path) => resolve(path));
   const includeDirs = [...new Set(absolute.flatMap(foldersAbove))];
   try {

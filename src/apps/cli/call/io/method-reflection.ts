@@ -23,7 +23,7 @@ type Question = NonNullable<ServerReflectionRequest["messageRequest"]>;
  *
  * @throws MeshError UNIMPLEMENTED when the server has no reflection, else the call's own failure.
  */
-export async function reflectedFiles(client: Client): Promise<FileDescriptorProto[]> {
+export async function fetchDescriptorsByReflection(client: Client): Promise<FileDescriptorProto[]> {
   for (const Reflection of [V1, V1Alpha]) {
     try {
       return await askAll(Reflection, client);

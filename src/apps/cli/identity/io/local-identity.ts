@@ -10,11 +10,11 @@ import {
   readIdentity,
   saveIdentity,
 } from "../../../../io/member/identity-folder.ts";
-import { joinInto } from "../../../../io/member/open-identity.ts";
+import { joinReplacingIdentity } from "../../../../io/member/open-identity.ts";
 import { findNatsProgram } from "../../../../io/nats/nats-program.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
-import { acceptedBy } from "../../../control-plane/identity/core/accepted.ts";
+import { describeAcceptedCallers } from "../../../control-plane/identity/core/accepted.ts";
 import { trustOf } from "../../../control-plane/identity/core/authority.ts";
 import { whyNotAdvertised } from "../../../control-plane/identity/core/nats-members.ts";
 import {
@@ -66,7 +66,7 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       if (operator !== undefined) prepareFolder(operator.folder);
       const local = await authorityIn(stateDir);
       const isNew = local.read() === undefined;
-      // // Strict mode would ignore the unsigned resources and messages of the running replicas.
+      // Strict mode would ignore the unsigned resources and messages of the running replicas.
       if (isNew && params.mode === "strict" && existsSync(join(stateDir, "policies-last-good"))) {
         const message = `${stateDir} is that of a cluster that has run; add --permissive, and turn strict when all have joined (docs/tasks/security.md)`;
         throw new MeshError("INVALID_ARGUMENT", message);
@@ -90,9 +90,15 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       return true;
     },
     rotate: async (stateDir, rotation) => (await authorityIn(stateDir)).rotate(rotation),
-    accepted: async (stateDir) => acceptedBy(readAuthority(stateDir), clock.wallMs()),
+    accepted: async (stateDir) => describeAcceptedCallers(readAuthority(stateDir), clock.wallMs()),
     async join(credential, folder, addresses) {
-      const identity = await joinInto({ ...credential, folder, addresses, clock, log });
+      const identity = await joinReplacingIdentity({
+        ...credential,
+        folder,
+        addresses,
+        clock,
+        log,
+      });
       return identity.svids().map(({ id }) => id);
     },
   };

@@ -1,5 +1,5 @@
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { KeptIdentity } from "../../../../io/member/kept-identity.ts";
+import type { ManagedIdentity } from "../../../../io/member/kept-identity.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../../../../ports/control-plane-access.ts";
 import type { Log } from "../../../../ports/log.ts";
@@ -8,7 +8,7 @@ import { identityFolderOf } from "./joined-servers.ts";
 /** The delay before renewal and trust updates start. Shorter commands need neither. */
 const FOLLOW_AFTER_MS = 2_000;
 
-const loaded = new Map<string, Promise<KeptIdentity>>();
+const loaded = new Map<string, Promise<ManagedIdentity>>();
 
 /** Loads the configured identity, renews it if due, and keeps renewing it while the command runs. @throws MeshError */
 export async function withIdentity(
@@ -17,23 +17,23 @@ export async function withIdentity(
 ): Promise<ControlPlaneAccessSettings> {
   const folder = settings.member ? undefined : identityFolderOf(settings);
   if (folder === undefined) return settings;
-  const kept = loaded.get(folder) ?? fresh(folder, deps);
+  const kept = loaded.get(folder) ?? loadFreshIdentity(folder, deps);
   loaded.set(folder, kept);
   return { ...settings, identity: folder, member: await kept };
 }
 
-async function fresh(
+async function loadFreshIdentity(
   folder: string,
   deps: Parameters<typeof withIdentity>[1],
-): Promise<KeptIdentity> {
-  const [{ loadIdentity }, { followTrust }, { catchUp }] = await Promise.all([
+): Promise<ManagedIdentity> {
+  const [{ loadIdentity }, { followTrust }, { refreshIdentityOnce: catchUp }] = await Promise.all([
     import("../../../../io/member/open-identity.ts"),
     import("../../../../io/member/follow-trust.ts"),
     import("../../../../io/member/catch-up.ts"),
   ]);
   const identity = await loadIdentity({ ...deps, folder });
   await catchUp(identity).catch((error: unknown) => {
-    // // While the certificate is valid, ignore the error: the command's own call gives a better one.
+    // While the certificate is valid, ignore the error: the command's own call gives a better one.
     const isOver = identity.svids()[0].expiresAtMs <= deps.clock.wallMs();
     if (isOver || !(error instanceof MeshError)) throw error;
   });

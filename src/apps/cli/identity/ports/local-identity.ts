@@ -13,7 +13,7 @@ export interface JoinOptions {
   readonly joinPin?: string | undefined;
 }
 
-export interface Initialised {
+export interface InitResult {
   /** False when the state directory already had a CA. */
   readonly isNew: boolean;
   readonly trustDomain: string;
@@ -22,7 +22,7 @@ export interface Initialised {
   /** The operator's SPIFFE ID. This field and `holder` are `""` if no identity was created. */
   readonly operator: string;
   readonly holder: string;
-  readonly cluster?: FoundedCluster;
+  readonly cluster?: CreatedCluster;
 }
 
 export interface NewClusterOptions {
@@ -33,7 +33,7 @@ export interface NewClusterOptions {
   readonly isAlone: boolean;
 }
 
-export interface FoundedCluster {
+export interface CreatedCluster {
   readonly name: string;
   readonly address: string;
   /** A join token for two more replicas. */
@@ -60,7 +60,7 @@ export interface LocalIdentity {
     params: CaFiles & { readonly trustDomain: string; readonly mode: SecurityMode },
     operator: { readonly name: string; readonly folder: string } | undefined,
     cluster?: NewClusterOptions,
-  ): Promise<Initialised>;
+  ): Promise<InitResult>;
   /** Points the identity in `folder` to the replica's current address. @returns false if it belongs to another CA */
   followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
   /** Rotates the CA in a state directory. @returns notes for the operator */

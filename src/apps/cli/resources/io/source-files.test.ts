@@ -59,7 +59,10 @@ test.each([
   ["gateway.networking.k8s.io/v1", "HTTPRoute", /Kubernetes \("HTTPRoute"\).*`weir kubernetes`/],
   ["v1", "Service", /Kubernetes \("Service"\).*kubectl$/],
   ["weir/v1", "Route", /name: is missing/],
-])("parseResources explains why it rejects a Kubernetes-style document with apiVersion %s", (apiVersion, kind, why) => {
-  const text = JSON.stringify({ apiVersion, kind, metadata: { name: "shop" }, spec: {} });
-  expect(() => parseResources([{ path: "k.yaml", text }], [], "default")).toThrow(why);
-});
+])(
+  "parseResources explains why it rejects a Kubernetes-style document with apiVersion %s",
+  (apiVersion, kind, why) => {
+    const text = JSON.stringify({ apiVersion, kind, metadata: { name: "shop" }, spec: {} });
+    expect(() => parseResources([{ path: "k.yaml", text }], [], "default")).toThrow(why);
+  },
+);

@@ -36,7 +36,7 @@ function filesBelow(folder: string, seen = new Set([realpathSync(folder)])): str
   return names.sort().flatMap((name) => {
     const path = join(folder, name);
     const entry = statSync(path, { throwIfNoEntry: false });
-    // // A broken link without a file extension may have pointed to a folder.
+    // A broken link without a file extension may have pointed to a folder.
     const isWanted = DOCUMENT.test(name) || (entry?.isDirectory() ?? !name.includes("."));
     if (!isWanted) return [];
     if (entry === undefined) throw new Error(`${path} is a link to something that does not exist`);

@@ -1,17 +1,22 @@
 import { expect, test } from "vitest";
 import {
-  agents,
-  bus,
-  type Change,
-  certificate,
-  cluster,
-  member,
-  policies,
-  server,
-  services,
+  type FactsChange,
+  withAgents,
+  withBus,
+  withCertificate,
+  withCluster,
+  withMember,
+  withPolicyStore,
+  withServer,
+  withServices,
 } from "../../../../../test/support/check/changes.ts";
 import { aBus, aMember } from "../../../../../test/support/check/cluster.ts";
-import { aListing, aService, WALL_MS, wellFacts } from "../../../../../test/support/check/facts.ts";
+import {
+  aListing,
+  aService,
+  healthyFacts,
+  WALL_MS,
+} from "../../../../../test/support/check/facts.ts";
 import type { MeshFacts, ServiceMeasures } from "../../../../diagnosis/facts.ts";
 import { ALARM_RULES } from "../alarm-rules.ts";
 import type { AlarmNotice } from "./alarm.ts";
@@ -30,7 +35,10 @@ const CA = {
 
 const TOKEN = { id: "a", name: "prometheus", expiresAtMs: WALL_MS + DAY_MS, lifeMs: 30 * DAY_MS };
 
-const HEALTHY = { ...certificate({ validUntilMs: WALL_MS + 15 * DAY_MS })(wellFacts()), ca: CA };
+const HEALTHY = {
+  ...withCertificate({ validUntilMs: WALL_MS + 15 * DAY_MS })(healthyFacts()),
+  ca: CA,
+};
 
 function ofThousand(count: number) {
   const worst = { operation: "GET /a", outcome: "server_error", cause: "500" } as const;
@@ -48,18 +56,18 @@ const ORDERS: ServiceMeasures = {
 const LOST = { lostAgents: [{ id: "web", peer: "p", lagMs: 0 }] };
 
 /** Applies `changes` to the healthy facts, and returns only the fields that differ. */
-function changed(...changes: Change[]): Partial<MeshFacts> {
-  const facts = changes.reduce((well, change) => change(well), HEALTHY as ReturnType<Change>);
+function changed(...changes: FactsChange[]): Partial<MeshFacts> {
+  const facts = changes.reduce((well, change) => change(well), HEALTHY as ReturnType<FactsChange>);
   return Object.fromEntries(
     Object.entries(facts).filter(([key, value]) => value !== Reflect.get(HEALTHY, key)),
   );
 }
 
-const UNSETTLED = changed(server({ isSettled: false }));
+const UNSETTLED = changed(withServer({ isSettled: false }));
 
 function withService(more: Partial<ServiceMeasures>, ids = ["a", "b"]) {
   return changed(
-    services(
+    withServices(
       aService(
         ids.map((id) => aListing({ id })),
         { measured: { ...ORDERS, ...more } },
@@ -139,18 +147,22 @@ test.each<[string, Partial<MeshFacts>, string]>([
   ["an agent that is gone", LOST, "60 +agent-stale agent web"],
   [
     "an agent that hangs",
-    changed(agents({ state: "stale", lagMs: 6_000 })),
+    changed(withAgents({ state: "stale", lagMs: 6_000 })),
     "60 +agent-stale agent web-1",
   ],
-  ["an agent that rejects", changed(agents({ state: "nacked" })), "60 +agent-stale agent web-1"],
+  [
+    "an agent that rejects",
+    changed(withAgents({ state: "nacked" })),
+    "60 +agent-stale agent web-1",
+  ],
   [
     "a certificate",
-    changed(certificate({ validUntilMs: WALL_MS + 13 * DAY_MS })),
+    changed(withCertificate({ validUntilMs: WALL_MS + 13 * DAY_MS })),
     "0 +certificate-expires-soon server one",
   ],
   [
     "an expired certificate",
-    changed(certificate({ validUntilMs: WALL_MS })),
+    changed(withCertificate({ validUntilMs: WALL_MS })),
     "0 +certificate-expires-soon server one",
   ],
   ["a root", { ca: { ...CA, rootExpiresAtMs: WALL_MS + 59 * DAY_MS } }, "0 +ca-expires-soon root"],
@@ -166,50 +178,50 @@ test.each<[string, Partial<MeshFacts>, string]>([
   ],
   [
     "self-preservation",
-    changed(server({ frozen: [{ scope: "fleet", reason: "r", frozenForMs: 1 }] })),
+    changed(withServer({ frozen: [{ scope: "fleet", reason: "r", frozenForMs: 1 }] })),
     "60 +expiry-frozen fleet",
   ],
-  ["a dead replica", changed(member({ state: "dead" })), "30 +member-dead server two"],
-  ["a wrong clock", changed(member({ clockOffsetMs: -1_001 })), "300 +member-clock clocks"],
+  ["a dead replica", changed(withMember({ state: "dead" })), "30 +member-dead server two"],
+  ["a wrong clock", changed(withMember({ clockOffsetMs: -1_001 })), "300 +member-clock clocks"],
   [
     "an outage of NATS, in which others seem dead, agents lost, and policies cannot be changed",
     {
       ...LOST,
       ...changed(
-        cluster({ members: [aMember({ state: "dead" })], bus: aBus({ isConnected: false }) }),
-        policies({ problem: "NATS is away", problemKind: "no-quorum" }),
+        withCluster({ members: [aMember({ state: "dead" })], bus: aBus({ isConnected: false }) }),
+        withPolicyStore({ problem: "NATS is away", problemKind: "no-quorum" }),
       ),
     },
     "30 +nats-unreachable server one",
   ],
   [
     "a lost connection after a denial",
-    changed(bus({ isConnected: false, lastProblemKind: "permission" })),
+    changed(withBus({ isConnected: false, lastProblemKind: "permission" })),
     "30 +nats-unreachable server one",
   ],
   [
     "a wrong password for NATS",
-    changed(bus({ isConnected: false, lastProblemKind: "auth" })),
+    changed(withBus({ isConnected: false, lastProblemKind: "auth" })),
     "30 +nats-unreachable server one",
   ],
   [
     "a missing permission",
-    changed(bus({ denied: [{ operation: "publish", subject: "a", fix: "" }] })),
+    changed(withBus({ denied: [{ operation: "publish", subject: "a", fix: "" }] })),
     "60 +nats-permission server one",
   ],
   [
     "a store without a majority",
-    changed(policies({ problem: "no majority", problemKind: "no-quorum" })),
+    changed(withPolicyStore({ problem: "no majority", problemKind: "no-quorum" })),
     "300 +policies-read-only policies",
   ],
   [
     "a store that refuses for another reason",
-    changed(policies({ problem: "odd", problemKind: "other" })),
+    changed(withPolicyStore({ problem: "odd", problemKind: "other" })),
     "300 +policies-read-only policies",
   ],
   [
     "a full disk",
-    changed(server({ degraded: ["journal: ENOSPC"] })),
+    changed(withServer({ degraded: ["journal: ENOSPC"] })),
     "60 +server-degraded server one",
   ],
   ["no settled view", UNSETTLED, "300 +server-unsettled server one"],
@@ -247,7 +259,7 @@ test("a flapping problem raises one alarm, and a brief problem raises none", () 
 
 test("a rule's problems for the same subject are merged into one alarm", () => {
   const tracker = aTracker();
-  changesOf(tracker, [[65, changed(server({ degraded: ["journal", "snapshot"] }))]]);
+  changesOf(tracker, [[65, changed(withServer({ degraded: ["journal", "snapshot"] }))]]);
   expect(tracker.alarms.map(({ what }) => what)).toEqual([
     "Degraded: journal. Degraded: snapshot.",
   ]);
@@ -311,8 +323,8 @@ test("an agent is missing only when it is connected to no replica", () => {
   one.poll(lost, 0);
   expect(one.list()).toEqual([{ id: "web", peer: "p", sinceMs: 0 }]);
   two.poll([{ id: "web", peer: "p", isLost: false }], 0);
-  two.heard(one.report(0), 0);
-  one.heard(two.report(0), 0);
+  two.applyPeerReport(one.report(0), 0);
+  one.applyPeerReport(two.report(0), 0);
   one.poll(lost, 5_000);
   expect([one.list(), two.report(5_000).present]).toEqual([[], []]);
   // The agent disconnects again, this time from the other replica.
@@ -331,8 +343,8 @@ test.each([
   one.poll([{ id: "web", peer: "p", isLost: true }], lostAtMs);
   two.poll([{ id: "web", peer: "p", isLost: false }], 20_000);
   two.poll([], 25_000);
-  two.heard(one.report(60_000), 60_000);
-  one.heard(two.report(60_000), 60_000);
+  two.applyPeerReport(one.report(60_000), 60_000);
+  one.applyPeerReport(two.report(60_000), 60_000);
   expect([one.list().length, two.list()]).toEqual([count, []]);
 });
 

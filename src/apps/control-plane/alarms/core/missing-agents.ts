@@ -5,7 +5,7 @@ const FORGET_AFTER_MS = 3_600_000;
 const MAX_DEPARTED = 10_000;
 
 /** An agent's connection state at its replica. */
-export interface SeenAgent {
+export interface AgentConnectionState {
   readonly id: string;
   readonly peer: string;
   readonly isLost: boolean;
@@ -42,7 +42,7 @@ export class MissingAgents {
   #present: ReadonlySet<string> = new Set();
   #lookedAtMs = 0;
 
-  poll(agents: readonly SeenAgent[], nowMs: number): void {
+  poll(agents: readonly AgentConnectionState[], nowMs: number): void {
     this.#notePresent(new Set(agents.filter(({ isLost }) => !isLost).map(({ id }) => id)), nowMs);
     const lost = agents.filter(({ isLost }) => isLost);
     const lostIds = new Set(lost.map(({ id }) => id));
@@ -61,7 +61,7 @@ export class MissingAgents {
   }
 
   /** Applies a peer's report: records its queries, and removes the agents that the peer has seen more recently. */
-  heard({ missing, present, departed }: AgentReport, nowMs: number): void {
+  applyPeerReport({ missing, present, departed }: AgentReport, nowMs: number): void {
     for (const id of missing) this.#askedFor.add(id);
     // The replica to which an agent was last connected reports the agent as missing.
     const later = departed.filter(

@@ -1,4 +1,4 @@
-import { counted } from "../../../../core/model/counted.ts";
+import { formatCountOf } from "../../../../core/model/counted.ts";
 import type { Alarm, AlarmNotice } from "./alarm.ts";
 
 /** Control characters, line separators and bidirectional marks, with which an agent id could forge a line. */
@@ -12,7 +12,7 @@ export function oneLine(text: string): string {
 /** Formats a title such as `[weir] 2 alarms, 1 resolved: service-errors orders, ...`. */
 export function noticeTitle({ cluster, started, resolved }: AlarmNotice): string {
   const counts = [
-    started.length === 0 ? "" : counted(started.length, "alarm"),
+    started.length === 0 ? "" : formatCountOf(started.length, "alarm"),
     resolved.length === 0 ? "" : `${resolved.length} resolved`,
   ].filter((count) => count !== "");
   const [first] = [...started, ...resolved];
@@ -33,7 +33,7 @@ export function noticeText({ started, resolved, ongoing }: AlarmNotice, isBrief 
     ...groups(resolved).map((group) => [`RESOLVED ${namesOf(group)}`]),
   ];
   if (ongoing.length > 0)
-    blocks.push([`Still firing: ${counted(ongoing.length, "earlier alarm")}.`]);
+    blocks.push([`Still firing: ${formatCountOf(ongoing.length, "earlier alarm")}.`]);
   return blocks.map((lines) => lines.map(oneLine).join("\n")).join("\n\n");
 }
 

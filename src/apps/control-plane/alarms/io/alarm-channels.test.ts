@@ -12,7 +12,7 @@ import { TestCa } from "../../../../../test/support/security/certificates.ts";
 import type { Alarm, AlarmNotice } from "../core/alarm.ts";
 import type { SendResult } from "../ports/alarm-channel.ts";
 import { parseAlarmSettings } from "../settings.ts";
-import { ToldAlarms } from "../told-alarms.ts";
+import { ChannelNotifier } from "../told-alarms.ts";
 import { alarmChannels, testAlarms } from "./alarm-channels.ts";
 
 const ALARM: Alarm = {
@@ -112,15 +112,18 @@ test.each<[string, Answer, object]>([
     { problem: "responded with 429", retryAfterMs: 7_000 },
   ],
   ["500", { status: 500 }, { problem: "responded with 500" }],
-])("a webhook response of %s is reported as a failure, without revealing the URL path", async (_, answer, expected) => {
-  const { url, host, got } = await aReceiver(answer);
-  const result = await send({ webhook: { url } });
-  const { problem } = expected as { problem: string };
-  const text = expect.stringContaining(`${host} ${problem}`);
-  expect(result).toMatchObject({ isSent: false, ...expected, problem: text });
-  expect(JSON.stringify(result)).not.toContain("TOKEN");
-  expect(got.length).toBe(1);
-});
+])(
+  "a webhook response of %s is reported as a failure, without revealing the URL path",
+  async (_, answer, expected) => {
+    const { url, host, got } = await aReceiver(answer);
+    const result = await send({ webhook: { url } });
+    const { problem } = expected as { problem: string };
+    const text = expect.stringContaining(`${host} ${problem}`);
+    expect(result).toMatchObject({ isSent: false, ...expected, problem: text });
+    expect(JSON.stringify(result)).not.toContain("TOKEN");
+    expect(got.length).toBe(1);
+  },
+);
 
 test("the error for an unreachable webhook contains the host and the cause", async () => {
   const result = await send({ webhook: { url: "http://127.0.0.1:1/" } });
@@ -225,7 +228,7 @@ test.each(["wecom", "sms"])(
     if (channel === undefined) throw new Error("no channel");
     let done = () => {};
     const deps = { cluster: "weir", groupWaitMs: 0, clock: new FakeClock(), log: new FakeLog() };
-    const told = new ToldAlarms({ ...deps, channel, told: () => done() });
+    const told = new ChannelNotifier({ ...deps, channel, told: () => done() });
     const alarms = Array.from({ length: 300 }, (_, i) => ({
       ...ALARM,
       subject: `shop-${i}-service`,

@@ -5,8 +5,8 @@ import type { AlarmNotice, AlarmSeverity } from "../core/alarm.ts";
 import type { AlarmChannel, SendResult } from "../ports/alarm-channel.ts";
 import { type AlarmSettings, parseAlarmSettings } from "../settings.ts";
 import { sendMail } from "./email.ts";
-import { post, robotProblem } from "./post.ts";
-import { fitsRobot, robotBody, signedDingtalkUrl } from "./robots.ts";
+import { parseChatBotError, post } from "./post.ts";
+import { chatBotRequestBody, fitsChatBotMessage, signedDingtalkUrl } from "./robots.ts";
 import { fitsSms, smsBody } from "./sms.ts";
 import { alertmanagerBody } from "./webhook.ts";
 
@@ -33,7 +33,9 @@ export function alarmChannels(settings: AlarmSettings): AlarmChannel[] {
       return (notice) => {
         const secret = token();
         const authorization = secret && `Bearer ${secret}`;
-        return quietly(post({ url, body: alertmanagerBody(notice), authorization, secret }));
+        return withoutResponseText(
+          post({ url, body: alertmanagerBody(notice), authorization, secret }),
+        );
       };
     }),
     ...mails,
@@ -81,8 +83,8 @@ function openSms({
 }
 
 const FITS: Readonly<Record<string, (notice: AlarmNotice) => boolean>> = {
-  dingtalk: fitsRobot,
-  wecom: fitsRobot,
+  dingtalk: fitsChatBotMessage,
+  wecom: fitsChatBotMessage,
   sms: fitsSms,
 };
 
@@ -147,11 +149,13 @@ function secretIn(path: string | undefined): () => string | undefined {
 }
 
 function postToRobot(url: string, notice: AlarmNotice): Promise<SendResult> {
-  return quietly(post({ url, body: robotBody(notice), problemIn: robotProblem }));
+  return withoutResponseText(
+    post({ url, body: chatBotRequestBody(notice), problemIn: parseChatBotError }),
+  );
 }
 
 /** Drops the response text from a successful result. Used for receivers whose errors Weir can recognize. */
-async function quietly(sending: Promise<SendResult>): Promise<SendResult> {
+async function withoutResponseText(sending: Promise<SendResult>): Promise<SendResult> {
   const result = await sending;
   return result.isSent ? { isSent: true } : result;
 }

@@ -1,4 +1,4 @@
-import { loginOf } from "../../../../config/url-login.ts";
+import { basicAuthFromUrl } from "../../../../config/url-login.ts";
 import { errorText } from "../../../../io/error-text.ts";
 import { type HttpResponse, sendRequest } from "../../../../io/http-request.ts";
 import { oneLine } from "../core/notice-text.ts";
@@ -25,9 +25,14 @@ export async function post({ body, secret, ...more }: Post): Promise<SendResult>
   const { contentType = "application/json", problemIn = reportedError } = more;
   const url = new URL(more.url);
   const { host } = url;
-  const login = loginOf(url);
+  const login = basicAuthFromUrl(url);
   const authorization = more.authorization ?? login?.authorization;
-  const shown = hiding([secret, authorization, ...(login?.secrets ?? []), ...secretsOf(url)]);
+  const shown = createSecretMasker([
+    secret,
+    authorization,
+    ...(login?.secrets ?? []),
+    ...secretsOf(url),
+  ]);
   const failed = (why: string, retryAfterMs = 0): SendResult => ({
     ...{ isSent: false, problem: `${host} ${shown(why)}` },
     ...(retryAfterMs > 0 && { retryAfterMs }),
@@ -70,7 +75,7 @@ function secretsOf({ pathname, searchParams }: URL): string[] {
 const MAX_SHOWN = 300;
 
 /** Returns a function that masks the secrets in a response and truncates it, for logs and admin pages. */
-function hiding(secrets: readonly (string | undefined)[]): (text: string) => string {
+function createSecretMasker(secrets: readonly (string | undefined)[]): (text: string) => string {
   const forms = secrets.flatMap((one) =>
     one ? [one, JSON.stringify(one).slice(1, -1), encodeURIComponent(one)] : [],
   );
@@ -100,7 +105,7 @@ function reportedError(answer: string): string {
 }
 
 /** Extracts the error from a DingTalk or WeCom bot's response, which always has status 200 and an `errcode`. */
-export function robotProblem(answer: string): string {
+export function parseChatBotError(answer: string): string {
   try {
     const { errcode, errmsg } = JSON.parse(answer) as { errcode?: unknown; errmsg?: unknown };
     return errcode === 0 ? "" : `${String(errmsg)} (${String(errcode)})`;

@@ -5,7 +5,7 @@ import { noticeText, noticeTitle } from "../core/notice-text.ts";
 /** Stays below WeCom's message limit of 2,048 bytes. A Chinese character needs three bytes. */
 const MAX_BYTES = 2_000;
 
-export function fitsRobot(notice: AlarmNotice): boolean {
+export function fitsChatBotMessage(notice: AlarmNotice): boolean {
   return Buffer.byteLength(robotText(notice, true)) <= MAX_BYTES;
 }
 
@@ -15,7 +15,7 @@ function robotText(notice: AlarmNotice, isBrief: boolean): string {
 }
 
 /** Builds the JSON body of a text message for a DingTalk or WeCom bot. */
-export function robotBody(notice: AlarmNotice): string {
+export function chatBotRequestBody(notice: AlarmNotice): string {
   const full = robotText(notice, false);
   const text = Buffer.byteLength(full) <= MAX_BYTES ? full : robotText(notice, true);
   return JSON.stringify({ msgtype: "text", text: { content: shortened(text) } });

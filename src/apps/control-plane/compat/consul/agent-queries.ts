@@ -6,7 +6,7 @@ import { jsonObject } from "../../reads/long-text.ts";
 import { Pace } from "../../reads/pace.ts";
 import { notSynced } from "../../registry/find-record.ts";
 import type { CheckStatus } from "./check-definition.ts";
-import { mayLack, unknownService } from "./consul-agent.ts";
+import { mayLackPeerServices, throwUnknownService } from "./consul-agent.ts";
 import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
 import {
   allCheckEntries,
@@ -17,8 +17,8 @@ import {
   statusOf,
 } from "./consul-views.ts";
 import { json } from "./lists.ts";
-import { Selection } from "./selection.ts";
-import type { Found } from "./service-index.ts";
+import { QuerySelection } from "./selection.ts";
+import type { ConsulServiceRecord } from "./service-index.ts";
 import type { SharedAnswers } from "./shared-answers.ts";
 
 /**
@@ -31,7 +31,7 @@ const HTTP_STATUS: Readonly<Record<CheckStatus, number>> = {
   critical: 503,
 };
 
-const viewOf = ({ record, registration }: Found): InstanceView =>
+const viewOf = ({ record, registration }: ConsulServiceRecord): InstanceView =>
   instanceView(registration, record.endpoint);
 const serviceEntry = ({ service }: InstanceView) => ({ ...service, Datacenter: DATACENTER });
 const checksOf = (instance: InstanceView) =>
@@ -51,11 +51,11 @@ export function agentQueries(
     ): ConsulRoute =>
     (request) => {
       const sender = senderOf(request, options);
-      const selection = new Selection(request.query, options);
+      const selection = new QuerySelection(request.query, options);
       const entries = selection.entries(entriesOf);
       const make = async () => {
         const byId = new Map<string, Entry>();
-        const add = (found: Found) => {
+        const add = (found: ConsulServiceRecord) => {
           for (const entry of found.registration.node ? [] : entries(viewOf(found)))
             byId.set(idOf(entry), entry);
         };
@@ -82,8 +82,8 @@ export function agentQueries(
     "GET agent/checks": listed(checksOf, ({ CheckID }) => CheckID),
     "GET agent/service/": (request, id) => {
       const sender = senderOf(request, options);
-      const [found] = confirmed(options, [agent.find(sender, id) ?? []].flat(), id);
-      const { name } = (found ?? unknownService(id)).registration.definition;
+      const [found] = throwIfEmptyAndUnsynced(options, [agent.find(sender, id) ?? []].flat(), id);
+      const { name } = (found ?? throwUnknownService(id)).registration.definition;
       const make = async () =>
         json([agent.find(sender, id) ?? []].flat().map(viewOf).map(serviceEntry)[0] ?? {});
       return answers.answer(request, `${sender.origin.address} ${name}`, {
@@ -97,7 +97,10 @@ export function agentQueries(
 
 function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
   const { agent, registry } = options;
-  const readable = (request: RegistryRequest, all: readonly Found[]): InstanceView[] => {
+  const readable = (
+    request: RegistryRequest,
+    all: readonly ConsulServiceRecord[],
+  ): InstanceView[] => {
     for (const { record } of all) registry.checkRight(request.caller, "watch", record.service.key);
     return all.map(viewOf);
   };
@@ -105,7 +108,11 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
     "GET agent/health/service/id/": (request, id) => {
       const instances = readable(
         request,
-        confirmed(options, [agent.find(senderOf(request, options), id) ?? []].flat(), id),
+        throwIfEmptyAndUnsynced(
+          options,
+          [agent.find(senderOf(request, options), id) ?? []].flat(),
+          id,
+        ),
       );
       return health(
         request,
@@ -117,7 +124,11 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
       const named = agent
         .ofMachine(senderOf(request, options))
         .filter((one) => one.registration.definition.name === name);
-      return health(request, readable(request, confirmed(options, named, name)), (all) => all);
+      return health(
+        request,
+        readable(request, throwIfEmptyAndUnsynced(options, named, name)),
+        (all) => all,
+      );
     },
   };
 }
@@ -126,12 +137,12 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
  * Returns `all` unchanged.
  * @throws MeshError NOT_SYNCED if `all` is empty and another replica may have a match
  */
-function confirmed(
+function throwIfEmptyAndUnsynced(
   options: ConsulApiOptions,
-  all: readonly Found[],
+  all: readonly ConsulServiceRecord[],
   name: string,
-): readonly Found[] {
-  if (all.length === 0 && mayLack(options)) throw notSynced(echo(name));
+): readonly ConsulServiceRecord[] {
+  if (all.length === 0 && mayLackPeerServices(options)) throw notSynced(echo(name));
   return all;
 }
 

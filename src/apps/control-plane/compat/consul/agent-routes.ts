@@ -4,7 +4,7 @@ import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import { type CheckStatus, readCheck, readReport } from "./check-definition.ts";
 import type { Sender } from "./consul-agent.ts";
 import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
-import { isOn } from "./selection.ts";
+import { parseBooleanParameter } from "./selection.ts";
 import { readService } from "./service-definition.ts";
 
 const DONE: HttpAnswer = { status: 200, body: "" };
@@ -27,7 +27,7 @@ export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRou
       agent.register(
         sender,
         { definition: readService(body, sender.origin) },
-        isOn(query, "replace-existing-checks"),
+        parseBooleanParameter(query, "replace-existing-checks"),
       ),
     ),
     "PUT agent/service/deregister/": change((sender, _, id) => agent.deregister(sender, id)),
@@ -55,5 +55,5 @@ export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRou
 function reasonIn(query: URLSearchParams): string | undefined {
   if (!query.get("enable"))
     throw invalidArgument([{ field: "enable", description: "is missing; say true or false" }]);
-  return isOn(query, "enable") ? (query.get("reason") ?? "") : undefined;
+  return parseBooleanParameter(query, "enable") ? (query.get("reason") ?? "") : undefined;
 }

@@ -58,7 +58,7 @@ export async function answerQuery(
       const isNews = isNewsFor(answer, known, registry.isRestored && !contact.isCutOff);
       if (isNews && (turn > 0 || !answer.mayBeBehind(known))) break;
       const catchUp = isNews ? clock.after(CATCH_UP_MS, end) : undefined;
-      await waiting.run(() => answer.change(caller, late.signal)).finally(catchUp);
+      await waiting.run(() => answer.waitForChange(caller, late.signal)).finally(catchUp);
     }
   } finally {
     cancel();

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { ProbePlan } from "../../../../client/health-monitor.ts";
-import { loginOf } from "../../../../config/url-login.ts";
+import { basicAuthFromUrl } from "../../../../config/url-login.ts";
 import { withoutBrackets } from "../../../../core/model/host-port.ts";
 import { isLoopback } from "../../../../core/model/loopback.ts";
 import type { ProbeTarget } from "../../../../ports/prober.ts";
@@ -158,7 +158,7 @@ function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undef
   const url = URL.parse(http);
   const isSecure = url?.protocol === "https:";
   if (url === null || !(isSecure || url.protocol === "http:")) return undefined;
-  const login = loginOf(url);
+  const login = basicAuthFromUrl(url);
   const given = Object.entries(header).map(([name, values]) => [name.toLowerCase(), values]);
   const { host: [authority = url.host] = [], ...headers } = {
     ...(login && { authorization: [login.authorization] }),

@@ -1,5 +1,9 @@
-import { nameIn } from "../../../../core/consul/consul-metadata.ts";
-import { instanceIdOf, losesLetters, serviceKeysOf } from "../../../../core/consul/names.ts";
+import { registeredConsulNameOf } from "../../../../core/consul/consul-metadata.ts";
+import {
+  hasNonAsciiCharacters,
+  instanceIdOf,
+  serviceKeysOf,
+} from "../../../../core/consul/names.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
 import { echo } from "../../../../core/model/text.ts";
@@ -11,13 +15,13 @@ import { leaseOf } from "../../registry/attach-sessions.ts";
 import { notSynced } from "../../registry/find-record.ts";
 import { serviceFor } from "../named-services.ts";
 import type { CheckDefinition } from "./check-definition.ts";
-import type { Place } from "./kept-service.ts";
-import { isOfAnotherMachine, meant, type Origin } from "./machines.ts";
+import type { RegistryPlacement } from "./kept-service.ts";
+import { isOfAnotherMachine, type Origin, selectServiceForCaller } from "./machines.ts";
 import type { PeerReports } from "./peer-reports.ts";
-import { callerOf, joinedFor, type Registration } from "./registration.ts";
+import { callerOf, multipleServicesOf, type Registration } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
-import { named, type ServiceDefinition } from "./service-definition.ts";
-import type { Found } from "./service-index.ts";
+import { type ServiceDefinition, withDefaultCheckNames } from "./service-definition.ts";
+import type { ConsulServiceRecord } from "./service-index.ts";
 import { type ServiceManager, type ServiceManagerOptions, scopedId } from "./service-manager.ts";
 
 /** A request's caller, and the machine that it speaks for. */
@@ -53,20 +57,20 @@ export class ConsulAgent {
     { origin }: Pick<Sender, "origin">,
     id: string,
     by: "id" | "check" = "id",
-  ): Found | undefined {
-    const found = meant(this.#serviceManager.index.find(by, id), origin, id);
-    return found && this.#serviceManager.present(found);
+  ): ConsulServiceRecord | undefined {
+    const found = selectServiceForCaller(this.#serviceManager.index.find(by, id), origin, id);
+    return found && this.#serviceManager.withCurrentResults(found);
   }
 
   /** The services of the sender's machine. */
-  ofMachine({ origin }: Pick<Sender, "origin">): Found[] {
+  ofMachine({ origin }: Pick<Sender, "origin">): ConsulServiceRecord[] {
     return this.#serviceManager.index
       .find("machine", origin.address)
-      .map((found) => this.#serviceManager.present(found));
+      .map((found) => this.#serviceManager.withCurrentResults(found));
   }
 
   /** Returns the services that `/v1/catalog/register` registered for a node. */
-  ofNode(name: string): Found[] {
+  ofNode(name: string): ConsulServiceRecord[] {
     return this.#serviceManager.index.find("node", name);
   }
 
@@ -84,7 +88,7 @@ export class ConsulAgent {
     const next: Registration = {
       ...given,
       caller: sender.caller.name,
-      callerServices: joinedFor(sender.caller),
+      callerServices: multipleServicesOf(sender.caller),
       machine: sender.origin.address,
       results: [],
     };
@@ -92,7 +96,7 @@ export class ConsulAgent {
       ? this.ofNode(node.name)
       : this.#serviceManager.index.find("id", definition.id);
     const former = sameMachine(
-      twins.map((one) => this.#serviceManager.present(one)),
+      twins.map((one) => this.#serviceManager.withCurrentResults(one)),
       next,
       sender.origin.isLocal,
     );
@@ -155,7 +159,8 @@ export class ConsulAgent {
   async setNodeMaintenance(sender: Sender, reason: string | undefined): Promise<void> {
     const all = this.ofMachine(sender);
     if (all.length === 0 && reason !== undefined) {
-      if (mayLack(this.#options)) throw notSynced(`a service of ${sender.origin.address}`);
+      if (mayLackPeerServices(this.#options))
+        throw notSynced(`a service of ${sender.origin.address}`);
       const message = `no service is registered from ${sender.origin.address}; name another machine with ?node=ADDRESS`;
       throw new MeshError("INSTANCE_NOT_FOUND", message);
     }
@@ -169,8 +174,12 @@ export class ConsulAgent {
 
   /** Adds a check to a service. An existing check with the same ID is replaced and keeps its result. */
   async addCheck(sender: Sender, serviceId: string, check: CheckDefinition): Promise<void> {
-    const found = this.find(sender, serviceId) ?? unknownService(serviceId);
-    const [added = check] = named([check], serviceId, found.registration.definition.name);
+    const found = this.find(sender, serviceId) ?? throwUnknownService(serviceId);
+    const [added = check] = withDefaultCheckNames(
+      [check],
+      serviceId,
+      found.registration.definition.name,
+    );
     await this.changeCheck(sender, found, added.id, added);
   }
 
@@ -180,7 +189,7 @@ export class ConsulAgent {
    */
   changeCheck(
     sender: Sender,
-    { record, registration }: Found,
+    { record, registration }: ConsulServiceRecord,
     id: string,
     check?: CheckDefinition,
   ): Promise<void> {
@@ -224,11 +233,15 @@ export class ConsulAgent {
    * Stores a registration and waits for the disk write, because Consul clients register only once. A failed write does
    * not fail the request: the journal logs the error, and the next snapshot includes the service.
    */
-  async #change(sender: Sender, registration: Registration, place: Place): Promise<void> {
+  async #change(
+    sender: Sender,
+    registration: Registration,
+    place: RegistryPlacement,
+  ): Promise<void> {
     const { address, checks } = registration.definition;
     const probed = checks.flatMap(({ plan }) => plan?.target.host ?? []);
     this.#options.registry.checkAddress(sender.caller, place.service, address, probed);
-    const record = this.#serviceManager.keep(registration, place, sender.caller);
+    const record = this.#serviceManager.registerOwned(registration, place, sender.caller);
     const saved = this.#options.records.save(record).catch(() => undefined);
     const isOut = (registration.maintenance ?? registration.nodeMaintenance) !== undefined;
     if (isOut && !record.isDraining) await this.#setDraining(sender, leaseOf(record), true);
@@ -237,7 +250,7 @@ export class ConsulAgent {
 
   async #maintain(
     sender: Sender,
-    { record, registration }: Found,
+    { record, registration }: ConsulServiceRecord,
     change: Maintenance,
   ): Promise<void> {
     this.#options.registry.checkRight(sender.caller, "drain", leaseOf(record));
@@ -245,7 +258,7 @@ export class ConsulAgent {
     const owner = callerOf(registration);
     // The reason is stored before draining, because the drain immediately triggers query responses.
     const saved = this.#options.records
-      .save(this.#serviceManager.keep(next, leaseOf(record), owner))
+      .save(this.#serviceManager.registerOwned(next, leaseOf(record), owner))
       .catch(() => undefined);
     await this.#setDraining(
       sender,
@@ -264,12 +277,16 @@ export class ConsulAgent {
     await (isDraining ? registry.drain(caller, lease, 0, signal) : registry.undrain(caller, lease));
   }
 
-  #mayReplace({ caller }: Sender, { record }: Found): void {
+  #mayReplace({ caller }: Sender, { record }: ConsulServiceRecord): void {
     if (record.instance.registeredBy !== undefined && !record.isSuspect)
       this.#options.registry.checkRight(caller, "register", leaseOf(record));
   }
 
-  #maintenanceOf({ origin }: Sender, next: Registration, former: Found | undefined): Maintenance {
+  #maintenanceOf(
+    { origin }: Sender,
+    next: Registration,
+    former: ConsulServiceRecord | undefined,
+  ): Maintenance {
     if (former !== undefined) return maintenanceIn(former);
     const sibling = next.node
       ? undefined
@@ -287,7 +304,7 @@ export class ConsulAgent {
     return true;
   }
 
-  #placeOf(registration: Registration, former: Found | undefined): Place {
+  #placeOf(registration: Registration, former: ConsulServiceRecord | undefined): RegistryPlacement {
     const service = this.#serviceOf(registration.definition, former);
     if (former?.record.service.key === service)
       return { service, instanceId: former.record.id, registrationId: "" };
@@ -302,19 +319,21 @@ export class ConsulAgent {
     return isTaken ? { ...plain, instanceId: scopedId(registration) } : plain;
   }
 
-  #serviceOf({ name }: ServiceDefinition, former: Found | undefined): ServiceKey {
+  #serviceOf({ name }: ServiceDefinition, former: ConsulServiceRecord | undefined): ServiceKey {
     if (former?.registration.definition.name === name) return former.record.service.key;
     const { registry } = this.#options;
     const [plain, hashed = plain] = serviceKeysOf(name);
     const isSame = (holder: InstanceRecord | undefined, otherwise: string): boolean =>
-      ((holder && nameIn(holder.endpoint, holder.service.name)) ?? otherwise).toLowerCase() ===
-      name.toLowerCase();
+      (
+        (holder && registeredConsulNameOf(holder.endpoint, holder.service.name)) ??
+        otherwise
+      ).toLowerCase() === name.toLowerCase();
     // Release 0.1 registered such names under the unhashed label, so an existing service keeps that label.
-    if (losesLetters(name) && !isSame(registry.holderOf(plain), "")) return hashed;
+    if (hasNonAsciiCharacters(name) && !isSame(registry.holderOf(plain), "")) return hashed;
     return serviceFor(registry, [plain, hashed], (holder) => !isSame(holder, name));
   }
 
-  #withCheck(sender: Sender, checkId: string): Found {
+  #withCheck(sender: Sender, checkId: string): ConsulServiceRecord {
     const found = this.find(sender, checkId, "check");
     // Only at startup: later, even a cut-off replica reports an unknown check, so that the client re-registers.
     if (found === undefined && this.#options.registry.awaitsPeers) throw notSynced(echo(checkId));
@@ -333,9 +352,12 @@ export class ConsulAgent {
       )
       .filter((record) => this.#serviceManager.index.registrationOf(record) === undefined);
     const [first, second] = others;
-    if (first === undefined && mayLack(this.#options)) throw notSynced(echo(id));
+    if (first === undefined && mayLackPeerServices(this.#options)) throw notSynced(echo(id));
     if (first === undefined)
-      return unknownService(id, this.#serviceManager.index.first("id", id)?.registration.machine);
+      return throwUnknownService(
+        id,
+        this.#serviceManager.index.first("id", id)?.registration.machine,
+      );
     if (second === undefined) return { ...leaseOf(first), registrationId: "" };
     const description = `${others.map(({ service }) => service.key).join(", ")} each have ${echo(id)}; use \`weir evict\` or \`weir drain\``;
     throw invalidArgument([{ field: "ID", description }]);
@@ -344,10 +366,10 @@ export class ConsulAgent {
 
 /** Selects the service with the same ID that a registration replaces, preferring one at the same address. */
 function sameMachine(
-  twins: readonly Found[],
+  twins: readonly ConsulServiceRecord[],
   next: Registration,
   isLocal: boolean,
-): Found | undefined {
+): ConsulServiceRecord | undefined {
   const { id, address } = next.definition;
   const same = twins.filter(
     ({ registration }) =>
@@ -360,7 +382,7 @@ function sameMachine(
 }
 
 /** Returns the maintenance reasons, or none if the instance is not draining (as after `weir undrain`). */
-function maintenanceIn({ record, registration }: Found): Maintenance {
+function maintenanceIn({ record, registration }: ConsulServiceRecord): Maintenance {
   const { maintenance, nodeMaintenance } = record.isDraining ? registration : ({} as Maintenance);
   return { maintenance, nodeMaintenance };
 }
@@ -369,14 +391,14 @@ function maintenanceIn({ record, registration }: Found): Maintenance {
  * Throws Consul's error for an unknown service ID.
  * @param machine another machine that has a service with this ID, named in the error as a hint
  */
-export function unknownService(id: string, machine = ""): never {
+export function throwUnknownService(id: string, machine = ""): never {
   const advice = machine && ` The machine ${machine} has one: add ?node=${machine} to mean that.`;
   const message = `Unknown service ID ${echo(id)}. Ensure that the service ID is passed, not the service name.${advice}`;
   throw new MeshError("INSTANCE_NOT_FOUND", message);
 }
 
 /** Whether another replica may have a service that this one does not find. */
-export function mayLack({
+export function mayLackPeerServices({
   contact,
   registry,
 }: Pick<ServiceManagerOptions, "contact" | "registry">): boolean {

@@ -5,7 +5,7 @@ import { catalogRoutes } from "./catalog-routes.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
 import { queryRoutes } from "./query-routes.ts";
 import { SharedAnswers } from "./shared-answers.ts";
-import { unsupported } from "./unsupported.ts";
+import { unsupportedPathResponse } from "./unsupported.ts";
 
 /** The maximum number of path segments in a route, excluding the trailing name or ID. */
 const MAX_WORDS = 4;
@@ -20,7 +20,7 @@ export function consulApi(options: ConsulApiOptions): RegistryApi {
     const found = routeOf(routes, method, path);
     if (found !== undefined) return found.route(request, found.name);
     const other = ["PUT", "GET"].find((one) => routeOf(routes, one, path) !== undefined);
-    if (other === undefined) return unsupported(path);
+    if (other === undefined) return unsupportedPathResponse(path);
     return { status: 405, headers: { allow: other }, body: `use ${other} for this path\n` };
   };
 }

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { TestConsul } from "../../../../../test/support/control-plane/consul-listener.ts";
 import { FakeCluster } from "../../../../../test/support/replication/fake-cluster.ts";
-import { closingWhileCutOff } from "../closing-while-cut-off.ts";
+import { closeConnectionsWhileCutOff } from "../closing-while-cut-off.ts";
 
 const ACCEPTED = { ok: true, detail: "" };
 const REFUSED = { ok: false, detail: "refused", isRefused: true as const };
@@ -205,7 +205,7 @@ test.each([
   [false, undefined],
 ])("with isCutOff %s, a response has the headers %j", async (isCutOff, headers) => {
   const answer = { status: 200, body: "" };
-  const api = closingWhileCutOff(
+  const api = closeConnectionsWhileCutOff(
     () => answer,
     { isCutOff },
     () => answer,

@@ -16,7 +16,7 @@ export function hashOfBody(body: Buffer): number {
   return crc32(body) % HASHES;
 }
 
-export function hashIn(index: number): number {
+export function bodyHashOfIndex(index: number): number {
   return index % HASHES;
 }
 
@@ -24,7 +24,7 @@ export function hashIn(index: number): number {
  * Builds a Consul index from a body hash and the time.
  * @param above an exclusive lower bound for the result
  */
-export function indexOf(hash: number, wallMs: number, above: number): number {
+export function buildConsulIndex(hash: number, wallMs: number, above: number): number {
   const tick = Math.max(
     FIRST_TICK + Math.floor(Math.max(0, wallMs - FIRST_TICK_MS) / 1_000),
     Math.floor(above / HASHES) + 1,

@@ -1,14 +1,14 @@
 import { isIP } from "node:net";
 import {
-  AGENT,
-  CHECKS,
-  ID,
-  MORE,
-  NAME,
-  NO_PORT,
+  CONSUL_AGENT_KEY,
+  CONSUL_CHECKS_KEY,
+  CONSUL_ID_KEY,
+  CONSUL_NAME_KEY,
+  CONSUL_NO_PORT_KEY,
+  CONSUL_OVERFLOW_KEY,
   tagsToMetadata,
 } from "../../../../core/consul/consul-metadata.ts";
-import { withFitting } from "../../../../core/model/fitting-metadata.ts";
+import { addMetadataWithinLimits } from "../../../../core/model/fitting-metadata.ts";
 import {
   DEFAULT_WEIGHT,
   type Instance,
@@ -24,7 +24,7 @@ import {
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegisterInput } from "../../../../core/registry/admission.ts";
 import type { CheckStatus } from "./check-definition.ts";
-import type { Place } from "./kept-service.ts";
+import type { RegistryPlacement } from "./kept-service.ts";
 import { type Registration, toNative } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
@@ -42,7 +42,11 @@ const MAX_TAG_PIECES = 12;
  * @param agent the replica that runs the service's checks
  * @throws MeshError INVALID_ARGUMENT that names Consul's fields
  */
-export function inputOf(registration: Registration, place: Place, agent: string): RegisterInput {
+export function consulRegisterInput(
+  registration: Registration,
+  place: RegistryPlacement,
+  agent: string,
+): RegisterInput {
   const { definition } = registration;
   const { address, region, zone, checks } = definition;
   const statuses = registration.results.map(([, { status }]) => status);
@@ -86,23 +90,25 @@ function weightOf(definition: ServiceDefinition, statuses: readonly CheckStatus[
 /** Builds the instance metadata that agents, DNS and replicas of release 0.1 read. */
 function metadataOf(
   definition: ServiceDefinition,
-  place: Place,
+  place: RegistryPlacement,
   agent: string,
   statuses: readonly CheckStatus[],
 ): Map<string, string> {
   const { name, id, tags, meta } = definition;
-  const metadata = new Map([[AGENT, agent]]);
-  if (statuses.length > 1 || statuses.includes("warning")) metadata.set(CHECKS, statuses.join());
-  if (!hasPort(definition)) metadata.set(NO_PORT, "true");
+  const metadata = new Map([[CONSUL_AGENT_KEY, agent]]);
+  if (statuses.length > 1 || statuses.includes("warning"))
+    metadata.set(CONSUL_CHECKS_KEY, statuses.join());
+  if (!hasPort(definition)) metadata.set(CONSUL_NO_PORT_KEY, "true");
   const isRenamed = splitServiceKey(place.service).service !== name;
-  if (isRenamed) withFitting(metadata, [[NAME, name]]);
-  if (place.instanceId !== id) withFitting(metadata, [[ID, id]]);
+  if (isRenamed) addMetadataWithinLimits(metadata, [[CONSUL_NAME_KEY, name]]);
+  if (place.instanceId !== id) addMetadataWithinLimits(metadata, [[CONSUL_ID_KEY, id]]);
   const pieces = tagsToMetadata(tags);
   const size = metadata.size;
-  if (pieces.length <= MAX_TAG_PIECES) withFitting(metadata, pieces);
+  if (pieces.length <= MAX_TAG_PIECES) addMetadataWithinLimits(metadata, pieces);
   const hasAllTags = metadata.size === size + pieces.length && !tags.includes("");
-  if (!hasAllTags || isRenamed !== metadata.has(NAME)) metadata.set(MORE, "true");
-  return withFitting(metadata, Object.entries(meta));
+  if (!hasAllTags || isRenamed !== metadata.has(CONSUL_NAME_KEY))
+    metadata.set(CONSUL_OVERFLOW_KEY, "true");
+  return addMetadataWithinLimits(metadata, Object.entries(meta));
 }
 
 const CONSULS_FIELDS: Readonly<Record<string, string>> = {

@@ -1,6 +1,9 @@
 import { beforeEach, expect, test } from "vitest";
 import { TestConsul } from "../../../../../test/support/control-plane/consul-listener.ts";
-import { aControlPlane, anInput } from "../../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
 import type { Verb } from "../../../../ports/authorizer.ts";
@@ -120,8 +123,8 @@ test("a service keeps its Consul-specific fields, and stays registered until it 
 });
 
 test("instances registered through other APIs are listed, and Consul maintenance drains them", async () => {
-  plane.replica.register(anInput({ id: "a", service: "orders" }));
-  plane.replica.register(anInput({ id: "b", service: "orders", health: "unhealthy" }));
+  plane.replica.register(aRegisterInput({ id: "a", service: "orders" }));
+  plane.replica.register(aRegisterInput({ id: "b", service: "orders", health: "unhealthy" }));
   expect(await checksOf("orders")).toEqual(["service:a passing", "service:b critical"]);
   await consul.put("/v1/agent/service/maintenance/a?enable=True&reason=why+not");
   expect(await passingIds("orders")).toEqual([]);
@@ -160,7 +163,7 @@ test("an unsettled replica returns 503 instead of an empty list, and blocking qu
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   expect(await consul.get("/v1/health/service/web")).toMatchObject({ status: 503 });
-  plane.replica.register(anInput({ service: "shop" }));
+  plane.replica.register(aRegisterInput({ service: "shop" }));
   expect((await consul.get("/v1/health/service/shop")).body).toHaveLength(1);
   const told: string[] = [];
   const ask = async (target: string) => told.push((await consul.get(target)).status + target);
@@ -182,7 +185,7 @@ test("an unsettled replica returns 503 instead of an empty list, and blocking qu
 test("a replica restored from a settled peer answers a query with an unknown index before it settles", async () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
-  plane.replica.register(anInput({ service: "shop" }));
+  plane.replica.register(aRegisterInput({ service: "shop" }));
   const waiting = consul.get("/v1/health/service/shop?index=7");
   await settle();
   plane.discovery.restored();
@@ -269,8 +272,11 @@ test.each([
   [{ Name: "a", Port: 70_000 }, /Port: /],
   [{ Name: "a", Port: 1, Address: "0.0.0.0" }, /Address: .*where to listen/],
   [{ Name: "a", Port: 1, Tags: Array(600).fill("t".repeat(250)) }, /larger than 128 KiB/],
-])("an invalid registration is rejected with an error that names the field: %#", async (service, message) => {
-  const answer = await consul.put(REGISTER, service);
-  expect(answer.status).toBe(400);
-  expect(answer.body).toMatch(message);
-});
+])(
+  "an invalid registration is rejected with an error that names the field: %#",
+  async (service, message) => {
+    const answer = await consul.put(REGISTER, service);
+    expect(answer.status).toBe(400);
+    expect(answer.body).toMatch(message);
+  },
+);

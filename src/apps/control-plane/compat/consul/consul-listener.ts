@@ -1,9 +1,9 @@
 import type { RegistryApi } from "../../../../ports/registry-http.ts";
-import type { SavedBody } from "../../../../ports/saved-body.ts";
+import type { PersistedDocument } from "../../../../ports/saved-body.ts";
 import { ConsulAgent } from "./consul-agent.ts";
 import { consulApi } from "./consul-api.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
-import { migrate, saveForRollback } from "./legacy-file.ts";
+import { migrateLegacyConsulFile, saveForRollback } from "./legacy-file.ts";
 import { type ConsulPeers, PeerReports } from "./peer-reports.ts";
 import { ServiceManager, type ServiceManagerOptions } from "./service-manager.ts";
 
@@ -13,7 +13,7 @@ export interface ConsulListenerOptions
   /** Omitted for a standalone replica. */
   readonly peers?: ConsulPeers | undefined;
   /** The state file `consul`. Omitted if there is no state directory. */
-  readonly memory?: SavedBody | undefined;
+  readonly memory?: PersistedDocument | undefined;
 }
 
 export interface ConsulListener {
@@ -28,7 +28,7 @@ export function openConsulListener(options: ConsulListenerOptions): ConsulListen
     log.warn({}, "programs register with Consul once: give --state-dir, or a restart forgets them");
   }
   const serviceManager = new ServiceManager(options);
-  const cancelMigration = memory && migrate(memory, serviceManager, options);
+  const cancelMigration = memory && migrateLegacyConsulFile(memory, serviceManager, options);
   const reports = new PeerReports(options, serviceManager, peers);
   const agent = new ConsulAgent(options, serviceManager, reports);
   return {

@@ -1,19 +1,19 @@
 import { hash } from "node:crypto";
 import { isIPv4, isIPv6 } from "node:net";
 import {
-  CHECKS,
-  ID,
-  metaIn,
-  NAME,
+  CONSUL_CHECKS_KEY,
+  CONSUL_ID_KEY,
+  CONSUL_NAME_KEY,
+  consulMetaFromMetadata,
   NATIVE_PREFIX,
-  tagsIn,
+  tagsFromMetadata,
 } from "../../../../core/consul/consul-metadata.ts";
 import { SERVER_PORT } from "../../../../core/consul/names.ts";
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import { asRegistered } from "../../../../core/discovery/weighted-endpoint.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../core/model/instance.ts";
-import type { Listed } from "../../reads/endpoint-index.ts";
+import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
 import { type CatalogNode, fromNative, type Registration } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
@@ -54,9 +54,12 @@ const units = new WeakMap<
  * Converts any instance to Consul's format, whichever API registered it.
  * @param isWeighed includes the effective weights, which requires reading all of the service's endpoints
  */
-export function instanceOf({ view, endpoint }: Listed, isWeighed: boolean): InstanceView {
+export function instanceOf(
+  { view, endpoint }: ServiceEndpointEntry,
+  isWeighed: boolean,
+): InstanceView {
   const instance = instanceView(
-    fromNative(endpoint.native) ?? guessed(view.service, endpoint),
+    fromNative(endpoint.native) ?? deriveRegistration(view.service, endpoint),
     endpoint,
   );
   const unit = isWeighed ? weightUnit(view) : undefined;
@@ -143,7 +146,7 @@ export function serverView(host: string): InstanceView {
 }
 
 /** An instance with every field that a filter can select, used to validate selectors. */
-export const SAMPLE: InstanceView = {
+export const SAMPLE_INSTANCE_VIEW: InstanceView = {
   ...serverView("127.0.0.1"),
   service: {
     ...serverView("127.0.0.1").service,
@@ -254,21 +257,24 @@ function serviceView(definition: ServiceDefinition, node: CatalogNode | undefine
 }
 
 /** Derives a Consul registration for an instance from another API or from release 0.1. Its health becomes a check. */
-function guessed(
+function deriveRegistration(
   service: string,
   { id, address, ports, metadata, locality, weight, state }: Endpoint,
 ): Registration {
-  const [ownId, name] = [metadata.get(ID) ?? id, metadata.get(NAME) ?? service];
-  const statuses = (metadata.get(CHECKS) ?? (state === "unhealthy" ? "critical" : "passing")).split(
-    ",",
-  ) as CheckStatus[];
+  const [ownId, name] = [
+    metadata.get(CONSUL_ID_KEY) ?? id,
+    metadata.get(CONSUL_NAME_KEY) ?? service,
+  ];
+  const statuses = (
+    metadata.get(CONSUL_CHECKS_KEY) ?? (state === "unhealthy" ? "critical" : "passing")
+  ).split(",") as CheckStatus[];
   const checks = statuses.map((status, index) => ({
     id: `service:${ownId}${statuses.length > 1 ? `:${index + 1}` : ""}`,
     ...{ name: `Service '${name}' check`, notes: "", status },
   }));
   const labels = {
-    tags: tagsIn(metadata),
-    meta: metaIn(metadata),
+    tags: tagsFromMetadata(metadata),
+    meta: consulMetaFromMetadata(metadata),
     region: locality.region,
     zone: locality.zone,
   };

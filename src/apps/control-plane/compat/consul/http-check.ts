@@ -1,8 +1,8 @@
-import { MAX_REDIRECTS, redirected } from "../../../../client/probe-redirect.ts";
+import { MAX_REDIRECTS, probeRedirectTarget } from "../../../../client/probe-redirect.ts";
 import type { HttpProbeTarget, ProbeResult, Prober } from "../../../../ports/prober.ts";
 
 /** The HTTP status of an overloaded application, which gives the check the status `warning`. */
-export const BUSY = 429;
+export const BUSY_HTTP_STATUS = 429;
 
 /** Probes by Consul's rules: redirects are followed, and only 2xx and 429 pass. */
 export function consulProber(prober: Prober): Prober {
@@ -16,8 +16,9 @@ export function consulProber(prober: Prober): Prober {
       const result = await prober.probe(target, timeoutMs, signal);
       const { status, location } = result;
       if (status === undefined) return result;
-      const next = count < MAX_REDIRECTS && redirected(target, status, location);
-      if (!next) return { ...result, ok: (status >= 200 && status < 300) || status === BUSY };
+      const next = count < MAX_REDIRECTS && probeRedirectTarget(target, status, location);
+      if (!next)
+        return { ...result, ok: (status >= 200 && status < 300) || status === BUSY_HTTP_STATUS };
       target = next;
     }
   };

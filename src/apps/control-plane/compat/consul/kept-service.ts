@@ -2,11 +2,11 @@ import type { InstanceId, RegistrationId, ServiceKey } from "../../../../core/mo
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import { MAX_CHECKS } from "./check-definition.ts";
-import { joinedFor, type Registration } from "./registration.ts";
+import { multipleServicesOf, type Registration } from "./registration.ts";
 import { type CheckOptions, RunningCheck } from "./running-check.ts";
 
 /** The service and instance under which a Consul service is stored in the registry. */
-export interface Place {
+export interface RegistryPlacement {
   readonly service: ServiceKey;
   readonly instanceId: InstanceId;
   /** `""` for a new registration. */
@@ -14,10 +14,10 @@ export interface Place {
 }
 
 /** A Consul service whose lease this replica owns, with its running checks. */
-export class KeptService {
+export class OwnedConsulService {
   readonly caller: Principal;
   readonly checks: ReadonlyMap<string, RunningCheck>;
-  place: Place;
+  place: RegistryPlacement;
   /** The monotonic time of the last write of the service's record. */
   writtenAtMs = 0;
   /** The monotonic time of the registration at this replica, or of the last check status change. */
@@ -31,7 +31,12 @@ export class KeptService {
   readonly #registration: Registration;
 
   /** @throws MeshError INVALID_ARGUMENT for too many checks */
-  constructor(registration: Registration, place: Place, caller: Principal, options: CheckOptions) {
+  constructor(
+    registration: Registration,
+    place: RegistryPlacement,
+    caller: Principal,
+    options: CheckOptions,
+  ) {
     const { checks } = registration.definition;
     if (checks.length > MAX_CHECKS) {
       throw invalidArgument([
@@ -50,7 +55,7 @@ export class KeptService {
   /** The registration with the current check results. */
   get registration(): Registration {
     const results = Array.from(this.checks, ([id, { result }]) => [id, result] as const);
-    const callerServices = joinedFor(this.caller);
+    const callerServices = multipleServicesOf(this.caller);
     return { ...this.#registration, caller: this.caller.name, callerServices, results };
   }
 

@@ -1,6 +1,6 @@
 import { instanceIdOf, serviceKeysOf, serviceNameOf } from "../../../../core/consul/names.ts";
 import type { RegistrationId } from "../../../../core/model/names.ts";
-import type { SavedBody } from "../../../../ports/saved-body.ts";
+import type { PersistedDocument } from "../../../../ports/saved-body.ts";
 import type { Registration } from "./registration.ts";
 import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 
@@ -22,8 +22,8 @@ export interface SavedService extends Pick<Registration, "definition" | "caller"
  * Moves the legacy file's services into the registry, and empties the file.
  * @returns a function that cancels the remaining work
  */
-export function migrate(
-  file: SavedBody,
+export function migrateLegacyConsulFile(
+  file: PersistedDocument,
   serviceManager: ServiceManager,
   { records, clock, log }: ServiceManagerOptions,
 ): () => void {
@@ -68,7 +68,7 @@ export function migrate(
  * with different keys is saved under those keys.
  */
 export async function saveForRollback(
-  file: SavedBody,
+  file: PersistedDocument,
   serviceManager: ServiceManager,
 ): Promise<void> {
   const all = Array.from(

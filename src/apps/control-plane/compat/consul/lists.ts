@@ -1,19 +1,27 @@
-import { CHECKS, nameIn, tagsOf } from "../../../../core/consul/consul-metadata.ts";
-import { losesLetters } from "../../../../core/consul/names.ts";
+import {
+  CONSUL_CHECKS_KEY,
+  registeredConsulNameOf,
+  tagsOf,
+} from "../../../../core/consul/consul-metadata.ts";
+import { hasNonAsciiCharacters } from "../../../../core/consul/names.ts";
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import type { Catalog } from "../../../../ports/registry-service.ts";
-import { EndpointIndex, type Listed, listedIn } from "../../reads/endpoint-index.ts";
+import {
+  EndpointIndex,
+  iterateServiceEndpoints,
+  type ServiceEndpointEntry,
+} from "../../reads/endpoint-index.ts";
 import { jsonObject } from "../../reads/long-text.ts";
 import { Pace } from "../../reads/pace.ts";
 import { hostOfInstance, instanceOf, nodeView } from "./consul-views.ts";
 import { type CatalogNode, fromNative } from "./registration.ts";
 
 /** Indexes for Consul's cross-service lists, so that a query's cost is proportional to its response. */
-export class Lists {
+export class CatalogIndexes {
   /** Each term is a name with the tags of one instance, as JSON. */
   readonly #byName = new EndpointIndex(({ service }, endpoint) => [
-    JSON.stringify([nameIn(endpoint, service) ?? service, ...tagsOf(endpoint)]),
+    JSON.stringify([registeredConsulNameOf(endpoint, service) ?? service, ...tagsOf(endpoint)]),
   ]);
   readonly #byNode = new EndpointIndex((_view, endpoint) => [
     catalogNodeOf(endpoint)?.name ?? hostOfInstance(endpoint.address),
@@ -22,7 +30,7 @@ export class Lists {
     [catalogNodeOf(endpoint) ?? []].flat().map((node) => JSON.stringify(node)),
   );
   readonly #byTrouble = new EndpointIndex((view, endpoint) => {
-    if (endpoint.state === "healthy" && !endpoint.metadata.has(CHECKS)) return [];
+    if (endpoint.state === "healthy" && !endpoint.metadata.has(CONSUL_CHECKS_KEY)) return [];
     const { nodeChecks, checks } = instanceOf({ view, endpoint }, false);
     return [...new Set([...nodeChecks, ...checks].map(({ Status }) => Status))].filter(
       (status) => status !== "passing",
@@ -50,7 +58,7 @@ export class Lists {
     return [names, (name) => nodeView(byName.get(name) ?? name)];
   }
 
-  at(catalog: Catalog, node: string): Promise<Listed[]> {
+  at(catalog: Catalog, node: string): Promise<ServiceEndpointEntry[]> {
     return this.#byNode.find(catalog, node);
   }
 
@@ -58,9 +66,11 @@ export class Lists {
    * Returns a superset of the instances with a check in `status`, in the same order at every replica.
    * @param status a check status, or `any`
    */
-  async withStatus(catalog: Catalog, status: string): Promise<Iterable<Listed>> {
+  async withStatus(catalog: Catalog, status: string): Promise<Iterable<ServiceEndpointEntry>> {
     if (status !== "any" && status !== "passing") return this.#byTrouble.find(catalog, status);
-    return listedIn(await new Pace().sorted(catalog.services(), (a, b) => a.key < b.key));
+    return iterateServiceEndpoints(
+      await new Pace().sorted(catalog.services(), (a, b) => a.key < b.key),
+    );
   }
 }
 
@@ -88,11 +98,15 @@ export class TagsByName {
  * Returns the instances registered under a Consul name (case-insensitive), plus those from other APIs. If no instance
  * registered that name, it is treated as the service's mesh name.
  */
-export function instancesNamed(views: readonly ServiceView[], name: string): Listed[] {
-  const all = [...listedIn(views)];
+export function instancesNamed(
+  views: readonly ServiceView[],
+  name: string,
+): ServiceEndpointEntry[] {
+  const all = [...iterateServiceEndpoints(views)];
   const wanted = name.toLowerCase();
-  const nameOf = ({ view, endpoint }: Listed) => nameIn(endpoint, view.service)?.toLowerCase();
-  if (losesLetters(name)) return all.filter((one) => nameOf(one) === wanted);
+  const nameOf = ({ view, endpoint }: ServiceEndpointEntry) =>
+    registeredConsulNameOf(endpoint, view.service)?.toLowerCase();
+  if (hasNonAsciiCharacters(name)) return all.filter((one) => nameOf(one) === wanted);
   return all.some((one) => nameOf(one) === wanted)
     ? all.filter((one) => (nameOf(one) ?? wanted) === wanted)
     : all;

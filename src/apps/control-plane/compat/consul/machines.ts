@@ -79,7 +79,7 @@ export function isOfMachine({ machine, definition }: Registration, { address }: 
  * @returns `undefined` if there is no match, or the match belongs to another machine
  * @throws MeshError INVALID_ARGUMENT if the choice is ambiguous
  */
-export function meant<Found extends { readonly registration: Registration }>(
+export function selectServiceForCaller<Found extends { readonly registration: Registration }>(
   all: readonly Found[],
   origin: Origin,
   id: string,

@@ -3,7 +3,7 @@ import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import { hostOf, joinHostPort } from "../../../../core/model/host-port.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import type { Catalog } from "../../../../ports/registry-service.ts";
-import { type Listed, listedIn } from "../../reads/endpoint-index.ts";
+import { iterateServiceEndpoints, type ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { jsonList } from "../../reads/long-text.ts";
 import { Pace } from "../../reads/pace.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
@@ -15,12 +15,12 @@ import {
   healthEntry,
   type InstanceView,
   instanceOf,
-  SAMPLE,
+  SAMPLE_INSTANCE_VIEW,
   serverView,
 } from "./consul-views.ts";
-import { instancesNamed, json, Lists, TagsByName } from "./lists.ts";
+import { CatalogIndexes, instancesNamed, json, TagsByName } from "./lists.ts";
 import { originOf } from "./machines.ts";
-import { Selection } from "./selection.ts";
+import { QuerySelection } from "./selection.ts";
 import type { SharedAnswers } from "./shared-answers.ts";
 
 type List = (catalog: Catalog) => Promise<Buffer>;
@@ -31,7 +31,7 @@ export function queryRoutes(
   answers: SharedAnswers,
 ): Record<string, ConsulRoute> {
   const { host, registry } = options;
-  const lists = new Lists();
+  const lists = new CatalogIndexes();
   const servers = (): InstanceView[] => {
     const hosts = options.replicas().map(({ address }) => hostOf(address));
     return [...new Set(hosts.length > 0 ? hosts : [host])].sort().map(serverView);
@@ -39,7 +39,7 @@ export function queryRoutes(
   const ofService =
     (entriesOf: (instance: InstanceView) => object | object[]): ConsulRoute =>
     (request, name) => {
-      const selection = new Selection(request.query, options);
+      const selection = new QuerySelection(request.query, options);
       const entries = selection.entries(entriesOf, entriesOf !== checkEntries);
       const make = (views: readonly ServiceView[]) => {
         const all = [...(name === "consul" ? servers() : []), ...instancesNamed(views, name)];
@@ -52,9 +52,9 @@ export function queryRoutes(
       return answers.answer(request, selection.key, { since: answers.ofService(name, make) });
     };
   const ofAll =
-    (maker: (selection: Selection, name: string) => List): ConsulRoute =>
+    (maker: (selection: QuerySelection, name: string) => List): ConsulRoute =>
     (request, given) => {
-      const selection = new Selection(request.query, options);
+      const selection = new QuerySelection(request.query, options);
       // `agent/self` reports the replica id as every caller's node name, so that name means the caller's machine.
       const name = given === registry.replicaId ? originOf(request, host).address : given;
       return answers.answer(request, `${name} ${selection.key}`, {
@@ -83,7 +83,11 @@ export function queryRoutes(
   };
 }
 
-function names(lists: Lists, selection: Selection, servers: () => InstanceView[]): List {
+function names(
+  lists: CatalogIndexes,
+  selection: QuerySelection,
+  servers: () => InstanceView[],
+): List {
   const entries = selection.entries(catalogEntry);
   return async (catalog) => {
     const found = selection.key === "" ? await lists.names(catalog) : new TagsByName();
@@ -93,20 +97,31 @@ function names(lists: Lists, selection: Selection, servers: () => InstanceView[]
     };
     servers().forEach(add);
     if (selection.key !== "")
-      await new Pace().each(listedIn(catalog.services()), (one) => add(instanceOf(one, true)));
+      await new Pace().each(iterateServiceEndpoints(catalog.services()), (one) =>
+        add(instanceOf(one, true)),
+      );
     return found.json();
   };
 }
 
-function nodes(lists: Lists, selection: Selection): List {
+function nodes(lists: CatalogIndexes, selection: QuerySelection): List {
   const entries = selection.entries((instance) => instance.node);
   return async (catalog) => {
     const [all, nodeOf] = await lists.nodes(catalog);
-    return jsonList(all, (name) => entries({ ...SAMPLE, node: nodeOf(name) }), new Pace());
+    return jsonList(
+      all,
+      (name) => entries({ ...SAMPLE_INSTANCE_VIEW, node: nodeOf(name) }),
+      new Pace(),
+    );
   };
 }
 
-function node(lists: Lists, selection: Selection, name: string, isById: boolean): List {
+function node(
+  lists: CatalogIndexes,
+  selection: QuerySelection,
+  name: string,
+  isById: boolean,
+): List {
   const entries = selection.entries(({ service }) => service);
   return async (catalog) => {
     const instances: InstanceView[] = [];
@@ -124,8 +139,8 @@ function node(lists: Lists, selection: Selection, name: string, isById: boolean)
  * @param status a check status, or `any`
  */
 function checks(
-  selection: Selection,
-  find: (catalog: Catalog) => Promise<Iterable<Listed>>,
+  selection: QuerySelection,
+  find: (catalog: Catalog) => Promise<Iterable<ServiceEndpointEntry>>,
   status: string,
 ): List {
   const entries = selection.entries(allCheckEntries);
@@ -133,7 +148,7 @@ function checks(
     // Deduplicates node checks, which every instance on the node repeats.
     const seen = new Set<string>();
     const isNew = (key: string): boolean => seen.size < seen.add(key).size;
-    const entriesOf = (one: Listed) =>
+    const entriesOf = (one: ServiceEndpointEntry) =>
       entries(instanceOf(one, false)).filter(
         ({ Status, ServiceID, Node, CheckID }) =>
           (status === "any" || Status === status) &&

@@ -34,7 +34,7 @@ export interface Registration {
   readonly node?: CatalogNode | undefined;
 }
 
-export function joinedFor({ services = [] }: Principal): Registration["callerServices"] {
+export function multipleServicesOf({ services = [] }: Principal): Registration["callerServices"] {
   return services.length > 1 ? services : undefined;
 }
 

@@ -1,11 +1,11 @@
 import { HealthMonitor } from "../../../../client/health-monitor.ts";
-import { PROVEN, UNPROVEN } from "../../../../core/health/probe-state.ts";
+import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../../core/health/probe-state.ts";
 import type { Random } from "../../../../core/model/random.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Prober } from "../../../../ports/prober.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
 
-import { BUSY, consulProber } from "./http-check.ts";
+import { BUSY_HTTP_STATUS, consulProber } from "./http-check.ts";
 
 /** Consul's own limit. Source: hashicorp/consul, checks.DefaultBufSize. */
 const MAX_OUTPUT_CHARACTERS = 4_096;
@@ -62,7 +62,7 @@ export class RunningCheck {
       prober: consulProber(options.prober),
       onChange: () => undefined,
       onResult: ({ ok, status, detail, isRefused }) => {
-        const passing = status === BUSY ? "warning" : "passing";
+        const passing = status === BUSY_HTTP_STATUS ? "warning" : "passing";
         const result: CheckResult = { status: ok ? passing : "critical", output: detail };
         if (ok || status !== undefined || isRefused) this.#heard(result);
         else this.#silent(result);
@@ -79,26 +79,26 @@ export class RunningCheck {
     const { plan } = this.definition;
     const { clock, random } = this.#options;
     if (plan !== undefined) {
-      const state = this.#result.status === "critical" ? UNPROVEN : PROVEN;
+      const state = this.#result.status === "critical" ? UNPROVEN_PROBE_STATE : HEALTHY_PROBE_STATE;
       const probe = (): void => this.#monitor.add("", plan, state);
       if (isTakenOver) this.#cancelStart = clock.after(random() * plan.intervalMs, probe);
       else probe();
     }
-    this.expireLater();
+    this.restartTtl();
     this.#endLater();
   }
 
   /** Records a result that the application reported, and restarts the TTL. */
   report(result: CheckResult): void {
     this.#wasExtended = false;
-    this.expireLater();
+    this.restartTtl();
     this.#heard(result);
   }
 
   /** Restarts the TTL and the deregistration timer after a re-registration, which may come from a new process. */
   renew(): void {
     this.#doubt = undefined;
-    this.expireLater();
+    this.restartTtl();
     this.#endLater();
   }
 
@@ -107,7 +107,7 @@ export class RunningCheck {
    * flapping link cannot keep a dead application passing.
    */
   extend(): void {
-    if (!this.#wasExtended) this.expireLater();
+    if (!this.#wasExtended) this.restartTtl();
     this.#wasExtended = true;
   }
 
@@ -122,7 +122,7 @@ export class RunningCheck {
   }
 
   /** Sets the status after an inconclusive timeout, based on other evidence. May be called repeatedly. */
-  judge(isDown: boolean): void {
+  resolveDoubt(isDown: boolean): void {
     if (this.#doubt === undefined) return;
     const { failure, before } = this.#doubt;
     this.#found(isDown ? failure : { status: before.status, output: IN_DOUBT });
@@ -132,7 +132,7 @@ export class RunningCheck {
   endDoubt(): void {
     if (this.#doubt === undefined) return;
     this.#doubt = undefined;
-    this.expireLater();
+    this.restartTtl();
   }
 
   stop(): void {
@@ -166,7 +166,7 @@ export class RunningCheck {
   }
 
   /** Restarts the TTL timer. */
-  expireLater(): void {
+  restartTtl(): void {
     const { ttlMs } = this.definition;
     if (ttlMs === undefined) return;
     this.#cancelExpiry();

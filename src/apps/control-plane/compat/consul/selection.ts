@@ -1,13 +1,13 @@
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
-import { type InstanceView, SAMPLE, statusOf } from "./consul-views.ts";
+import { type InstanceView, SAMPLE_INSTANCE_VIEW, statusOf } from "./consul-views.ts";
 import { parseFilter } from "./filter.ts";
 
 /** The query parameters that filter entries. */
 const PARAMETERS = ["tag", "passing", "node-meta", "filter"];
 
 /** The filter parameters of a Consul query. */
-export class Selection {
+export class QuerySelection {
   /** A cache key that is equal for queries with the same filters; `""` without filters. */
   readonly key: string;
   readonly #query: URLSearchParams;
@@ -31,13 +31,13 @@ export class Selection {
   ): (instance: InstanceView) => Entry[] {
     const query = this.#query;
     const tags = isOfService ? query.getAll("tag").filter(Boolean).map(lowerCase) : [];
-    const isPassing = isOfService && isOn(query, "passing");
+    const isPassing = isOfService && parseBooleanParameter(query, "passing");
     const pairs = query.getAll("node-meta").map((pair) => /^([^:]*):?(.*)$/s.exec(pair) ?? []);
     const text = query.get("filter") ?? "";
     const passes =
       text === ""
         ? () => true
-        : parseFilter(text, [entriesOf(SAMPLE)].flat()[0] ?? {}, this.#linearRegExp);
+        : parseFilter(text, [entriesOf(SAMPLE_INSTANCE_VIEW)].flat()[0] ?? {}, this.#linearRegExp);
     return (one) => {
       const isChosen =
         pairs.every(([, key = "", value]) => one.node.Meta[key] === value) &&
@@ -56,7 +56,7 @@ function lowerCase(text: string): string {
  * Parses a boolean query parameter. A parameter without a value is true.
  * @throws MeshError INVALID_ARGUMENT
  */
-export function isOn(query: URLSearchParams, field: string): boolean {
+export function parseBooleanParameter(query: URLSearchParams, field: string): boolean {
   const text = query.get(field)?.toLowerCase();
   if (text === undefined || /^(0|f|false)$/.test(text)) return false;
   if (/^(1|t|true)?$/.test(text)) return true;

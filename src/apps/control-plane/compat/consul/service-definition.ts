@@ -113,12 +113,12 @@ export function definitionOf(
     ...(given.enabletagoverride && { enableTagOverride: true }),
     region: locality.region,
     zone: locality.zone,
-    checks: named(checks, id, name),
+    checks: withDefaultCheckNames(checks, id, name),
   };
 }
 
 /** Fills in Consul's default check IDs and names. Source: hashicorp/consul, agent.addServiceInternal. */
-export function named(
+export function withDefaultCheckNames(
   checks: readonly CheckDefinition[],
   serviceId: string,
   serviceName: string,

@@ -3,7 +3,7 @@ import type { InstanceRecord } from "../../../../core/registry/record.ts";
 import { fromNative, type Registration } from "./registration.ts";
 
 /** A registry record with its decoded Consul registration. Any replica may own the record. */
-export interface Found {
+export interface ConsulServiceRecord {
   readonly record: InstanceRecord;
   readonly registration: Registration;
 }
@@ -50,7 +50,7 @@ export class ServiceIndex {
     return fromNative(this.#natives.get(record));
   }
 
-  first(by: Key, text: string): Found | undefined {
+  first(by: Key, text: string): ConsulServiceRecord | undefined {
     const [record] = this.#byKey.get(`${by} ${text}`) ?? [];
     const registration = record && this.registrationOf(record);
     return record && registration && { record, registration };
@@ -60,7 +60,7 @@ export class ServiceIndex {
    * @param by `id`, `check` and `machine` (sender or service address) find agent services; `node` finds catalog
    * services
    */
-  find(by: Key, text: string): Found[] {
+  find(by: Key, text: string): ConsulServiceRecord[] {
     return [...(this.#byKey.get(`${by} ${text}`) ?? [])].flatMap((record) => {
       const registration = this.registrationOf(record);
       return registration === undefined ? [] : [{ record, registration }];

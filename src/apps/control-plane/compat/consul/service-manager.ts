@@ -17,13 +17,13 @@ import { repeat } from "../../../../timing/repeat.ts";
 import type { Contact } from "../../contact.ts";
 import { leaseOf } from "../../registry/attach-sessions.ts";
 import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
-import { inputOf, LEASE_MS } from "./consul-instance.ts";
-import { KeptService, type Place } from "./kept-service.ts";
+import { consulRegisterInput, LEASE_MS } from "./consul-instance.ts";
+import { OwnedConsulService, type RegistryPlacement } from "./kept-service.ts";
 import { isOfAnotherMachine } from "./machines.ts";
-import { callerOf, joinedFor, type Registration } from "./registration.ts";
+import { callerOf, multipleServicesOf, type Registration } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
-import { type Found, ServiceIndex } from "./service-index.ts";
-import { SilentChecks } from "./silent-checks.ts";
+import { type ConsulServiceRecord, ServiceIndex } from "./service-index.ts";
+import { InconclusiveCheckProber } from "./silent-checks.ts";
 
 /** The heartbeat interval. A lease survives two late heartbeats. */
 const BEAT_MS = LEASE_MS / 3;
@@ -55,12 +55,12 @@ export class ServiceManager {
   /** This machine's advertised host. */
   readonly host: string;
   readonly #options: ServiceManagerOptions;
-  readonly #kept = new Map<InstanceRecord, KeptService>();
+  readonly #kept = new Map<InstanceRecord, OwnedConsulService>();
   /** One Attach session per caller, so that writes use that caller's rights. */
   readonly #sessions = new Map<string, AttachSession>();
   /** Records that, at the last heartbeat, were adopted by a replica that does not run their checks. */
   #neglected = new Set<InstanceRecord>();
-  readonly #silent: SilentChecks;
+  readonly #silent: InconclusiveCheckProber;
   readonly #stopBeats: () => void;
   #isStopped = false;
   #heardAll = true;
@@ -69,7 +69,7 @@ export class ServiceManager {
     this.#options = options;
     const { records, clock, advertise = "127.0.0.1:0" } = options;
     this.host = hostOf(advertise);
-    this.#silent = new SilentChecks({ ...options, kept: this.#kept, host: this.host });
+    this.#silent = new InconclusiveCheckProber({ ...options, kept: this.#kept, host: this.host });
     for (const service of records.records.services.values()) {
       for (const record of service.records.values()) this.index.update(record);
     }
@@ -82,12 +82,12 @@ export class ServiceManager {
     this.#takeUnkept();
   }
 
-  get kept(): ReadonlyMap<InstanceRecord, KeptService> {
+  get kept(): ReadonlyMap<InstanceRecord, OwnedConsulService> {
     return this.#kept;
   }
 
   /** Returns `found` with the current check results, if this replica runs its checks. */
-  present(found: Found): Found {
+  withCurrentResults(found: ConsulServiceRecord): ConsulServiceRecord {
     const registration = this.#kept.get(found.record)?.registration;
     return registration === undefined ? found : { record: found.record, registration };
   }
@@ -96,14 +96,14 @@ export class ServiceManager {
    * Registers a service at this replica, replacing any existing registration, and starts its checks.
    * @throws MeshError if the registration is rejected, in which case the existing one remains
    */
-  keep(
+  registerOwned(
     registration: Registration,
-    place: Place,
+    place: RegistryPlacement,
     caller: Principal,
     isTakenOver = false,
   ): InstanceRecord {
     const { clock, random, prober, records, contact } = this.#options;
-    const kept: KeptService = new KeptService(registration, place, caller, {
+    const kept: OwnedConsulService = new OwnedConsulService(registration, place, caller, {
       ...{ clock, random, prober },
       changed: () => {
         kept.changedAtMs = clock.nowMs();
@@ -135,16 +135,20 @@ export class ServiceManager {
   }
 
   /** Makes this replica the owner of an unchanged service. Logs a rejection and returns `undefined`. */
-  takeOver(registration: Registration, place: Place): InstanceRecord | undefined {
+  takeOver(registration: Registration, place: RegistryPlacement): InstanceRecord | undefined {
     const caller = callerOf(registration);
-    return this.#attempt(registration, () => this.keep(registration, place, caller, true));
+    return this.#attempt(registration, () => this.registerOwned(registration, place, caller, true));
   }
 
   /**
    * Records a TTL report.
    * @returns the service, or `undefined` if this replica does not run the check
    */
-  report(record: InstanceRecord, checkId: string, result: CheckResult): KeptService | undefined {
+  report(
+    record: InstanceRecord,
+    checkId: string,
+    result: CheckResult,
+  ): OwnedConsulService | undefined {
     const kept = this.#kept.get(record);
     const check = kept?.checks.get(checkId);
     if (kept === undefined || check === undefined) return undefined;
@@ -154,7 +158,7 @@ export class ServiceManager {
   }
 
   /** Handles an identical re-registration: renews the checks and supersedes deregistrations at other replicas. */
-  repeat(kept: KeptService): void {
+  repeat(kept: OwnedConsulService): void {
     kept.isProvisional = false;
     this.#write(kept, { ...kept.place, registrationId: "" });
     for (const check of kept.checks.values()) check.renew();
@@ -191,7 +195,7 @@ export class ServiceManager {
     for (const kept of this.#kept.values()) {
       if (kept.takenAtMs !== undefined && contact.isShared(kept.takenAtMs)) {
         kept.takenAtMs = undefined;
-        for (const check of kept.checks.values()) check.expireLater();
+        for (const check of kept.checks.values()) check.restartTtl();
       }
       // Until the last write is replicated, another replica may still act as the owner and receive the reports.
       if (kept.isProvisional && hearsEveryone && contact.isShared(kept.writtenAtMs))
@@ -205,7 +209,7 @@ export class ServiceManager {
    * Whether a timeout counts as a failure. It does not while the application may be reporting to an unreachable
    * replica.
    */
-  #countsSilence(kept: KeptService): boolean {
+  #countsSilence(kept: OwnedConsulService): boolean {
     const isSure = !kept.isProvisional && kept.takenAtMs === undefined;
     const isSteady = this.#noteContact();
     if (isSure && isSteady) return true;
@@ -224,14 +228,14 @@ export class ServiceManager {
     return heardAll && this.#heardAll;
   }
 
-  #setProvisional(kept: KeptService, isProvisional: boolean): void {
+  #setProvisional(kept: OwnedConsulService, isProvisional: boolean): void {
     if (kept.isProvisional === isProvisional) return;
     kept.isProvisional = isProvisional;
     if (!isProvisional) for (const check of kept.checks.values()) check.endDoubt();
     this.#rewrite(kept);
   }
 
-  #rewrite(kept: KeptService): void {
+  #rewrite(kept: OwnedConsulService): void {
     this.#attempt(kept.registration, () => this.#write(kept));
   }
 
@@ -252,7 +256,7 @@ export class ServiceManager {
     }
   }
 
-  #write(kept: KeptService, place = kept.place): InstanceRecord {
+  #write(kept: OwnedConsulService, place = kept.place): InstanceRecord {
     const { registry, clock } = this.#options;
     const { caller, registration, isProvisional } = kept;
     const key = sessionKey(caller);
@@ -261,7 +265,7 @@ export class ServiceManager {
       this.#sessions.get(key) ?? registry.attach(caller, "consul", { ...SINK, revoke });
     this.#sessions.set(key, session);
     const [result] = session.register([kept], () => ({
-      ...inputOf(registration, place, registry.replicaId),
+      ...consulRegisterInput(registration, place, registry.replicaId),
       isProvisional,
     }));
     if (result === undefined || result instanceof MeshError) throw result;
@@ -304,7 +308,7 @@ export class ServiceManager {
    * Re-registers a service whose lease expired during a process stall, or that lost a concurrent ID conflict.
    * @param isReplaced the service was failing and was superseded, so a free ID means that its application has exited
    */
-  #comeBack({ registration, place }: KeptService, isReplaced: boolean): void {
+  #comeBack({ registration, place }: OwnedConsulService, isReplaced: boolean): void {
     const holder = this.#options.records.records.find({ ...place, registrationId: "" });
     const theirs = holder && this.index.registrationOf(holder);
     if (holder === undefined && !isReplaced) this.takeOver(registration, place);
@@ -317,7 +321,7 @@ export class ServiceManager {
     }
   }
 
-  #drop(record: InstanceRecord): KeptService | undefined {
+  #drop(record: InstanceRecord): OwnedConsulService | undefined {
     const kept = this.#kept.get(record);
     this.#kept.delete(record);
     kept?.stop();
@@ -329,7 +333,12 @@ export class ServiceManager {
    * otherwise the lease is only expired.
    * @returns whether the service was removed
    */
-  #giveUp({ caller, place, isProvisional, registration: { definition } }: KeptService): boolean {
+  #giveUp({
+    caller,
+    place,
+    isProvisional,
+    registration: { definition },
+  }: OwnedConsulService): boolean {
     const { registry, records, contact, log } = this.#options;
     const record = records.records.find(place);
     if (contact.isCutOff || record === undefined) return false;
@@ -348,11 +357,15 @@ export class ServiceManager {
 }
 
 function sessionKey(caller: Principal): string {
-  return `${caller.name} ${joinedFor(caller) ?? ""}`;
+  return `${caller.name} ${multipleServicesOf(caller) ?? ""}`;
 }
 
 /** Returns a machine-scoped instance id, used when another machine's service holds the unscoped id. */
-export function scopedId({ definition, node, machine }: Registration): Place["instanceId"] {
+export function scopedId({
+  definition,
+  node,
+  machine,
+}: Registration): RegistryPlacement["instanceId"] {
   const { value } = definition.address;
   const isShared =
     definition.address.kind === "unix" || /^(127\.0\.0\.1|::1|localhost)$/.test(value);

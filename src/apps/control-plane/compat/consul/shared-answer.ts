@@ -2,7 +2,7 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { pause } from "../../../../timing/pause.ts";
 import { SharedRuns } from "../../reads/pace.ts";
-import { hashIn, hashOfBody, indexOf } from "./consul-index.ts";
+import { bodyHashOfIndex, buildConsulIndex, hashOfBody } from "./consul-index.ts";
 
 /** The pause between rebuilds as a multiple of the build time, so that building uses at most a sixth of the time. */
 const REST_FACTOR = 5;
@@ -78,23 +78,25 @@ export class SharedAnswer {
 
   /** Whether a client with this index, from any replica, already has the current body. */
   isAt(index: number): boolean {
-    return index > 0 && this.#index > 0 && hashIn(index) === hashIn(this.#index);
+    return index > 0 && this.#index > 0 && bodyHashOfIndex(index) === bodyHashOfIndex(this.#index);
   }
 
   /** Whether `index` is 0 or belongs to a body that this replica built recently. */
   hasHad(index: number): boolean {
-    return index === 0 || this.#hashes.includes(hashIn(index));
+    return index === 0 || this.#hashes.includes(bodyHashOfIndex(index));
   }
 
   /** Whether a client with this index may have a newer body than this replica. */
   mayBeBehind(index: number): boolean {
-    return !this.hasHad(index) && index >= indexOf(0, this.#clock.wallMs() - RECENT_MS, 0);
+    return !this.hasHad(index) && index >= buildConsulIndex(0, this.#clock.wallMs() - RECENT_MS, 0);
   }
 
   /** Returns the response index for a client that sent the index `known`. */
   indexAfter(known: number): number {
     if (this.isAt(known)) return known;
-    return this.#index > known ? this.#index : indexOf(hashIn(this.#index), 0, known);
+    return this.#index > known
+      ? this.#index
+      : buildConsulIndex(bodyHashOfIndex(this.#index), 0, known);
   }
 
   /**
@@ -109,7 +111,7 @@ export class SharedAnswer {
   }
 
   /** Resolves when the body or `isComplete` may have changed, or when `late` aborts. */
-  change(caller: Principal, late: AbortSignal): Promise<void> {
+  waitForChange(caller: Principal, late: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       this.#waits.add(resolve);
       const leave = (): void => {
@@ -166,7 +168,7 @@ export class SharedAnswer {
       const hash = hashOfBody(body);
       this.body = body;
       this.#hashes = [...this.#hashes.slice(1 - MAX_HASHES), hash];
-      this.#index = indexOf(hash, this.#clock.wallMs(), this.#index);
+      this.#index = buildConsulIndex(hash, this.#clock.wallMs(), this.#index);
     }
     const nowMs = this.#clock.nowMs();
     this.#readyAtMs = nowMs + Math.min(MAX_REST_MS, REST_FACTOR * (nowMs - startedAtMs));

@@ -7,18 +7,18 @@ import { type ProbeAddress, probeAddressOf } from "../../../../core/replication/
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Prober } from "../../../../ports/prober.ts";
 import type { Contact } from "../../contact.ts";
-import type { KeptService } from "./kept-service.ts";
+import type { OwnedConsulService } from "./kept-service.ts";
 import type { RunningCheck } from "./running-check.ts";
 
 /** The maximum number of concurrent probes. Each holds a socket for up to two seconds. */
 const MAX_PROBES = 32;
 const PROBE_TIMEOUT_MS = 2_000;
 
-export interface SilentChecksOptions {
+export interface InconclusiveCheckProberOptions {
   readonly clock: Clock;
   readonly prober: Prober;
   readonly contact: Pick<Contact, "isOffline">;
-  readonly kept: ReadonlyMap<InstanceRecord, KeptService>;
+  readonly kept: ReadonlyMap<InstanceRecord, OwnedConsulService>;
   /** This machine's advertised host. Loopback addresses registered from this host can be probed. */
   readonly host: string;
 }
@@ -33,8 +33,8 @@ interface Doubted {
  * Resolves checks that timed out while a replica is unreachable. The application may be reporting to that replica, or
  * the local network may be at fault, so a TCP probe decides, as for other unowned instances.
  */
-export class SilentChecks {
-  readonly #options: SilentChecksOptions;
+export class InconclusiveCheckProber {
+  readonly #options: InconclusiveCheckProberOptions;
   readonly #guard = new SelfPreservation();
   readonly #abort = new AbortController();
   /** For each check, since when connections to its port have been neither accepted nor refused. */
@@ -43,7 +43,7 @@ export class SilentChecks {
   #reachableSinceMs = new Map<RunningCheck, number>();
   #isAtWork = false;
 
-  constructor(options: SilentChecksOptions) {
+  constructor(options: InconclusiveCheckProberOptions) {
     this.#options = options;
   }
 
@@ -85,7 +85,7 @@ export class SilentChecks {
 
   #probeAddressOf(
     instance: Instance,
-    kept: KeptService,
+    kept: OwnedConsulService,
     check: RunningCheck,
   ): ProbeAddress | undefined {
     const target = check.definition.plan?.target;
@@ -115,7 +115,7 @@ export class SilentChecks {
     // A failed probe counts only if it started while the port was reachable; earlier ones may be due to a partition.
     const isDown = !ok || check.hasFailedSince(sinceMs);
     if (this.#isKept(doubted) && (isDown || check.definition.plan === undefined))
-      check.judge(isDown);
+      check.resolveDoubt(isDown);
     return true;
   }
 
@@ -137,7 +137,7 @@ export class SilentChecks {
       if (silentMs < UNREACHABLE_AFTER_MS || record.instance.health !== "healthy") continue;
       if (!this.#guard.mayExpire(key, usableBeside(record) <= 1, silentMs, nowMs)) continue;
       this.#guard.expired(key, nowMs);
-      check.judge(true);
+      check.resolveDoubt(true);
     }
   }
 }

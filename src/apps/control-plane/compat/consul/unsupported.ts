@@ -27,7 +27,7 @@ const INSTEAD = new Map(
 );
 
 /** Responds to an unsupported path. Known Consul APIs get 501, because clients read 404 as a missing key. */
-export function unsupported([, ...path]: readonly string[]): HttpAnswer {
+export function unsupportedPathResponse([, ...path]: readonly string[]): HttpAnswer {
   const instead = INSTEAD.get(path.slice(0, 2).join("/")) ?? INSTEAD.get(path[0] ?? "");
   if (instead !== undefined) return { status: 501, body: `${instead}\n` };
   return {

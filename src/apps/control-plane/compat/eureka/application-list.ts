@@ -3,7 +3,7 @@ import { gzip } from "node:zlib";
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { Catalog } from "../../../../ports/registry-service.ts";
-import { listedIn } from "../../reads/endpoint-index.ts";
+import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
 import { Pace, SharedRuns } from "../../reads/pace.ts";
 import { type Application, applicationsDocument, applicationsOf } from "./applications.ts";
 import type { Format } from "./formats.ts";
@@ -71,7 +71,7 @@ export class ApplicationList {
       if (part?.version !== version) {
         part = {
           version,
-          applications: await applicationsOf(listedIn([view]), this.#format, pace),
+          applications: await applicationsOf(iterateServiceEndpoints([view]), this.#format, pace),
         };
         this.#parts.set(view, part);
       }

@@ -1,5 +1,5 @@
 import type { Catalog } from "../../../../ports/registry-service.ts";
-import type { Listed } from "../../reads/endpoint-index.ts";
+import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { LongText } from "../../reads/long-text.ts";
 import type { Pace } from "../../reads/pace.ts";
 import { entryOf } from "./entry.ts";
@@ -14,13 +14,13 @@ export interface Application {
 }
 
 /** Excludes unix sockets, because Eureka clients connect over TCP. */
-export function isForEureka({ endpoint }: Listed): boolean {
+export function isForEureka({ endpoint }: ServiceEndpointEntry): boolean {
   return endpoint.address.kind !== "unix";
 }
 
 /** Groups instances into applications. One service can yield several, such as `ORDER_SERVICE` and `ORDER-SERVICE`. */
 export async function applicationsOf(
-  listed: Iterable<Listed>,
+  listed: Iterable<ServiceEndpointEntry>,
   format: Format,
   pace: Pace,
 ): Promise<Application[]> {

@@ -28,7 +28,7 @@ const REGISTER_AGAIN: HttpAnswer = {
  * override
  * @returns `undefined` for a request that is not part of Eureka's API
  */
-export function changeOf(
+export function handleEurekaChange(
   registry: RegistryService,
   request: RegistryRequest,
   [resource, application, id, part, ...more]: readonly string[],
@@ -47,7 +47,9 @@ export function changeOf(
     registrationId: "",
   };
   const call = part === undefined ? method : `${method} ${part}`;
-  return Object.hasOwn(CALLS, call) ? CALLS[call]?.(registry, request, lease) : undefined;
+  return Object.hasOwn(INSTANCE_CALL_HANDLERS, call)
+    ? INSTANCE_CALL_HANDLERS[call]?.(registry, request, lease)
+    : undefined;
 }
 
 type Call = (
@@ -56,7 +58,7 @@ type Call = (
   lease: LeaseKey,
 ) => HttpAnswer | Promise<HttpAnswer>;
 
-export const CALLS: Readonly<Record<string, Call>> = {
+export const INSTANCE_CALL_HANDLERS: Readonly<Record<string, Call>> = {
   PUT: heartbeat,
   async DELETE(registry, { caller }, lease) {
     await registry.deregister(caller, lease);

@@ -16,7 +16,7 @@ export type Entry = ReturnType<typeof entryOf>;
 
 export function entryOf(service: string, endpoint: Endpoint) {
   const { pairs, kept, dirtyMs } = splitMetadata(endpoint);
-  const { dataCenterInfo, ...fields } = Object.assign(ownFields(service, endpoint), kept);
+  const { dataCenterInfo, ...fields } = Object.assign(defaultEurekaFields(service, endpoint), kept);
   const { zone } = endpoint.locality;
   const sinceMs = String(hlcWallMs(endpoint.firstRegistered ?? 0));
   return {
@@ -42,7 +42,7 @@ const CLASSES = {
 } as const;
 
 /** Derives the default Eureka fields from an instance. Values that a client set differently are stored in the metadata. */
-export function ownFields(
+export function defaultEurekaFields(
   service: string,
   { id, address, ports }: Pick<Endpoint, "id" | "address" | "ports">,
 ) {

@@ -1,6 +1,9 @@
 import { gunzipSync } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
@@ -130,14 +133,17 @@ describe("Eureka registration", () => {
     ["ORDERS", "orders"],
     ["order_service", "order-service"],
     ["com.example.Orders", "com-example-orders"],
-  ])("the Eureka application %s maps to the service %s, and is found by its original name", async (application, service) => {
-    await register({ app: application }, application);
-    expect(recordOf(service, "pc-7:orders:5000")).toBeDefined();
-    const [found] = (await applications()).application;
-    expect(found.name).toBe(application.toUpperCase());
-    const one = await ask(`GET /eureka/apps/${application}/pc-7%3Aorders%3A5000`);
-    expect(JSON.parse(String(one.body)).instance.app).toBe(application.toUpperCase());
-  });
+  ])(
+    "the Eureka application %s maps to the service %s, and is found by its original name",
+    async (application, service) => {
+      await register({ app: application }, application);
+      expect(recordOf(service, "pc-7:orders:5000")).toBeDefined();
+      const [found] = (await applications()).application;
+      expect(found.name).toBe(application.toUpperCase());
+      const one = await ask(`GET /eureka/apps/${application}/pc-7%3Aorders%3A5000`);
+      expect(JSON.parse(String(one.body)).instance.app).toBe(application.toUpperCase());
+    },
+  );
 
   test.each<[string, string, RegExp]>([
     ["no JSON", "<instance/>", /body: is not JSON/],
@@ -145,10 +151,13 @@ describe("Eureka registration", () => {
     ["no port", anInstance({ port: null }), /instance\.ports: 0 ports/],
     ["a port beyond 65535", anInstance({ port: 70_000 }), /instance\.ports\[0\]\.port/],
     ["too much metadata", anInstance({ metadata: { a: "x".repeat(140_000) } }), /128 KiB/],
-  ])("a Eureka registration with %s is rejected, and the error names the field", async (_, body, reason) => {
-    const answer = ask("POST /eureka/apps/ORDERS", { body });
-    await expect(answer).rejects.toThrow(reason);
-  });
+  ])(
+    "a Eureka registration with %s is rejected, and the error names the field",
+    async (_, body, reason) => {
+      const answer = ask("POST /eureka/apps/ORDERS", { body });
+      await expect(answer).rejects.toThrow(reason);
+    },
+  );
 });
 
 const SECURE = { $: 8443, "@enabled": "true" };
@@ -247,7 +256,9 @@ describe("the Eureka application list", () => {
     ];
     const metadata = new Map([["version", "v1"]]);
     const locality = { region: "eu", zone: "a", subZone: "" };
-    plane.replica.register(anInput({ id: "b-1", service: "billing", ports, metadata, locality }));
+    plane.replica.register(
+      aRegisterInput({ id: "b-1", service: "billing", ports, metadata, locality }),
+    );
     const [{ name, instance }] = (await applications()).application;
     expect(name).toBe("BILLING");
     expect(instance).toMatchObject([

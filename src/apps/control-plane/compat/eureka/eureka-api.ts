@@ -1,20 +1,20 @@
 import type { RegistryApi } from "../../../../ports/registry-http.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { changeOf } from "./changes.ts";
-import { readsOf } from "./reads.ts";
+import { handleEurekaChange } from "./changes.ts";
+import { createEurekaReadHandler } from "./reads.ts";
 
 /**
  * The REST API of Netflix' Eureka at `http://HOST:PORT/eureka/`, so that its clients work without a change.
  * Source: github.com/Netflix/eureka/wiki/Eureka-REST-operations.
  */
 export function eurekaApi(registry: RegistryService): RegistryApi {
-  const read = readsOf(registry);
+  const read = createEurekaReadHandler(registry);
   return (request) => {
     const { method, path } = request;
     registry.checkCaller(request.caller);
     const names = path.slice(prefixLength(path));
     const isRead = method === "GET" || method === "HEAD";
-    const answer = isRead ? read(request, names) : changeOf(registry, request, names);
+    const answer = isRead ? read(request, names) : handleEurekaChange(registry, request, names);
     return answer ?? NO_SUCH_CALL;
   };
 }

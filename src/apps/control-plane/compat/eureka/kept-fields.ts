@@ -10,7 +10,7 @@ const keptSchema = z.compile(fieldsSchema);
  * Returns the client's fields that differ from the derived defaults in `own`; the others are `undefined`. Written field
  * by field, because a loop over the names costs a sixth of a registration's time.
  */
-export function keptOf(
+export function nonDefaultEurekaFields(
   said: Fields,
   application: string,
   own: Fields,

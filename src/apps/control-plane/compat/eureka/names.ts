@@ -11,7 +11,7 @@ import {
 } from "../../../../core/model/names.ts";
 import type { InstanceRecord } from "../../../../core/registry/record.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { type Candidates, serviceFor } from "../named-services.ts";
+import { type ServiceKeyCandidates, serviceFor } from "../named-services.ts";
 import { isOfOtherApplication } from "./native.ts";
 
 /**
@@ -23,7 +23,7 @@ function serviceNameOf(application: string): string {
 }
 
 /** Returns an application's possible service keys, in the default namespace because Eureka has no namespaces. */
-export function candidatesOf(application: string): Candidates {
+export function eurekaServiceCandidates(application: string): ServiceKeyCandidates {
   const [label, hashed] = [
     serviceNameOf(application),
     serviceKey(DEFAULT_NAMESPACE, hashedNameOf(application)),
@@ -45,7 +45,7 @@ export function serviceOf(
   const present = plain && registry.holderOf(plain, id);
   return present && !isOther(present)
     ? present.service.key
-    : serviceFor(registry, candidatesOf(application), isOther);
+    : serviceFor(registry, eurekaServiceCandidates(application), isOther);
 }
 
 /** Clients look applications up by upper-case names. */

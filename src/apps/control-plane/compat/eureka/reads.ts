@@ -2,7 +2,11 @@ import { DEFAULT_NAMESPACE } from "../../../../core/model/names.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import type { Catalog, RegistryService } from "../../../../ports/registry-service.ts";
-import { EndpointIndex, type Listed, listedIn } from "../../reads/endpoint-index.ts";
+import {
+  EndpointIndex,
+  iterateServiceEndpoints,
+  type ServiceEndpointEntry,
+} from "../../reads/endpoint-index.ts";
 import { Pace } from "../../reads/pace.ts";
 import { ApplicationList } from "./application-list.ts";
 import {
@@ -14,10 +18,10 @@ import {
 import { entryOf } from "./entry.ts";
 import { type Format, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
 import { splitMetadata } from "./kept-fields.ts";
-import { candidatesOf } from "./names.ts";
+import { eurekaServiceCandidates } from "./names.ts";
 
 /** An error makes clients keep their cached list, which an incomplete list would replace. */
-const NOT_YET: HttpAnswer = {
+const NOT_SYNCED_RESPONSE: HttpAnswer = {
   status: 503,
   body: "this replica has just started or is cut off from the others, and may not know all instances; ask another one, or again later\n",
 };
@@ -28,7 +32,7 @@ const NOT_FOUND: HttpAnswer = { status: 404, body: "there is no such application
  * @returns a handler for GET requests, which receives the path after the prefix and returns `undefined` for an unknown
  * path
  */
-export function readsOf(
+export function createEurekaReadHandler(
   registry: RegistryService,
 ): (
   request: RegistryRequest,
@@ -44,8 +48,8 @@ export function readsOf(
     const lookUp = isKnown ? lookUps[resource] : undefined;
     if (!isList && lookUp === undefined) return undefined;
     const catalog = registry.catalog(caller, DEFAULT_NAMESPACE);
-    if (!catalog.isWhole) return NOT_YET;
-    const missing = catalog.isCutOff ? NOT_YET : NOT_FOUND;
+    if (!catalog.isWhole) return NOT_SYNCED_RESPONSE;
+    const missing = catalog.isCutOff ? NOT_SYNCED_RESPONSE : NOT_FOUND;
     const format = formatFor(accept);
     if (isList) return lists.get(format)?.answer(catalog, acceptsGzip);
     const { contentType } = format;
@@ -72,13 +76,15 @@ export function newLookUps(): Readonly<Record<string, LookUp>> {
   ]);
   return {
     async apps({ catalog, format, name, id }) {
-      const views = candidatesOf(name).flatMap((key) => (key && catalog.find(key)) ?? []);
+      const views = eurekaServiceCandidates(name).flatMap(
+        (key) => (key && catalog.find(key)) ?? [],
+      );
       if (id !== undefined) {
         const inService = (await byId.find(catalog, id)).filter((one) => views.includes(one.view));
         return instanceDocument(inService, format, name.toUpperCase());
       }
       const pace = new Pace();
-      const applications = await applicationsOf(listedIn(views), format, pace);
+      const applications = await applicationsOf(iterateServiceEndpoints(views), format, pace);
       const application = applications.find((one) => one.name === name.toUpperCase());
       return application && applicationDocument(application, format, pace);
     },
@@ -94,7 +100,7 @@ export function newLookUps(): Readonly<Record<string, LookUp>> {
  * @param application restricts the match to this application name
  */
 function instanceDocument(
-  listed: readonly Listed[],
+  listed: readonly ServiceEndpointEntry[],
   format: Format,
   application?: string,
 ): string | undefined {

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { z } from "zod";
 import { joinMetadata } from "../../../../core/eureka/joined-metadata.ts";
-import { withFitting } from "../../../../core/model/fitting-metadata.ts";
+import { addMetadataWithinLimits } from "../../../../core/model/fitting-metadata.ts";
 import {
   type Address,
   DEFAULT_WEIGHT,
@@ -28,9 +28,9 @@ import { checkMetadata } from "../../../../core/model/validate-metadata.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegisterInput } from "../../../../core/registry/admission.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { ownFields, SECURE_PORT } from "./entry.ts";
+import { defaultEurekaFields, SECURE_PORT } from "./entry.ts";
 import { type Fields, fieldsSchema } from "./fields.ts";
-import { keptOf } from "./kept-fields.ts";
+import { nonDefaultEurekaFields } from "./kept-fields.ts";
 import { instanceIdOf, serviceOf } from "./names.ts";
 import { fromNative, toNative } from "./native.ts";
 
@@ -66,7 +66,11 @@ export function registrationOf(
   }
   const address = addressOf(hostName, ipAddr);
   const ports = portsOf(fields);
-  const kept = keptOf(fields, application, ownFields(service, { id, address, ports }));
+  const kept = nonDefaultEurekaFields(
+    fields,
+    application,
+    defaultEurekaFields(service, { id, address, ports }),
+  );
   const joined = joinMetadata(metadata, kept);
   const fits = checkMetadata(undefined, "", joined) === undefined;
   const instance: Instance = {
@@ -78,7 +82,7 @@ export function registrationOf(
     weight: DEFAULT_WEIGHT,
     priority: 0,
     locality: localityOf(metadata["zone"]),
-    metadata: fits ? joined : withFitting(new Map(), Object.entries(metadata)),
+    metadata: fits ? joined : addMetadataWithinLimits(new Map(), Object.entries(metadata)),
     native: toNative(application, dirtyMs, fits ? undefined : { ...kept, metadata }),
     health: status === "UP" ? "healthy" : "unhealthy",
     // The registry derives the registration id and generation, so a restarted process is accepted immediately.

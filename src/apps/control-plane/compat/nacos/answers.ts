@@ -9,8 +9,8 @@ import {
   batchRequest,
   instanceRequest,
   listRequest,
+  parseNacosRequest,
   queryRequest,
-  read,
   subscribeRequest,
 } from "./requests.ts";
 import type { Subscriptions } from "./subscriptions.ts";
@@ -33,7 +33,7 @@ interface Answer {
 }
 
 /** The request handlers, by Nacos request type. */
-export const ANSWERS: ReadonlyMap<string, Answer> = new Map<string, Answer>([
+export const NACOS_REQUEST_HANDLERS: ReadonlyMap<string, Answer> = new Map<string, Answer>([
   ["HealthCheckRequest", { type: "HealthCheckResponse", answer: () => ({}) }],
   ["InstanceRequest", { type: "InstanceResponse", answer: changeInstance }],
   ["BatchInstanceRequest", { type: "BatchInstanceResponse", answer: changeInstances }],
@@ -44,7 +44,7 @@ export const ANSWERS: ReadonlyMap<string, Answer> = new Map<string, Answer>([
     {
       type: "ServiceListResponse",
       nothing: { count: 0, serviceNames: [] },
-      answer: (client, body) => serviceNames(client, read(listRequest, body)),
+      answer: (client, body) => serviceNames(client, parseNacosRequest(listRequest, body)),
     },
   ],
 ]);
@@ -53,7 +53,7 @@ async function changeInstance(
   { registry, registrations }: NacosClient,
   body: unknown,
 ): Promise<object> {
-  const { type, instance, ...name } = read(instanceRequest, body);
+  const { type, instance, ...name } = parseNacosRequest(instanceRequest, body);
   const isKnown = type === "registerInstance" || type === "deregisterInstance";
   if (!isKnown) {
     const description = "is neither registerInstance nor deregisterInstance";
@@ -71,20 +71,20 @@ async function changeInstances(
   { registry, registrations }: NacosClient,
   body: unknown,
 ): Promise<object> {
-  const { instances, ...name } = read(batchRequest, body);
+  const { instances, ...name } = parseNacosRequest(batchRequest, body);
   await registrations.publish(serviceOf(registry, name), name, instances);
   return { type: "batchRegisterInstance" };
 }
 
 async function subscribe({ subscriptions }: NacosClient, body: unknown): Promise<object> {
-  const { subscribe, ...wanted } = read(subscribeRequest, body);
+  const { subscribe, ...wanted } = parseNacosRequest(subscribeRequest, body);
   if (subscribe) return { serviceInfo: await subscriptions.subscribe(wanted) };
   subscriptions.unsubscribe(wanted);
   return {};
 }
 
 async function query({ subscriptions }: NacosClient, body: unknown): Promise<object> {
-  const { cluster, healthyOnly, ...name } = read(queryRequest, body);
+  const { cluster, healthyOnly, ...name } = parseNacosRequest(queryRequest, body);
   const wanted = { ...name, clusters: cluster, isHealthyOnly: healthyOnly };
   return { serviceInfo: await subscriptions.query(wanted) };
 }

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { instanceIdOf } from "../../../../core/consul/names.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { withFitting } from "../../../../core/model/fitting-metadata.ts";
+import { addMetadataWithinLimits } from "../../../../core/model/fitting-metadata.ts";
 import {
   type Address,
   DEFAULT_WEIGHT,
@@ -24,7 +24,7 @@ import {
 } from "../../../../core/model/validate-instance.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegisterInput } from "../../../../core/registry/admission.ts";
-import { listedIn } from "../../reads/endpoint-index.ts";
+import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
 import { Pace } from "../../reads/pace.ts";
 import type { NamedViews } from "../named-services.ts";
 import { fromNative, isOfOtherName, type NacosName, nativePrefixOf, toNative } from "./names.ts";
@@ -62,7 +62,7 @@ export function registrationOf(
   // The cluster maps to the zone, because Nacos clients prefer their own cluster as agents prefer their own zone.
   const locality = { ...NO_LOCALITY, zone: clusterName === DEFAULT_CLUSTER ? "" : clusterName };
   const isZone = checkLocality(undefined, "", locality) === undefined;
-  const fitting = withFitting(new Map(), metadata);
+  const fitting = addMetadataWithinLimits(new Map(), metadata);
   const overflow: Overflow = {
     ...(weightOf(weight) !== weight * DEFAULT_WEIGHT && { weight }),
     ...(!isZone && { clusterName }),
@@ -89,7 +89,7 @@ export function registrationOf(
 }
 
 /** The service and filters of a Nacos query or subscription. */
-export interface Wanted extends NacosName {
+export interface NacosServiceQuery extends NacosName {
   /** Comma-separated cluster names; empty for all clusters. */
   readonly clusters: string;
   readonly isHealthyOnly?: boolean;
@@ -101,7 +101,7 @@ export interface Wanted extends NacosName {
  * @param nowMs Unix time; clients ignore a response that is not newer than the previous one
  */
 export async function serviceInfoOf(
-  wanted: Wanted,
+  wanted: NacosServiceQuery,
   { views, isComplete }: NamedViews,
   nowMs: number,
 ) {
@@ -109,7 +109,7 @@ export async function serviceInfoOf(
   const names = clusters.split(",").filter(Boolean);
   const prefix = nativePrefixOf(wanted);
   const hosts: ReturnType<typeof hostOf>[] = [];
-  await new Pace().each(listedIn(views), ({ endpoint }) => {
+  await new Pace().each(iterateServiceEndpoints(views), ({ endpoint }) => {
     if (isOfOtherName(endpoint.native, prefix)) return;
     const { address, state, weight } = endpoint;
     if (address.kind === "unix" || state === "draining" || weight === 0) return;

@@ -1,5 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../../test/support/control-plane/control-plane.ts";
+import {
+  aControlPlane,
+  aRegisterInput,
+} from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { waitUntil } from "../../../../../test/support/harness/wait-until.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
@@ -77,26 +80,33 @@ test.each([
     },
     { metadata: { v: "2", gray: "true" } },
   ],
-])("a Nacos instance with %j is converted to an endpoint and back", async (sent, endpoint, host) => {
-  expect(await ask("InstanceRequest", ofOrders(sent))).toMatchObject({ resultCode: 200 });
-  expect(endpoints()).toMatchObject([endpoint]);
-  expect(await hosts()).toMatchObject(host === undefined ? [] : [host]);
-});
+])(
+  "a Nacos instance with %j is converted to an endpoint and back",
+  async (sent, endpoint, host) => {
+    expect(await ask("InstanceRequest", ofOrders(sent))).toMatchObject({ resultCode: 200 });
+    expect(endpoints()).toMatchObject([endpoint]);
+    expect(await hosts()).toMatchObject(host === undefined ? [] : [host]);
+  },
+);
 
 test.each([
   [{ serviceName: "Order_Service" }, "order-service", "default"],
   [{ groupName: "SHOP" }, "shop-orders", "default"],
   [{ namespace: "" }, "orders", "default"],
   [{ namespace: "staging" }, "orders", "staging"],
-])("the Nacos name %j maps to the service %s in the namespace %s", async (name, service, namespace) => {
-  await ask("InstanceRequest", { ...ofOrders(), ...name });
-  expect(endpoints(service, namespace)).toHaveLength(1);
-  expect(await hosts(name)).toHaveLength(1);
-});
+])(
+  "the Nacos name %j maps to the service %s in the namespace %s",
+  async (name, service, namespace) => {
+    await ask("InstanceRequest", { ...ofOrders(), ...name });
+    expect(endpoints(service, namespace)).toHaveLength(1);
+    expect(await hosts(name)).toHaveLength(1);
+  },
+);
 
 test("a group's services are listed by their own names, in pages", async () => {
-  for (const id of ["a", "b", "c"]) plane.replica.register(anInput({ service: `shop-${id}`, id }));
-  plane.replica.register(anInput({ service: "orders", id: "d" }));
+  for (const id of ["a", "b", "c"])
+    plane.replica.register(aRegisterInput({ service: `shop-${id}`, id }));
+  plane.replica.register(aRegisterInput({ service: "orders", id: "d" }));
   plane.replica.publish();
   const page = { groupName: "SHOP", pageNo: 2, pageSize: 2 };
   const answer = await ask("ServiceListRequest", page);
@@ -142,7 +152,7 @@ test("a stopping server ends its Nacos streams with DRAINING", () => {
 
 test("an expired client's instances are registered again at its next request", async () => {
   for (const id of ["a", "b", "c"]) {
-    plane.replica.register(anInput({ service: "orders", id, leaseMs: 300_000 }));
+    plane.replica.register(aRegisterInput({ service: "orders", id, leaseMs: 300_000 }));
   }
   await ask("InstanceRequest", ofOrders());
   const isListed = () => endpoints().some(({ id }) => id === "10.0.0.7:5000");

@@ -3,8 +3,8 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { ALONE, type Contact } from "../../contact.ts";
-import { ANSWERS, type NacosClient } from "./answers.ts";
+import { type Contact, STANDALONE_CONTACT } from "../../contact.ts";
+import { NACOS_REQUEST_HANDLERS, type NacosClient } from "./answers.ts";
 import type { NacosApi, NacosConnection, NacosSink } from "./ports/nacos-api.ts";
 import { Registrations } from "./registrations.ts";
 import { Subscriptions } from "./subscriptions.ts";
@@ -19,7 +19,7 @@ const NO_HANDLER = 302;
 export function nacosApi(
   registry: RegistryService,
   clock: Clock,
-  contact: Pick<Contact, "hearsAll"> = ALONE,
+  contact: Pick<Contact, "hearsAll"> = STANDALONE_CONTACT,
 ): NacosApi {
   /** Keyed by peer address, which links a unary request to its client's stream. */
   const clients = new Map<string, NacosClient>();
@@ -33,7 +33,7 @@ export function nacosApi(
       const client = clients.get(caller.peer);
       if (client === undefined) return refusal(NOT_CONNECTED, "this connection has no stream");
       client.registrations.beat();
-      const known = ANSWERS.get(type);
+      const known = NACOS_REQUEST_HANDLERS.get(type);
       if (known === undefined) return refusal(NO_HANDLER, adviceFor(type));
       try {
         return { type: known.type, body: { ...OK, ...(await known.answer(client, body)) } };
@@ -77,7 +77,7 @@ function connect(
   const sendAway = () =>
     sink.fail(new MeshError("DRAINING", "this replica sends its clients to others; connect again"));
   const session = registry.attach(caller, `nacos-${hostOf(caller.peer)}`, {
-    notice: (lease, kind) => registrations.noticed(lease, kind),
+    notice: (lease, kind) => registrations.handleLeaseNotice(lease, kind),
     drain: sendAway,
     end: sendAway,
   });

@@ -12,8 +12,8 @@ import { viewsSince } from "../named-services.ts";
 import { serviceNames } from "./answers.ts";
 import { idOf, registrationOf, serviceInfoOf } from "./instances.ts";
 import { atNacosPort } from "./nacos-api.ts";
-import { candidatesOf, DEFAULT_GROUP, type NacosName, serviceOf } from "./names.ts";
-import { instanceRequest, listRequest, type NacosInstance, read } from "./requests.ts";
+import { DEFAULT_GROUP, type NacosName, nacosServiceCandidates, serviceOf } from "./names.ts";
+import { instanceRequest, listRequest, type NacosInstance, parseNacosRequest } from "./requests.ts";
 
 /** The heartbeat interval: a third of the lease, as in Nacos. */
 const BEAT_MS = 5_000;
@@ -103,7 +103,7 @@ async function instances({
   parameters,
 }: Call): Promise<HttpAnswer> {
   const { clusters = "", healthyOnly } = parameters;
-  const known = await viewsSince(registry, caller, candidatesOf(name), -1, signal);
+  const known = await viewsSince(registry, caller, nacosServiceCandidates(name), -1, signal);
   const info = await serviceInfoOf(
     { ...name, clusters, isHealthyOnly: healthyOnly === "true" },
     known,
@@ -123,7 +123,11 @@ function services({
   name,
   parameters: { pageNo = "1", pageSize = "10" },
 }: Call): HttpAnswer {
-  const page = read(listRequest, { ...name, pageNo: Number(pageNo), pageSize: Number(pageSize) });
+  const page = parseNacosRequest(listRequest, {
+    ...name,
+    pageNo: Number(pageNo),
+    pageSize: Number(pageSize),
+  });
   const { count, serviceNames: doms } = serviceNames({ registry, caller }, page);
   return json({ count, doms });
 }
@@ -163,7 +167,7 @@ function instanceIn(call: Call): NacosInstance {
 }
 
 function parsed(instance: object): NacosInstance {
-  return read(instanceRequest, { type: "", instance }).instance;
+  return parseNacosRequest(instanceRequest, { type: "", instance }).instance;
 }
 
 function jsonIn({ parameters }: Call, field: string): unknown {

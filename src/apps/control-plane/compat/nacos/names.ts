@@ -1,4 +1,8 @@
-import { hashedNameOf, losesLetters, serviceNameOf } from "../../../../core/consul/names.ts";
+import {
+  hashedNameOf,
+  hasNonAsciiCharacters,
+  serviceNameOf,
+} from "../../../../core/consul/names.ts";
 import {
   DEFAULT_NAMESPACE,
   isName,
@@ -7,7 +11,7 @@ import {
 } from "../../../../core/model/names.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { type Candidates, serviceFor } from "../named-services.ts";
+import { type ServiceKeyCandidates, serviceFor } from "../named-services.ts";
 
 /** The full name of a service in Nacos. */
 export interface NacosName {
@@ -29,7 +33,7 @@ const NATIVE_PREFIX = "nacos:";
  * Returns a Nacos name's possible service keys. `orders` maps to `shop-orders` in group `SHOP`, and to `orders` in the
  * default group.
  */
-export function candidatesOf(name: NacosName): Candidates {
+export function nacosServiceCandidates(name: NacosName): ServiceKeyCandidates {
   const { groupName, serviceName } = name;
   if (serviceName === "" || serviceName.length > MAX_NAME_LENGTH) {
     throw invalidArgument([
@@ -41,12 +45,12 @@ export function candidatesOf(name: NacosName): Candidates {
     prefixOf(groupName) + serviceNameOf(serviceName),
   ];
   const hashed = serviceKey(namespace, hashedNameOf(label, nativePrefixOf(name)));
-  const isUsable = isName(label) && !losesLetters(groupName + serviceName);
+  const isUsable = isName(label) && !hasNonAsciiCharacters(groupName + serviceName);
   return isUsable ? [serviceKey(namespace, label), hashed] : [hashed];
 }
 
 export function serviceOf(registry: RegistryService, name: NacosName): ServiceKey {
-  return serviceFor(registry, candidatesOf(name), ({ instance }) =>
+  return serviceFor(registry, nacosServiceCandidates(name), ({ instance }) =>
     isOfOtherName(instance.native, nativePrefixOf(name)),
   );
 }
@@ -54,7 +58,7 @@ export function serviceOf(registry: RegistryService, name: NacosName): ServiceKe
 export function namespaceOf(namespace: string): string {
   if (namespace === "" || namespace === "public") return DEFAULT_NAMESPACE;
   const label = serviceNameOf(namespace);
-  return isName(label) && !losesLetters(namespace) ? label : hashedNameOf(namespace);
+  return isName(label) && !hasNonAsciiCharacters(namespace) ? label : hashedNameOf(namespace);
 }
 
 /** Returns the prefix of the Weir service names for a Nacos group. */

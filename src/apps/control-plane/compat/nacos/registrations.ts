@@ -59,7 +59,7 @@ export class Registrations {
     for (const lease of this.#lost) this.#takeBack(lease);
   }
 
-  noticed(lease: LeaseKey, kind: NoticeKind): void {
+  handleLeaseNotice(lease: LeaseKey, kind: NoticeKind): void {
     if (kind !== "evicted") this.#lost.add(lease);
   }
 

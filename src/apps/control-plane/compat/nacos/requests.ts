@@ -40,14 +40,14 @@ const name = { namespace: text, groupName: or(z.string(), DEFAULT_GROUP), servic
 export const instanceRequest = z.object({ ...name, type: z.string(), instance });
 
 /** Enforces the batch size limit before the entries are validated. */
-function counted(value: unknown): unknown {
+function checkBatchSize(value: unknown): unknown {
   if (Array.isArray(value)) limitBatch(value.length, "instances");
   return value;
 }
 
 export const batchRequest = z.object({
   ...name,
-  instances: z.preprocess(counted, or(z.array(instance), [])),
+  instances: z.preprocess(checkBatchSize, or(z.array(instance), [])),
 });
 
 /** `clusters` is comma-separated, and empty for all clusters. */
@@ -66,7 +66,10 @@ export const listRequest = z.object({
 });
 
 /** @throws MeshError INVALID_ARGUMENT that names the fields */
-export function read<Schema extends z.ZodType>(schema: Schema, body: unknown): z.output<Schema> {
+export function parseNacosRequest<Schema extends z.ZodType>(
+  schema: Schema,
+  body: unknown,
+): z.output<Schema> {
   const { data, error } = schema.safeParse(body);
   if (error === undefined) return data;
   throw refusal(error);

@@ -3,8 +3,8 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
 import { type NamedViews, viewsSince } from "../named-services.ts";
-import { serviceInfoOf, type Wanted } from "./instances.ts";
-import { candidatesOf } from "./names.ts";
+import { type NacosServiceQuery, serviceInfoOf } from "./instances.ts";
+import { nacosServiceCandidates } from "./names.ts";
 import type { NacosSink } from "./ports/nacos-api.ts";
 
 /** The limit per client, far more services than one application should call. */
@@ -28,12 +28,12 @@ export class Subscriptions {
   }
 
   /** Returns the service's current instances. */
-  async query(wanted: Wanted) {
+  async query(wanted: NacosServiceQuery) {
     return this.#infoOf(wanted, await this.#since(wanted, -1, new AbortController().signal));
   }
 
   /** Subscribes and also pushes the list immediately, because a reconnecting client ignores the response. */
-  async subscribe(wanted: Wanted) {
+  async subscribe(wanted: NacosServiceQuery) {
     const key = keyOf(wanted);
     if (this.#open.size >= MAX_SUBSCRIPTIONS && !this.#open.has(key)) {
       const description = `${MAX_SUBSCRIPTIONS} services a client`;
@@ -51,7 +51,7 @@ export class Subscriptions {
     return info;
   }
 
-  unsubscribe(wanted: Wanted): void {
+  unsubscribe(wanted: NacosServiceQuery): void {
     this.#open.get(keyOf(wanted))?.abort();
     this.#open.delete(keyOf(wanted));
   }
@@ -60,7 +60,7 @@ export class Subscriptions {
     for (const controller of this.#open.values()) controller.abort();
   }
 
-  async #follow(wanted: Wanted, signal: AbortSignal): Promise<void> {
+  async #follow(wanted: NacosServiceQuery, signal: AbortSignal): Promise<void> {
     const { namespace, serviceName, groupName } = wanted;
     for (let version = -1; ; ) {
       const known = await this.#since(wanted, version, signal);
@@ -74,16 +74,22 @@ export class Subscriptions {
     }
   }
 
-  #since(wanted: Wanted, version: number, signal: AbortSignal): Promise<NamedViews> {
-    return viewsSince(this.#registry, this.#caller, candidatesOf(wanted), version, signal);
+  #since(wanted: NacosServiceQuery, version: number, signal: AbortSignal): Promise<NamedViews> {
+    return viewsSince(
+      this.#registry,
+      this.#caller,
+      nacosServiceCandidates(wanted),
+      version,
+      signal,
+    );
   }
 
-  #infoOf(wanted: Wanted, known: NamedViews) {
+  #infoOf(wanted: NacosServiceQuery, known: NamedViews) {
     this.#lastMs = Math.max(Math.floor(this.#clock.wallMs()), this.#lastMs + 1);
     return serviceInfoOf(wanted, known, this.#lastMs);
   }
 }
 
-function keyOf({ namespace, groupName, serviceName, clusters }: Wanted): string {
+function keyOf({ namespace, groupName, serviceName, clusters }: NacosServiceQuery): string {
   return JSON.stringify([namespace, groupName, serviceName, clusters]);
 }

@@ -6,7 +6,7 @@ import { isUsedUp } from "./tokens.ts";
  * Lists the callers and credentials accepted after restoring this state, one per line, even if later revoked. Service
  * holders are only counted.
  */
-export function acceptedBy(authority: Authority, nowMs: number): string[] {
+export function describeAcceptedCallers(authority: Authority, nowMs: number): string[] {
   const holders = holdersOf(authority);
   const others = holders.filter(({ role }) => role !== "service");
   const serviceCount = holders.length - others.length + (authority.unlistedCount ?? 0);

@@ -1,5 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { aToken, BASE, replica, root } from "../../../../../test/support/security/authorities.ts";
+import {
+  anActiveRoot,
+  anAuthorityReplica,
+  aToken,
+  BASE_AUTHORITY,
+} from "../../../../../test/support/security/authorities.ts";
 import {
   type Authority,
   chainOf,
@@ -8,10 +13,10 @@ import {
   issuingRoot,
   MAX_REPLICAS,
   MAX_REVOKED,
-  numbered,
   type Token,
-  tidied as tidiedBy,
+  withoutExpiredEntries as tidiedBy,
   trustOf,
+  withNextVersion,
   withReplica,
   withRevoked,
 } from "./authority.ts";
@@ -32,12 +37,12 @@ import {
 
 const HOUR_MS = 3_600_000;
 
-const holding = (...tokens: Token[]): Authority => ({ ...BASE, tokens });
+const holding = (...tokens: Token[]): Authority => ({ ...BASE_AUTHORITY, tokens });
 const tidied = (authority: Authority, nowMs: number) => tidiedBy(authority, nowMs, nowMs);
 const statesOf = ({ roots }: Authority) => roots.map(({ state }) => state);
 
 describe("CA roots", () => {
-  const rotated = withRoot(holding(aToken()), root("B"), 0, false);
+  const rotated = withRoot(holding(aToken()), anActiveRoot("B"), 0, false);
 
   test("a previous root is trusted until its last leaf expires, and allows renewals for another month", () => {
     expect([trustOf(rotated).roots, chainOf(rotated)]).toEqual(["AB", "B-cross"]);
@@ -49,14 +54,19 @@ describe("CA roots", () => {
   });
 
   test("shortening the leaf lifetime does not shorten the trust in leaves issued earlier", () => {
-    const shortened = withRoot(withNewGeneration(BASE, 0, HOUR_MS), root("B"), 0, false);
+    const shortened = withRoot(
+      withNewGeneration(BASE_AUTHORITY, 0, HOUR_MS),
+      anActiveRoot("B"),
+      0,
+      false,
+    );
     expect(trustOf(tidied(shortened, DAY_MS)).roots).toBe("AB");
   });
 
   test("only one root rotation runs at a time, and a rotation can be finished early", () => {
-    expect(() => withRoot(rotated, root("C"), 0, false)).toThrow("--finish");
-    expect(() => withRotationFinished(BASE, 0)).toThrow("no rotation is under way");
-    const next = withRoot(withRotationFinished(rotated, 0), root("C"), 0, false);
+    expect(() => withRoot(rotated, anActiveRoot("C"), 0, false)).toThrow("--finish");
+    expect(() => withRotationFinished(BASE_AUTHORITY, 0)).toThrow("no rotation is under way");
+    const next = withRoot(withRotationFinished(rotated, 0), anActiveRoot("C"), 0, false);
     expect(statesOf(next)).toEqual(["retired", "trusted", "active"]);
   });
 
@@ -81,15 +91,23 @@ describe("CA roots", () => {
   });
 
   test("a rotation after a compromise invalidates all earlier roots and tokens immediately", () => {
-    const next = withRoot(rotated, root("C"), 0, true);
+    const next = withRoot(rotated, anActiveRoot("C"), 0, true);
     expect([statesOf(next), next.tokens]).toEqual([["dead", "dead", "active"], []]);
   });
 
   test("the trust version rises only when the members' trust data changes", () => {
-    expect(numbered(holding(aToken()), BASE)).toMatchObject({ version: 2, trustVersion: 1 });
-    expect(numbered(withNewGeneration(BASE, 0), BASE, 5)).toMatchObject({ trustVersion: 5 });
-    expect(numbered(BASE, BASE, 0, 70)).toMatchObject({ version: 71, trustVersion: 71 });
-    expect(tidied(BASE, DAY_MS)).toBe(BASE);
+    expect(withNextVersion(holding(aToken()), BASE_AUTHORITY)).toMatchObject({
+      version: 2,
+      trustVersion: 1,
+    });
+    expect(withNextVersion(withNewGeneration(BASE_AUTHORITY, 0), BASE_AUTHORITY, 5)).toMatchObject({
+      trustVersion: 5,
+    });
+    expect(withNextVersion(BASE_AUTHORITY, BASE_AUTHORITY, 0, 70)).toMatchObject({
+      version: 71,
+      trustVersion: 71,
+    });
+    expect(tidied(BASE_AUTHORITY, DAY_MS)).toBe(BASE_AUTHORITY);
   });
 });
 
@@ -102,17 +120,22 @@ describe("revocations", () => {
   });
 
   test("the last replica cannot be revoked", () => {
-    expect(() => withRevoked(BASE, "one.k", 0)).toThrow("no replica would be left");
-    const two = withReplica(withReplica(BASE, replica("two")), replica("two"));
-    expect(withRevoked(two, "one", 0).replicas).toEqual([replica("two")]);
+    expect(() => withRevoked(BASE_AUTHORITY, "one.k", 0)).toThrow("no replica would be left");
+    const two = withReplica(
+      withReplica(BASE_AUTHORITY, anAuthorityReplica("two")),
+      anAuthorityReplica("two"),
+    );
+    expect(withRevoked(two, "one", 0).replicas).toEqual([anAuthorityReplica("two")]);
   });
 
   test("the numbers of revocations and replicas are limited", () => {
     const revoked = Array.from({ length: MAX_REVOKED }, (_, i) => ({ name: `${i}`, untilMs: 1 }));
-    expect(() => withRevoked({ ...BASE, revoked }, "t", 0)).toThrow("are the limit");
-    expect(withRevoked({ ...BASE, revoked }, "t", 1).revoked).toHaveLength(MAX_REVOKED);
-    const replicas = Array.from({ length: MAX_REPLICAS }, (_, i) => replica(`${i}`));
-    expect(() => withReplica({ ...BASE, replicas }, replica("more"))).toThrow("are the limit");
+    expect(() => withRevoked({ ...BASE_AUTHORITY, revoked }, "t", 0)).toThrow("are the limit");
+    expect(withRevoked({ ...BASE_AUTHORITY, revoked }, "t", 1).revoked).toHaveLength(MAX_REVOKED);
+    const replicas = Array.from({ length: MAX_REPLICAS }, (_, i) => anAuthorityReplica(`${i}`));
+    expect(() => withReplica({ ...BASE_AUTHORITY, replicas }, anAuthorityReplica("more"))).toThrow(
+      "are the limit",
+    );
   });
 
   test("idsOfHolder returns a known holder's ids, rejects a wrong key id, and returns none if it cannot tell", () => {
@@ -167,16 +190,19 @@ describe("tokens", () => {
   test.each([
     [1, "once"],
     [2, "2 times"],
-  ])("a token with %i uses admits that many keys, and a repeated key is not counted again", (uses, times) => {
-    let authority = holding(aToken({ uses }), aToken({}, "other"));
-    const join = (key: string) => {
-      authority = withTokenUsed(authority, authority.tokens[0] as Token, key);
-    };
-    for (const key of ["a", "b"].slice(0, uses)) join(key);
-    join("a");
-    expect(authority.tokens.map(({ used }) => used)).toEqual([uses, 0]);
-    expect(() => join("c")).toThrow(`already used ${times}`);
-  });
+  ])(
+    "a token with %i uses admits that many keys, and a repeated key is not counted again",
+    (uses, times) => {
+      let authority = holding(aToken({ uses }), aToken({}, "other"));
+      const join = (key: string) => {
+        authority = withTokenUsed(authority, authority.tokens[0] as Token, key);
+      };
+      for (const key of ["a", "b"].slice(0, uses)) join(key);
+      join("a");
+      expect(authority.tokens.map(({ used }) => used)).toEqual([uses, 0]);
+      expect(() => join("c")).toThrow(`already used ${times}`);
+    },
+  );
 
   test("at the token limit, used-up and expired tokens are dropped, but valid tokens never are", () => {
     const valid = Array.from({ length: MAX_TOKENS - 1 }, (_, i) => aToken({}, `${i}`));

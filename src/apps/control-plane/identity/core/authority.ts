@@ -99,7 +99,7 @@ export interface Holder extends Pick<Token, "role" | "names" | "createdBy" | "ma
 }
 
 /** A revoked or deleted name, and the time by which all credentials with that name have expired. */
-export interface Ended {
+export interface RefusedName {
   readonly name: string;
   readonly untilMs: number;
 }
@@ -130,9 +130,9 @@ export interface Authority {
   readonly roots: readonly Root[];
   readonly replicas: readonly Replica[];
   readonly tokens: readonly Token[];
-  readonly revoked: readonly Ended[];
+  readonly revoked: readonly RefusedName[];
   /** Deleted tokens, recorded so that a restore cannot bring them back. */
-  readonly deleted?: readonly Ended[];
+  readonly deleted?: readonly RefusedName[];
   /** When the cluster last became strict. Kept in permissive mode, so that the same switch is not applied again. */
   readonly strictSinceMs?: number;
   /** A lower bound on the current time that does not depend on the wall clock; see `RunningTime`. */
@@ -157,7 +157,7 @@ export function activeRoot({ roots }: Authority): Root {
 }
 
 /** Returns the suffix of the names of all issuers under a root. */
-export function markOf({ pin }: Root): string {
+export function issuerNameSuffix({ pin }: Root): string {
   return ` of ${pin.slice(0, 12)}`;
 }
 
@@ -188,7 +188,12 @@ export function chainOf(authority: Authority, { chain, cross } = activeRoot(auth
  * @param least the minimum for the new version
  * @param knownTrust the highest trust version that any member is known to have
  */
-export function numbered(next: Authority, former: Authority, least = 0, knownTrust = 0): Authority {
+export function withNextVersion(
+  next: Authority,
+  former: Authority,
+  least = 0,
+  knownTrust = 0,
+): Authority {
   const version = Math.max(former.version + 1, knownTrust + 1, Math.floor(least));
   const news = (one: Authority) => JSON.stringify([trustOf(one), one.deleted ?? []]);
   const isSameTrust = news(next) === news(former) && knownTrust <= former.trustVersion;
@@ -220,7 +225,7 @@ export function withGuardCount(authority: Authority, guards: GuardCount | undefi
 }
 
 /** Returns the root in the `retired` state, in which its holders may still renew. */
-export function retired(root: Root): Root {
+export function retireRoot(root: Root): Root {
   return { ...root, state: "retired", untilMs: root.untilMs + GRACE_MS };
 }
 
@@ -264,12 +269,16 @@ export function withReplica(authority: Authority, replica: Replica): Authority {
  * @param passedMs a lower bound on the current time
  * @returns `authority` itself if nothing has expired
  */
-export function tidied(authority: Authority, nowMs: number, passedMs: number): Authority {
-  const isCurrent = ({ untilMs }: Ended) => untilMs > passedMs;
+export function withoutExpiredEntries(
+  authority: Authority,
+  nowMs: number,
+  passedMs: number,
+): Authority {
+  const isCurrent = ({ untilMs }: RefusedName) => untilMs > passedMs;
   const rotatedMs = Math.min(nowMs, passedMs + (authority.lagMs ?? Number.POSITIVE_INFINITY));
   const lists = {
     roots: authority.roots.map((root): Root => {
-      if (root.state === "trusted" && root.untilMs <= rotatedMs) return retired(root);
+      if (root.state === "trusted" && root.untilMs <= rotatedMs) return retireRoot(root);
       const isOver = root.state === "retired" && root.untilMs <= passedMs;
       return isOver ? { ...root, state: "dead" } : root;
     }),

@@ -36,14 +36,14 @@ export function withHolder(authority: Authority, holder: Holder): Authority {
 }
 
 /** Returns the creator chain for a new token that `holder` creates. */
-export function makersAfter({ holders = [], tokens }: Authority, holder: string): string[] {
+export function creatorChainFor({ holders = [], tokens }: Authority, holder: string): string[] {
   const own = holders.find((one) => one.holder === holder);
   const { makers = [] } = own ?? tokens.find(({ id }) => id === holder.split(".")[0]) ?? {};
   return [...makers.slice(0, MAX_MAKERS - 1), holder];
 }
 
 /** Drops the oldest holder records (revoked first, then services) so that the size limit never fails a change. */
-export function fitted(authority: Authority): Authority {
+export function trimHolders(authority: Authority): Authority {
   if (authority.holders === undefined) return authority;
   const trust = trustOf(authority);
   const kept = new Set(

@@ -1,12 +1,15 @@
 import { expect, test } from "vitest";
-import { BASE, replica } from "../../../../../test/support/security/authorities.ts";
+import {
+  anAuthorityReplica,
+  BASE_AUTHORITY,
+} from "../../../../../test/support/security/authorities.ts";
 import type { Authority } from "./authority.ts";
 import {
   checkNatsMember,
   checkNatsMembersLeft,
-  endedNames,
   natsAddress,
   natsReplicas,
+  removedNatsServerNames,
   whyNotAdvertised,
   withNatsMember,
 } from "./nats-members.ts";
@@ -14,7 +17,7 @@ import {
 const PIN = "a".repeat(64);
 
 function joined(authority: Authority, id: string, name = id): Authority {
-  const replicas = [...authority.replicas, { ...replica(id), publicKey: name }];
+  const replicas = [...authority.replicas, { ...anAuthorityReplica(id), publicKey: name }];
   return withNatsMember({ ...authority, replicas }, name, {
     name,
     pin: PIN,
@@ -24,7 +27,11 @@ function joined(authority: Authority, id: string, name = id): Authority {
 
 function cluster(ids: readonly string[], hasMoved: boolean): Authority {
   const nats = { cluster: "c", founder: "a", hasMoved, names: [] };
-  return ids.reduce<Authority>((all, id) => joined(all, id), { ...BASE, replicas: [], nats });
+  return ids.reduce<Authority>((all, id) => joined(all, id), {
+    ...BASE_AUTHORITY,
+    replicas: [],
+    nats,
+  });
 }
 
 const without = (authority: Authority, id: string): Authority => ({
@@ -51,16 +58,20 @@ test.each([
 test("a rejoining replica replaces its NATS member, and the last 32 removed names are kept", () => {
   let authority = joined(cluster(["a", "b"], true), "b", "b0");
   expect(natsReplicas(authority).map(({ nats }) => nats.name)).toEqual(["a", "b0"]);
-  expect(endedNames(authority)).toEqual(["b"]);
+  expect(removedNatsServerNames(authority)).toEqual(["b"]);
   for (let i = 1; i <= 40; i++) authority = joined(authority, "b", `b${i}`);
-  expect(endedNames(authority)).toEqual(Array.from({ length: 32 }, (_, i) => `b${i + 8}`));
+  expect(removedNatsServerNames(authority)).toEqual(
+    Array.from({ length: 32 }, (_, i) => `b${i + 8}`),
+  );
 });
 
 test("a cluster with external NATS has no NATS members, and a join must match the cluster's NATS mode", () => {
   const me = { replicaId: "x", publicKey: "x" };
-  expect(natsReplicas(joined({ ...BASE, replicas: [] }, "x"))).toEqual([]);
-  expect(() => checkNatsMember(BASE, me, undefined)).not.toThrow();
-  expect(() => checkNatsMember(BASE, me, { pin: PIN, address: "x:7400" })).toThrow("add --nats");
+  expect(natsReplicas(joined({ ...BASE_AUTHORITY, replicas: [] }, "x"))).toEqual([]);
+  expect(() => checkNatsMember(BASE_AUTHORITY, me, undefined)).not.toThrow();
+  expect(() => checkNatsMember(BASE_AUTHORITY, me, { pin: PIN, address: "x:7400" })).toThrow(
+    "add --nats",
+  );
   expect(() => checkNatsMember(cluster(["a"], false), me, undefined)).toThrow("leave out --nats");
   expect(() => checkNatsMember(cluster(["a"], false), me, { pin: "x", address: "x:1" })).toThrow(
     "pin",
@@ -74,12 +85,15 @@ test.each([
   ["a", "a:7400", false, "keeps the cluster's data"],
   ["b", "x:7400", true, "choose another --replica-id, or if it is gone for good"],
   ["x", "b:7400", true, "choose another --listen, or if it is gone for good"],
-])("checkNatsMember validates a join as %s at %s (data moved: %s)", (replicaId, address, hasMoved, why) => {
-  const me = { replicaId, publicKey: "new" };
-  const check = () => checkNatsMember(cluster(["a", "b"], hasMoved), me, { pin: PIN, address });
-  if (why === "") expect(check).not.toThrow();
-  else expect(check).toThrow(why);
-});
+])(
+  "checkNatsMember validates a join as %s at %s (data moved: %s)",
+  (replicaId, address, hasMoved, why) => {
+    const me = { replicaId, publicKey: "new" };
+    const check = () => checkNatsMember(cluster(["a", "b"], hasMoved), me, { pin: PIN, address });
+    if (why === "") expect(check).not.toThrow();
+    else expect(check).toThrow(why);
+  },
+);
 
 test("a revocation is rejected if it would lose the NATS data or the running majority", () => {
   const revoke = (before: Authority, id: string, alive: string[]) => () =>

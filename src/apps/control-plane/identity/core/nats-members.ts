@@ -49,7 +49,7 @@ export function natsReplicas({ replicas }: Authority): NatsReplica[] {
 }
 
 /** Returns the names of former members, which NATS should remove from its cluster. */
-export function endedNames(authority: Authority): string[] {
+export function removedNatsServerNames(authority: Authority): string[] {
   const present = natsReplicas(authority).map(({ nats }) => nats.name);
   return (authority.nats?.names ?? []).filter((name) => !present.includes(name));
 }
@@ -70,7 +70,7 @@ export function withNatsMember(
   });
   const next = { ...authority, replicas };
   const present = natsReplicas(next).map((one) => one.nats.name);
-  const names = [...endedNames(next).slice(-MAX_ENDED_NAMES), ...present];
+  const names = [...removedNatsServerNames(next).slice(-MAX_ENDED_NAMES), ...present];
   return { ...next, nats: { ...nats, names } };
 }
 
@@ -95,11 +95,11 @@ export function checkNatsMember(
     : "the pin is not SHA-256 in hex";
   if (why !== "") throw refused(why);
   for (const other of natsReplicas(authority).filter((one) => one.publicKey !== publicKey))
-    checkBeside(other, { replicaId, address: requested.address }, nats);
+    checkNoMemberConflict(other, { replicaId, address: requested.address }, nats);
 }
 
 /** Rejects a join that conflicts with `other`. The same id and address mean that `other` rejoins after losing its disk. */
-function checkBeside(
+function checkNoMemberConflict(
   other: NatsReplica,
   { replicaId, address }: { readonly replicaId: string; readonly address: string },
   { hasMoved, founder }: OwnNats,

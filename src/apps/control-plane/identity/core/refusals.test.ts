@@ -1,17 +1,31 @@
 import { expect, test } from "vitest";
-import { aToken, BASE, replica } from "../../../../../test/support/security/authorities.ts";
-import { acceptedBy } from "./accepted.ts";
-import { type Authority, DAY_MS, leastNowMs, tidied, withRevoked } from "./authority.ts";
-import { refusalsOf, withDeleted, withRefusals } from "./refusals.ts";
+import {
+  anAuthorityReplica,
+  aToken,
+  BASE_AUTHORITY,
+} from "../../../../../test/support/security/authorities.ts";
+import { describeAcceptedCallers } from "./accepted.ts";
+import {
+  type Authority,
+  DAY_MS,
+  leastNowMs,
+  withoutExpiredEntries,
+  withRevoked,
+} from "./authority.ts";
+import { refusalsOf, withRefusals, withTokensDeleted } from "./refusals.ts";
 import { RunningTime } from "./running-time.ts";
 
 const BACKUP: Authority = {
-  ...{ ...BASE, mode: "permissive", replicas: [replica("one"), replica("two")] },
+  ...{
+    ...BASE_AUTHORITY,
+    mode: "permissive",
+    replicas: [anAuthorityReplica("one"), anAuthorityReplica("two")],
+  },
   tokens: [aToken({}, "kept"), aToken({}, "deleted"), aToken({}, "revoked")],
 };
 
 const LOST: Authority = {
-  ...withDeleted(withRevoked(withRevoked(BACKUP, "revoked", 0), "two", 0), [
+  ...withTokensDeleted(withRevoked(withRevoked(BACKUP, "revoked", 0), "two", 0), [
     { name: "deleted", untilMs: DAY_MS },
   ]),
   ...{ mode: "strict", strictSinceMs: 5, generation: 3 },
@@ -23,33 +37,39 @@ test("a restored CA state regains all revocations and deletions of the lost stat
   expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
   expect(withRefusals(healed, refusalsOf(BACKUP))).toBe(healed);
   expect(withRefusals(BACKUP, { ...refusalsOf(LOST), id: "another" })).toBe(BACKUP);
-  expect(withRefusals(BASE, refusalsOf(withRevoked(BACKUP, "one", 0))).replicas).toHaveLength(1);
+  expect(
+    withRefusals(BASE_AUTHORITY, refusalsOf(withRevoked(BACKUP, "one", 0))).replicas,
+  ).toHaveLength(1);
 });
 
 test("merging an old revocation list neither undoes a return to permissive mode nor restores expired entries", () => {
   const passedMs = 99 * DAY_MS;
-  const later = tidied({ ...LOST, mode: "permissive", passedMs }, passedMs, passedMs);
+  const later = withoutExpiredEntries(
+    { ...LOST, mode: "permissive", passedMs },
+    passedMs,
+    passedMs,
+  );
   expect(withRefusals(later, refusalsOf(LOST))).toBe(later);
 });
 
 test("a revocation stays in force even if it was made with a clock that was months behind", () => {
   const passedMs = 99 * DAY_MS;
-  const revoked = withRevoked({ ...BASE, passedMs }, "t", 0);
-  expect(tidied(revoked, passedMs, passedMs + 30 * DAY_MS).revoked).toHaveLength(1);
+  const revoked = withRevoked({ ...BASE_AUTHORITY, passedMs }, "t", 0);
+  expect(withoutExpiredEntries(revoked, passedMs, passedMs + 30 * DAY_MS).revoked).toHaveLength(1);
 });
 
 test("merging into a full list of deleted tokens converges, and still removes a restored token", () => {
   const many = Array.from({ length: 300 }, (_, i) => ({ name: `${i}`, untilMs: 2 * DAY_MS }));
-  const healed = withRefusals(withDeleted(BACKUP, many), refusalsOf(LOST));
+  const healed = withRefusals(withTokensDeleted(BACKUP, many), refusalsOf(LOST));
   expect([healed.tokens.length, healed.deleted?.length]).toEqual([1, 200]);
   expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
 });
 
 test("a restore lists the callers and credentials that the restored state accepts", () => {
-  expect(acceptedBy(BACKUP, 0).join()).toMatch(
+  expect(describeAcceptedCallers(BACKUP, 0).join()).toMatch(
     /permissive.*token deleted for service shop\/cart.*replica\/two/,
   );
-  expect(acceptedBy(LOST, DAY_MS).join()).not.toMatch(/permissive|token|two/);
+  expect(describeAcceptedCallers(LOST, DAY_MS).join()).not.toMatch(/permissive|token|two/);
 });
 
 test.each([
@@ -59,18 +79,21 @@ test.each([
   "in a CA state of %s, entries expire by running time, not by a clock that is months ahead",
   (_, state) => {
     const [time, wallMs] = [new RunningTime(), 90 * DAY_MS];
-    const after = (ms: number) => tidied(state, wallMs, time.passedMs(state, 1_000 + ms, wallMs));
+    const after = (ms: number) =>
+      withoutExpiredEntries(state, wallMs, time.passedMs(state, 1_000 + ms, wallMs));
     expect([after(0), after(60_000)]).toEqual([state, state]);
     expect(after(40 * DAY_MS)).toMatchObject({ tokens: [], revoked: [], deleted: [] });
     expect(time.passedMs(state, 999 * DAY_MS, wallMs)).toBe(wallMs);
-    expect(new RunningTime().passedMs(BASE, 0, wallMs)).toBe(wallMs);
+    expect(new RunningTime().passedMs(BASE_AUTHORITY, 0, wallMs)).toBe(wallMs);
   },
 );
 
 test("a clock that is behind revives neither an expired token nor a certificate whose revocation has lapsed", () => {
   const token = aToken({}, "kept");
-  const expired = tidied(LOST, token.expiresAtMs, token.expiresAtMs);
+  const expired = withoutExpiredEntries(LOST, token.expiresAtMs, token.expiresAtMs);
   expect([expired.tokens, leastNowMs(expired, 0)]).toEqual([[token], token.expiresAtMs]);
-  expect(leastNowMs(tidied(LOST, 99 * DAY_MS, 0), 0)).toBe(0);
-  expect(leastNowMs(tidied(LOST, 99 * DAY_MS, 99 * DAY_MS), 0)).toBe(LOST.revoked[0]?.untilMs);
+  expect(leastNowMs(withoutExpiredEntries(LOST, 99 * DAY_MS, 0), 0)).toBe(0);
+  expect(leastNowMs(withoutExpiredEntries(LOST, 99 * DAY_MS, 99 * DAY_MS), 0)).toBe(
+    LOST.revoked[0]?.untilMs,
+  );
 });

@@ -1,5 +1,5 @@
 import { isRevoked } from "../../../../core/identity/trust.ts";
-import type { Authority, Ended } from "./authority.ts";
+import type { Authority, RefusedName } from "./authority.ts";
 
 /** The maximum number of deleted tokens on record. Beyond it, the earliest to expire are dropped. */
 const MAX_DELETED = 200;
@@ -7,7 +7,7 @@ const MAX_DELETED = 200;
 /** The revocations and restrictions of a CA state. They only grow, so those of any states can be merged in any order. */
 export interface Refusals
   extends Pick<Authority, "id" | "trustVersion" | "generation" | "revoked" | "recoveredAtMs"> {
-  readonly deleted: readonly Ended[];
+  readonly deleted: readonly RefusedName[];
   /** When the cluster became strict, or 0 in permissive mode. */
   readonly strictSinceMs: number;
 }
@@ -27,7 +27,7 @@ export function refusalsOf(authority: Authority): Refusals {
 }
 
 /** Deletes tokens permanently. Holders that joined with the tokens stay valid. */
-export function withDeleted(authority: Authority, ended: readonly Ended[]): Authority {
+export function withTokensDeleted(authority: Authority, ended: readonly RefusedName[]): Authority {
   const deleted = [...(authority.deleted ?? []), ...ended]
     .sort((a, b) => b.untilMs - a.untilMs || (a.name < b.name ? -1 : 1))
     .slice(0, MAX_DELETED);
@@ -39,7 +39,10 @@ export function withDeleted(authority: Authority, ended: readonly Ended[]): Auth
 export function withRefusals(authority: Authority, other: Refusals): Authority {
   if (other.id !== authority.id) return authority;
   const overMs = authority.passedMs ?? 0;
-  const missing = (theirs: readonly Ended[], own: readonly Ended[] = []): Ended[] => {
+  const missing = (
+    theirs: readonly RefusedName[],
+    own: readonly RefusedName[] = [],
+  ): RefusedName[] => {
     const known = new Set(own.map(({ name }) => name));
     return theirs.filter(({ name, untilMs }) => untilMs > overMs && !known.has(name));
   };
@@ -51,21 +54,21 @@ export function withRefusals(authority: Authority, other: Refusals): Authority {
     ({ name }) =>
       (next.deleted?.length ?? 0) < MAX_DELETED || next.tokens.some(({ id }) => id === name),
   );
-  if (deleted.length > 0) next = withDeleted(next, deleted);
+  if (deleted.length > 0) next = withTokensDeleted(next, deleted);
   if (other.strictSinceMs > (authority.strictSinceMs ?? 0))
     next = { ...next, mode: "strict", strictSinceMs: other.strictSinceMs };
   return other.generation > next.generation ? { ...next, generation: other.generation } : next;
 }
 
 /** Filters out revocations of this cluster's replicas that come from replicas abandoned in a rebuild. */
-function applicableRevocations(authority: Authority, other: Refusals): readonly Ended[] {
+function applicableRevocations(authority: Authority, other: Refusals): readonly RefusedName[] {
   if ((other.recoveredAtMs ?? 0) >= (authority.recoveredAtMs ?? 0)) return other.revoked;
   return other.revoked.filter(
     ({ name }) => !authority.replicas.some(({ holder }) => isRevoked({ revoked: [name] }, holder)),
   );
 }
 
-function withLostRevocations(authority: Authority, lost: readonly Ended[]): Authority {
+function withLostRevocations(authority: Authority, lost: readonly RefusedName[]): Authority {
   const names = { revoked: lost.map(({ name }) => name) };
   const replicas = authority.replicas.filter(({ holder }) => !isRevoked(names, holder));
   return {

@@ -1,7 +1,11 @@
 import { expect, test } from "vitest";
-import { aToken, BASE, replica } from "../../../../../test/support/security/authorities.ts";
+import {
+  anAuthorityReplica,
+  aToken,
+  BASE_AUTHORITY,
+} from "../../../../../test/support/security/authorities.ts";
 import type { Authority, Holder } from "./authority.ts";
-import { fitted, holdersOf, makersAfter, UNKNOWN_JOIN, withHolder } from "./holders.ts";
+import { creatorChainFor, holdersOf, trimHolders, UNKNOWN_JOIN, withHolder } from "./holders.ts";
 import { revocationOf, withRevocation } from "./revocation.ts";
 import type { TokenOptions } from "./tokens.ts";
 
@@ -19,7 +23,7 @@ function issued(
   joins = 0,
 ) {
   const createdBy = by === holder("a") ? ANN : "other";
-  const made = { createdBy, makers: makersAfter(authority, by), used: joins };
+  const made = { createdBy, makers: creatorChainFor(authority, by), used: joins };
   const token = { ...aToken(params, id(letter)), ...made };
   const records = Array.from({ length: joins }, (_, i): Holder => {
     return { ...token, holder: holder(letter, `${i}`), machine: `${letter}${i}`, joinedAtMs: 1 };
@@ -32,7 +36,10 @@ function issued(
  * unrelated.
  */
 function mesh(): Authority {
-  let next: Authority = { ...BASE, replicas: [replica("one"), replica("two")] };
+  let next: Authority = {
+    ...BASE_AUTHORITY,
+    replicas: [anAuthorityReplica("one"), anAuthorityReplica("two")],
+  };
   next = issued(next, "a", holder("0"), { role: "operator", names: ["ann"] }, 1);
   next = issued(next, "b", holder("a"), { role: "operator", names: ["ci"], isBearer: true });
   next = issued(next, "c", id("b"), { role: "operator", names: ["eve"], uses: 2 }, 1);
@@ -46,15 +53,20 @@ test.each([
   ["machine/d1", [holder("d", "1")], [id("d")], []],
   ["service/shop/cart", [id("d")], [], []],
   ["replica/two", ["two.k"], [], []],
-])("revoking %s selects its holders, and lists the related tokens and holders that stay valid", (name, ...expected) => {
-  const { names, tokens, holders } = revocationOf(mesh(), name, 0);
-  expect([names, tokens.map((one) => one.id), holders.map((one) => one.holder)]).toEqual(expected);
-});
+])(
+  "revoking %s selects its holders, and lists the related tokens and holders that stay valid",
+  (name, ...expected) => {
+    const { names, tokens, holders } = revocationOf(mesh(), name, 0);
+    expect([names, tokens.map((one) => one.id), holders.map((one) => one.holder)]).toEqual(
+      expected,
+    );
+  },
+);
 
 test("a revocation with `all` also removes the related tokens and holders, and nothing else", () => {
   const left = (name: string, isAll: boolean) => {
     const after = withRevocation(mesh(), revocationOf(mesh(), name, 0), isAll, 0);
-    const machines = holdersOf(fitted(after)).flatMap(({ machine }) => machine || []);
+    const machines = holdersOf(trimHolders(after)).flatMap(({ machine }) => machine || []);
     return `${machines} ${after.tokens.map((one) => one.id[0])}`;
   };
   expect(left("operator/ann", false)).toBe("c0,d0,d1 c,d");
@@ -63,9 +75,11 @@ test("a revocation with `all` also removes the related tokens and holders, and n
 });
 
 test("a revoked holder's tokens can be revoked later, and its record is dropped when the revocation expires", () => {
-  const first = fitted(withRevocation(mesh(), revocationOf(mesh(), "operator/ann", 0), false, 0));
+  const first = trimHolders(
+    withRevocation(mesh(), revocationOf(mesh(), "operator/ann", 0), false, 0),
+  );
   expect(revocationOf(first, "operator/ann", 0).issued).toEqual([id("c")]);
-  expect(fitted({ ...first, revoked: [] }).holders).toHaveLength(3);
+  expect(trimHolders({ ...first, revoked: [] }).holders).toHaveLength(3);
 });
 
 test("a token from an earlier release is attributed to its creator by name", () => {
@@ -82,11 +96,11 @@ test("trimHolders drops the oldest service holders and counts them", () => {
   const fleet = Array.from({ length: 2_000 }, (_, i): Holder => {
     return { ...UNKNOWN_JOIN, holder: `f.${i}`, role: "service", names: ["shop/cart"] };
   });
-  const { holders = [], unlistedCount = 0 } = fitted({
-    ...BASE,
+  const { holders = [], unlistedCount = 0 } = trimHolders({
+    ...BASE_AUTHORITY,
     holders: [...(mesh().holders ?? []), ...fleet],
   });
   expect([holders[0]?.machine, holders.at(-1)?.holder]).toEqual(["a0", "f.1999"]);
   expect([unlistedCount > 0, holders.length + unlistedCount]).toEqual([true, 2_004]);
-  expect(fitted(BASE)).toBe(BASE);
+  expect(trimHolders(BASE_AUTHORITY)).toBe(BASE_AUTHORITY);
 });

@@ -4,8 +4,8 @@ import { echo } from "../../../../core/model/text.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { type Authority, type Holder, type Token, withRevoked } from "./authority.ts";
 import { holdersOf, revokedHoldersOf } from "./holders.ts";
-import { withDeleted } from "./refusals.ts";
-import { idsOf, idsOfHolder, isUsedUp } from "./tokens.ts";
+import { withTokensDeleted } from "./refusals.ts";
+import { idsOfHolder, isUsedUp, spiffeIdsOfGrant } from "./tokens.ts";
 
 const HOLDER = /^(k8s-)?[0-9a-f]{10}(\.[0-9a-f]{16})?$/;
 const NAMED = /^(operator|reader|replica|service|machine)\/([\w./-]{1,255})$/;
@@ -37,7 +37,7 @@ export function revocationOf(authority: Authority, name: string, nowMs: number):
   const isMeant = (holder: string): boolean => isRevoked({ revoked }, holder);
   const recorded = [...all, ...revokedHoldersOf(authority)].filter(({ holder }) => isMeant(holder));
   const known = [...recorded, ...authority.tokens.filter(({ id }) => isMeant(id))];
-  const found = known.flatMap((one) => idsOf(authority.trustDomain, one));
+  const found = known.flatMap((one) => spiffeIdsOfGrant(authority.trustDomain, one));
   const ids = [...new Set(found.length > 0 ? found : idsOfHolder(authority, name))];
   // Holders may share a name, so match by name only when revoking an operator or if no creator chain is recorded.
   const isIssued = ({ createdBy, makers }: Token | Holder): boolean =>
@@ -82,5 +82,5 @@ export function withRevocation(
   let next = authority;
   for (const name of isAll ? [...names, ...issued] : names) next = withRevoked(next, name, nowMs);
   const ended = tokens.map(({ id: name, expiresAtMs: untilMs }) => ({ name, untilMs }));
-  return isAll ? withDeleted(next, ended) : next;
+  return isAll ? withTokensDeleted(next, ended) : next;
 }

@@ -6,7 +6,7 @@ import {
   leavesEndMs,
   MAX_ROOTS,
   type Root,
-  retired,
+  retireRoot,
   trustedRoots,
 } from "./authority.ts";
 
@@ -85,7 +85,7 @@ export function withRotationFinished(authority: Authority, nowMs: number): Autho
   const isWaiting = issuingRoot(authority, nowMs) !== activeRoot(authority);
   const roots = authority.roots.map((one): Root => {
     if (one.state !== "trusted") return one.waitsUntilMs ? { ...one, waitsUntilMs: 0 } : one;
-    return isWaiting ? { ...one, untilMs: nowMs + RENEWED_AFTER_MS } : retired(one);
+    return isWaiting ? { ...one, untilMs: nowMs + RENEWED_AFTER_MS } : retireRoot(one);
   });
   return isWaiting ? withNewGeneration({ ...authority, roots }, nowMs) : { ...authority, roots };
 }

@@ -98,7 +98,7 @@ export function isUsedUp({ isBearer, used, uses }: Token): boolean {
 }
 
 /** The SPIFFE IDs that a token or a certificate stands for. */
-export function idsOf(
+export function spiffeIdsOfGrant(
   trustDomain: string,
   { role, names }: Pick<Token, "role" | "names">,
 ): string[] {
@@ -113,11 +113,12 @@ export function idsOfHolder({ tokens, replicas, trustDomain }: Authority, name: 
   const names = replicas
     .filter(({ holder }) => isRevoked({ revoked: [name] }, holder))
     .map(({ replicaId }) => replicaId);
-  if (names.length > 0) return idsOf(trustDomain, { role: "replica", names });
+  if (names.length > 0) return spiffeIdsOfGrant(trustDomain, { role: "replica", names });
   const [id, keyId] = name.split(".");
   const token = tokens.find((one) => one.id === id);
   if (token === undefined) return [];
-  if (keyId === undefined || token.lastKeys.includes(keyId)) return idsOf(trustDomain, token);
+  if (keyId === undefined || token.lastKeys.includes(keyId))
+    return spiffeIdsOfGrant(trustDomain, token);
   if (token.used > token.lastKeys.length) return [];
   const holders = token.lastKeys.map((key) => `${id}.${key}`).join(", ") || "none";
   const message = `${name} never joined; the holders of token ${id} are: ${holders}`;
@@ -125,10 +126,14 @@ export function idsOfHolder({ tokens, replicas, trustDomain }: Authority, name: 
 }
 
 /** A token as presented by a caller. Only hashes are compared, so timing reveals nothing about the secret. */
-export type Shown = Pick<Token, "id" | "secretHash" | "isBearer">;
+export type PresentedToken = Pick<Token, "id" | "secretHash" | "isBearer">;
 
 /** @returns the matching token if it is valid, otherwise the reason for rejection */
-export function validToken({ tokens }: Authority, shown: Shown, nowMs: number): Token | string {
+export function validToken(
+  { tokens }: Authority,
+  shown: PresentedToken,
+  nowMs: number,
+): Token | string {
   const token = tokens.find(({ id }) => id === shown.id);
   if (token?.secretHash !== shown.secretHash || token.isBearer !== shown.isBearer)
     return `token ${shown.id} is not known: it was deleted or ended long ago, or is of another cluster; ${ANOTHER}`;

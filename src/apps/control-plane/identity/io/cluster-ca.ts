@@ -1,6 +1,6 @@
 import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
 import { isAccountHolder } from "../../../../core/identity/token-text.ts";
-import type { CaFacts } from "../../../../core/identity/trust.ts";
+import type { CaExpiryStatus } from "../../../../core/identity/trust.ts";
 import { hostOf } from "../../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../../core/model/loopback.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
@@ -15,9 +15,9 @@ import {
   activeRoot,
   DAY_MS,
   type Holder,
-  tidied,
   trustedRoots,
   withGuardCount,
+  withoutExpiredEntries,
 } from "../core/authority.ts";
 import { UNKNOWN_JOIN, withHolder } from "../core/holders.ts";
 import { SharedHolders } from "../core/shared-holders.ts";
@@ -165,7 +165,7 @@ export class ClusterCa {
       this.#unrenewed.set(member, { problem, atMs: this.#clock.nowMs() });
   }
 
-  facts(): CaFacts {
+  facts(): CaExpiryStatus {
     const { authority } = this.shared.current;
     const { expiresAtMs: rootExpiresAtMs, isOwn: isOwnRoot } = activeRoot(authority);
     const bearerTokens = authority.tokens
@@ -264,7 +264,7 @@ export class ClusterCa {
     const { passedMs } = this.shared;
     const isCounted = former.mode === "strict" && this.#guards?.hasCopy() === true;
     const counted = withGuardCount(former, isCounted ? this.#guards?.count() : undefined);
-    const authority = this.#named(tidied(counted, this.#clock.wallMs(), passedMs));
+    const authority = this.#named(withoutExpiredEntries(counted, this.#clock.wallMs(), passedMs));
     // Force a daily write, because a restart loses unsaved running time.
     return passedMs > (former.passedMs ?? passedMs) + DAY_MS ? { ...authority } : authority;
   }

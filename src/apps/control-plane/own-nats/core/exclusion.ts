@@ -1,29 +1,33 @@
 import { isRevoked } from "../../../../core/identity/trust.ts";
 import type { Authority } from "../../identity/core/authority.ts";
-import { endedNames } from "../../identity/core/nats-members.ts";
+import { removedNatsServerNames } from "../../identity/core/nats-members.ts";
 
 /** What a replica knows about a caller that its CA state does not list. */
-export interface Unlisted {
+export interface UnlistedCallerInfo {
   readonly recoveredAtMs: number;
   /** The caller was removed. Otherwise, the responding replica may only have missed the caller's join. */
   readonly wasRemoved: boolean;
 }
 
 /** Describes an unlisted caller. A revocation expires after about a month, but the names of former NATS members are kept. */
-export function unlistedIn(
+export function describeUnlistedCaller(
   authority: Authority,
   caller: { readonly holder: string; readonly memberName: string },
-): Unlisted {
+): UnlistedCallerInfo {
   const revoked = authority.revoked.map(({ name }) => name);
   return {
     recoveredAtMs: authority.recoveredAtMs ?? 0,
     wasRemoved:
-      isRevoked({ revoked }, caller.holder) || endedNames(authority).includes(caller.memberName),
+      isRevoked({ revoked }, caller.holder) ||
+      removedNatsServerNames(authority).includes(caller.memberName),
   };
 }
 
 /** Explains why this replica must stop, or returns `undefined`. A peer from before the last recovery cannot exclude a replica. */
-export function whyExcluded({ recoveredAtMs = 0 }: Authority, peer: Unlisted): string | undefined {
+export function whyExcluded(
+  { recoveredAtMs = 0 }: Authority,
+  peer: UnlistedCallerInfo,
+): string | undefined {
   if (peer.recoveredAtMs > recoveredAtMs)
     return "this replica was revoked when the cluster was rebuilt with `weir init --cluster --alone`";
   return peer.recoveredAtMs === recoveredAtMs && peer.wasRemoved

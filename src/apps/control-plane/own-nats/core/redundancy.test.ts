@@ -1,12 +1,17 @@
 import { expect, test } from "vitest";
 import { natsStatusOf } from "./nats-status.ts";
 import type { PeerReport } from "./peer-report.ts";
-import { damagedOf, redundancyOf, type Situation, wantedCopies } from "./redundancy.ts";
+import {
+  findDamagedCopy,
+  type RedundancyInputs,
+  redundancyOf,
+  wantedCopies,
+} from "./redundancy.ts";
 
 const HEALTHY: PeerReport = { openPorts: [], natsReason: "", unreachable: [] };
 
 /** Builds a healthy cluster with one replica per letter of `machines`. Equal letters share a machine. */
-function cluster(machines: string, change: Partial<Situation> = {}): Situation {
+function cluster(machines: string, change: Partial<RedundancyInputs> = {}): RedundancyInputs {
   const ids = [..."abcdefg".slice(0, machines.length)];
   return {
     natsMembers: ids.map((id, i) => ({
@@ -58,7 +63,7 @@ test("five replicas tolerate one failure while a bucket has three copies", () =>
   expect(redundancyOf(cluster("abcde", { groups })).toleratedFailures).toBe(1);
 });
 
-test.each<[string, Situation]>([
+test.each<[string, RedundancyInputs]>([
   ["it has 2 of 3 replicas", cluster("ab")],
   ["no heartbeat of c", cluster("abc", { aliveIds: ["a", "b"] })],
   [
@@ -127,7 +132,7 @@ test("a full disk is a fault before NATS has failed a write", () => {
 });
 
 test("the advice for a silent replica is a command that can succeed", () => {
-  const fixFor = (change: Partial<Situation>) =>
+  const fixFor = (change: Partial<RedundancyInputs>) =>
     redundancyOf(cluster("abc", change)).faults[0]?.fix;
   const oneLost = { aliveIds: ["a", "b"], reports: reports({ a: misses("c:7400"), b: HEALTHY }) };
   expect(fixFor(oneLost)).toContain("weir token revoke replica/c");
@@ -162,5 +167,5 @@ test.each([
     const [messages = 0, lastRevision = 0] = one.split("@").map(Number);
     return { name: String(i), messages, lastRevision };
   });
-  expect(damagedOf(copies)).toBe(name);
+  expect(findDamagedCopy(copies)).toBe(name);
 });

@@ -10,22 +10,22 @@ export const COPIES = 3;
 const MAX_COPIES = 5;
 
 /** A Raft group: the servers of JetStream's metadata, or of one stream. */
-export interface Group {
+export interface RaftGroupStatus {
   /** The number of voting servers. */
   readonly size: number;
   /** The names of the leader and of the followers that are responsive and up to date. */
   readonly current: readonly string[];
 }
 
-export interface Situation extends ReplicaFacts {
+export interface RedundancyInputs extends ReplicaFacts {
   /** The Raft groups, or `undefined` if NATS has not reported them recently. */
-  readonly groups: readonly Group[] | undefined;
+  readonly groups: readonly RaftGroupStatus[] | undefined;
   /** The error of the last NATS maintenance job, or `""` if it succeeded. */
   readonly problem: string;
 }
 
 /** How many machines the cluster can lose, and what limits that number. */
-export interface Assessment {
+export interface RedundancyAssessment {
   readonly survivesLoss: boolean;
   readonly reason: string;
   readonly toleratedFailures: number;
@@ -33,7 +33,7 @@ export interface Assessment {
 }
 
 /** Assesses the cluster's redundancy, counting only fault-free replicas that respond over both NATS and gRPC. */
-export function redundancyOf(situation: Situation): Assessment {
+export function redundancyOf(situation: RedundancyInputs): RedundancyAssessment {
   const { natsMembers, aliveIds, reports, hasMoved, founder, groups } = situation;
   const alive = natsMembers.filter(({ replicaId }) => aliveIds.includes(replicaId));
   const hasQuorum = hasMoved
@@ -51,7 +51,7 @@ export function redundancyOf(situation: Situation): Assessment {
   return { survivesLoss, reason: survivesLoss ? "" : reason, toleratedFailures, faults };
 }
 
-function whyNot(situation: Situation, usable: readonly NatsReplica[]): string {
+function whyNot(situation: RedundancyInputs, usable: readonly NatsReplica[]): string {
   const { natsMembers, reports, hasMoved, groups, problem } = situation;
   if (natsMembers.length < COPIES) {
     const how = "`weir server --join` and a token of `weir token create --role replica`";
@@ -80,7 +80,7 @@ function whyNot(situation: Situation, usable: readonly NatsReplica[]): string {
 
 /** Counts the failure domains that every group can lose. In the worst case, the domains with the most servers fail first. */
 function toleratedBy(
-  groups: readonly Group[],
+  groups: readonly RaftGroupStatus[],
   usable: readonly NatsReplica[],
   domainOf: (natsMember: NatsReplica) => string,
 ): number {
@@ -101,14 +101,14 @@ function toleratedBy(
 }
 
 /** Whether every group has a majority without the named server. */
-export function hasQuorumWithout(groups: readonly Group[], name: string): boolean {
+export function hasQuorumWithout(groups: readonly RaftGroupStatus[], name: string): boolean {
   return groups.every(
     ({ size, current }) => 2 * current.filter((one) => one !== name).length > size,
   );
 }
 
 /** Returns how many servers should keep each bucket, or `undefined` while a membership change is incomplete. */
-export function wantedCopies(memberCount: number, meta: Group): number | undefined {
+export function wantedCopies(memberCount: number, meta: RaftGroupStatus): number | undefined {
   const copies = Math.min(MAX_COPIES, Math.max(COPIES, memberCount));
   return meta.size === memberCount && meta.current.length >= copies ? copies : undefined;
 }
@@ -132,7 +132,7 @@ export interface StreamCopy {
  * Finds a copy that lacks messages which two others agree on, because NATS reports a damaged copy as current. @returns
  * its server's name
  */
-export function damagedOf(copies: readonly StreamCopy[]): string | undefined {
+export function findDamagedCopy(copies: readonly StreamCopy[]): string | undefined {
   const [least, second, third] = copies.toSorted((a, b) => a.messages - b.messages);
   if (least === undefined || second === undefined || third?.messages !== second.messages)
     return undefined;

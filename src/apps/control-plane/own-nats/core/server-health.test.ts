@@ -23,17 +23,20 @@ test.each([
     [30, 90],
   ],
   ["a server that waits for a quorum", BEHIND, false, []],
-])("the supervisor restarts NATS at the expected checks for %s", (_, check, hasQuorum, expected) => {
-  const restartsAt: number[] = [];
-  let health = UNCHECKED;
-  for (let count = 1; count <= 130; count++) {
-    health = afterCheck(health, check, hasQuorum);
-    if (!needsRestart(health)) continue;
-    restartsAt.push(count);
-    health = afterRestart(health);
-  }
-  expect(restartsAt).toEqual(expected);
-});
+])(
+  "the supervisor restarts NATS at the expected checks for %s",
+  (_, check, hasQuorum, expected) => {
+    const restartsAt: number[] = [];
+    let health = UNCHECKED;
+    for (let count = 1; count <= 130; count++) {
+      health = afterCheck(health, check, hasQuorum);
+      if (!needsRestart(health)) continue;
+      restartsAt.push(count);
+      health = afterRestart(health);
+    }
+    expect(restartsAt).toEqual(expected);
+  },
+);
 
 test("a store is replaced if restarts do not help, unless the disk is full or the server was stable since", () => {
   const damaged = reports("JetStream meta layer apply error: bad entry");

@@ -1,22 +1,28 @@
 import { bucketsOf } from "../../../../io/cluster-bus.ts";
-import { streamOf } from "../../../../io/nats/kv-bucket.ts";
+import { bucketStreamName } from "../../../../io/nats/kv-bucket.ts";
 import type { Authority } from "../../identity/core/authority.ts";
-import { endedNames, natsReplicas } from "../../identity/core/nats-members.ts";
+import { natsReplicas, removedNatsServerNames } from "../../identity/core/nats-members.ts";
 import { USERS } from "../core/nats-config.ts";
-import { damagedOf, type Group, wantedCopies } from "../core/redundancy.ts";
-import { jetStreamAt, type Site } from "./move.ts";
-import { copiesOf, groupOf, metaGroup, removeEnded, streamGroup } from "./peer-groups.ts";
+import { findDamagedCopy, type RaftGroupStatus, wantedCopies } from "../core/redundancy.ts";
+import { jetStreamAt, type NatsStepContext } from "./move.ts";
+import {
+  copiesOf,
+  groupOf,
+  metaGroup,
+  removeFormerNatsServer,
+  streamGroup,
+} from "./peer-groups.ts";
 
 /** Which NATS servers had the cluster's data at one moment. */
 export interface Survey {
   readonly atMs: number;
-  readonly groups: readonly Group[];
+  readonly groups: readonly RaftGroupStatus[];
   /** A server that lacks messages although NATS considers it current. */
   readonly damaged: string | undefined;
 }
 
 /** Asks NATS which servers have the data. Rejects while any group has no leader. */
-export async function survey(site: Site): Promise<Survey> {
+export async function survey(site: NatsStepContext): Promise<Survey> {
   const { servers, wanted, clock, cluster } = site;
   const atMs = clock.nowMs();
   const system = await servers.connect("cluster", USERS.system, wanted);
@@ -27,18 +33,18 @@ export async function survey(site: Site): Promise<Survey> {
     streamGroup(manager, buckets.policies),
     streamGroup(manager, buckets.leader),
   ]);
-  const damaged = damagedOf(await copiesOf(system, resources.current, buckets.policies));
+  const damaged = findDamagedCopy(await copiesOf(system, resources.current, buckets.policies));
   const current = resources.current.filter((name) => name !== damaged);
   return { atMs, groups: [meta, { ...resources, current }, leader], damaged };
 }
 
 /** Aligns JetStream's servers and copies with the CA state, one change at a time. Acts only on JetStream's leader. */
-export async function reconcileMembers(site: Site, authority: Authority): Promise<void> {
+export async function reconcileMembers(site: NatsStepContext, authority: Authority): Promise<void> {
   const { servers, wanted, cluster, log } = site;
   const system = await servers.connect("cluster", USERS.system, wanted);
   const meta = await metaGroup(system);
   if (meta.leader !== servers.name) return;
-  const server = await removeEnded(system, meta, endedNames(authority));
+  const server = await removeFormerNatsServer(system, meta, removedNatsServerNames(authority));
   if (server !== undefined) return log.info({ server }, "a NATS server has left the cluster");
   const copies = wantedCopies(natsReplicas(authority).length, groupOf(meta));
   if (copies === undefined) return;
@@ -46,7 +52,7 @@ export async function reconcileMembers(site: Site, authority: Authority): Promis
   for (const bucket of Object.values(bucketsOf(cluster))) {
     const group = await streamGroup(manager, bucket);
     if (group.copies === copies || group.current.length < group.size) continue;
-    await manager.streams.update(streamOf(bucket), { num_replicas: copies });
+    await manager.streams.update(bucketStreamName(bucket), { num_replicas: copies });
     log.info({ bucket, copies }, "the number of copies of a bucket was changed");
   }
 }

@@ -4,21 +4,24 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { USERS } from "../core/nats-config.ts";
 import { COPIES } from "../core/redundancy.ts";
-import type { NatsMemberServers, Wanted } from "./nats-member-servers.ts";
+import type { DesiredNatsServers, NatsMemberServers } from "./nats-member-servers.ts";
 import { groupOf, metaGroup, streamGroup } from "./peer-groups.ts";
 import { ANSWER_WITHIN_MS, ResourceStream, type StreamContent } from "./stream-copy.ts";
 
 /** The context for migration and maintenance steps on this replica's NATS servers. */
-export interface Site {
+export interface NatsStepContext {
   readonly servers: NatsMemberServers;
-  readonly wanted: Wanted;
+  readonly wanted: DesiredNatsServers;
   readonly cluster: string;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /** Connects to JetStream on one of this replica's NATS servers. */
-export async function jetStreamAt({ servers, wanted, cluster }: Site, kind: "single" | "cluster") {
+export async function jetStreamAt(
+  { servers, wanted, cluster }: NatsStepContext,
+  kind: "single" | "cluster",
+) {
   const connection = await servers.connect(kind, USERS[kind], wanted);
   const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS, checkAPI: false });
   const options = { bucket: bucketsOf(cluster).policies, replicas: kind === "single" ? 1 : COPIES };
@@ -29,7 +32,7 @@ export async function jetStreamAt({ servers, wanted, cluster }: Site, kind: "sin
  * Runs the next idempotent step of the founder's migration from a single NATS server to a cluster
  * (docs/internals/adr/0014-own-nats.md). Writes are paused only after all steps that need all three servers.
  */
-export async function advanceMove(site: Site): Promise<void> {
+export async function advanceMove(site: NatsStepContext): Promise<void> {
   const { servers, wanted, cluster, clock, log } = site;
   const { connection, manager, resources } = await jetStreamAt(site, "cluster");
   if (wanted.single === "private") {
@@ -56,13 +59,16 @@ export async function advanceMove(site: Site): Promise<void> {
  * Whether this replica's clustered server has the migrated data. Asking locally avoids depending on the founder.
  * @param isExpected false while the cluster is too small to respond, which suppresses the error
  */
-export async function isMigrated(site: Site, isExpected: boolean): Promise<boolean> {
+export async function isMigrated(site: NatsStepContext, isExpected: boolean): Promise<boolean> {
   const { resources } = await jetStreamAt(site, "cluster");
   return resources.isFinished().catch((error: unknown) => isExpected && Promise.reject(error));
 }
 
 /** Stores the founder's earlier resources. The server stays private meanwhile, because a replica would create an empty bucket. */
-export async function seed(site: Site, content: StreamContent | undefined): Promise<void> {
+export async function seed(
+  site: NatsStepContext,
+  content: StreamContent | undefined,
+): Promise<void> {
   const { servers, wanted } = site;
   await servers.clearSingle();
   await servers.run(content ? wanted : { ...wanted, single: "off" });

@@ -56,7 +56,7 @@ export interface NatsMemberOptions {
 }
 
 /** The desired state of the NATS servers: which run, whether they are public, and which keys they accept. */
-export interface Wanted extends Pick<ServerPlan, "peers" | "pins"> {
+export interface DesiredNatsServers extends Pick<ServerPlan, "peers" | "pins"> {
   readonly single: Exposure;
   readonly cluster: Exposure;
 }
@@ -121,7 +121,7 @@ export class NatsMemberServers {
   }
 
   /** Starts, stops or restarts the servers to match `wanted`. Calls must not overlap. */
-  async run(wanted: Wanted): Promise<void> {
+  async run(wanted: DesiredNatsServers): Promise<void> {
     if (!this.#hasFiles && this.name !== "") await this.#writeFiles();
     if (wanted.cluster !== "off" && this.#owner === undefined) {
       await replaceFile(join(this.#folder, OWNER_FILE), (file) => file.writeFile(this.#self));
@@ -141,12 +141,12 @@ export class NatsMemberServers {
   }
 
   /** Returns the health of the servers that should run. */
-  health(wanted: Wanted): ServerHealth[] {
+  health(wanted: DesiredNatsServers): ServerHealth[] {
     return KINDS.filter((kind) => wanted[kind] !== "off").map((kind) => this.#health[kind]);
   }
 
   /** Queries the health API of each running server. The next `run` restarts a server that needs it. */
-  async checkHealth(wanted: Wanted, hasQuorum: boolean): Promise<void> {
+  async checkHealth(wanted: DesiredNatsServers, hasQuorum: boolean): Promise<void> {
     for (const kind of KINDS) {
       if (this.#processes[kind].addressWith(this.#config(kind, wanted)) === undefined) continue;
       const check = await this.connect(kind, USERS.system, wanted)
@@ -163,7 +163,7 @@ export class NatsMemberServers {
   }
 
   /** Returns a cached connection to one of the local servers. Rejects until the server runs as `wanted` specifies. */
-  async connect(kind: Kind, user: string, wanted: Wanted): Promise<NatsConnection> {
+  async connect(kind: Kind, user: string, wanted: DesiredNatsServers): Promise<NatsConnection> {
     const address = this.#processes[kind].addressWith(this.#config(kind, wanted));
     if (address === undefined) throw new Error("this replica's NATS server is not running yet");
     const url = this.urlOf(user, wanted[kind] === "public" ? this.localAddress : address);
@@ -173,7 +173,7 @@ export class NatsMemberServers {
     const connection = await dialNats(server as NonNullable<typeof server>, {
       ...{ servers: [url], name: "weir supervisor", inboxPrefix: "_INBOX" },
       ...{
-        certificates: clientOf(() => this.credentials),
+        certificates: natsClientCertificates(() => this.credentials),
         clock: this.#options.clock,
         random: Math.random,
       },
@@ -204,7 +204,7 @@ export class NatsMemberServers {
     await Promise.all(Object.values(this.#processes).map((process) => process.close()));
   }
 
-  #config(kind: Kind, wanted: Wanted): NatsConfig {
+  #config(kind: Kind, wanted: DesiredNatsServers): NatsConfig {
     const { listen, advertise } = this.#options;
     return natsConfigOf({
       ...{ ...wanted, kind, listen, advertise, name: this.name },
@@ -222,6 +222,6 @@ export class NatsMemberServers {
   }
 }
 
-export function clientOf(credentials: () => Credentials): ClientCertificates {
+export function natsClientCertificates(credentials: () => Credentials): ClientCertificates {
   return { current: credentials, caName: "the CA of this cluster's NATS servers" };
 }

@@ -58,6 +58,11 @@ test.each([
   ["10.0.0.11:7400", ["10.0.0.2:7400"], ["10.0.0.11:7400", true]],
   ["192.0.2.1:7400", ["10.0.0.2:7400"], ["10.0.0.1:7400", false]],
   ["192.0.2.1:7400", [], ["192.0.2.1:7400", true]],
-])("--advertise %s with the peers %j results in the address and verified flag %j", async (configured, peers, expected) => {
-  expect(await startAt("10.0.0.1", { configured, peers: () => peers }).after(0)).toEqual(expected);
-});
+])(
+  "--advertise %s with the peers %j results in the address and verified flag %j",
+  async (configured, peers, expected) => {
+    expect(await startAt("10.0.0.1", { configured, peers: () => peers }).after(0)).toEqual(
+      expected,
+    );
+  },
+);

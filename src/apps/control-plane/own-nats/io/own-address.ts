@@ -112,7 +112,10 @@ export class OwnAddress {
     this.#missingSinceMs ??= clock.nowMs();
     if (clock.nowMs() - this.#missingSinceMs < MISSING_GRACE_MS)
       throw new Error("the replica is waiting for the network");
-    return joinHostPort(await sourceTo(peers(), network), splitHostPort(this.#current).port);
+    return joinHostPort(
+      await sourceAddressToPeers(peers(), network),
+      splitHostPort(this.#current).port,
+    );
   }
 }
 
@@ -124,7 +127,10 @@ export function noteAddress(stateDir: string, isLocal: boolean): void {
 }
 
 /** Returns the local IP address from which this machine reaches one of the replicas. @throws MeshError UNREACHABLE */
-export async function sourceTo(addresses: readonly string[], network: Network): Promise<string> {
+export async function sourceAddressToPeers(
+  addresses: readonly string[],
+  network: Network,
+): Promise<string> {
   let why = "no other replica is known";
   for (const address of addresses) {
     try {

@@ -16,17 +16,17 @@ import { USERS } from "../core/nats-config.ts";
 import { natsStatusOf } from "../core/nats-status.ts";
 import type { NatsStatus } from "../core/peer-report.ts";
 import { PHASES, type Phase, phaseOf } from "../core/phases.ts";
-import { COPIES, type Group, hasQuorumWithout } from "../core/redundancy.ts";
+import { COPIES, hasQuorumWithout, type RaftGroupStatus } from "../core/redundancy.ts";
 import { isBeyondRepair, isStoreUnreadable } from "../core/server-health.ts";
 import type { Credentials } from "./credentials.ts";
 import { Jobs } from "./jobs.ts";
 import { reconcileMembers, type Survey, survey } from "./maintenance.ts";
-import { advanceMove, isMigrated, type Site, seed } from "./move.ts";
+import { advanceMove, isMigrated, type NatsStepContext, seed } from "./move.ts";
 import {
-  clientOf,
+  type DesiredNatsServers,
   type NatsMemberOptions,
   NatsMemberServers,
-  type Wanted,
+  natsClientCertificates,
 } from "./nats-member-servers.ts";
 import { freeBytesIn } from "./nats-process.ts";
 import type { OwnAddress } from "./own-address.ts";
@@ -78,12 +78,12 @@ export class OwnNatsServer {
     this.#key = options.ca.shared.key;
     const member = { ...options, advertise: options.address.current };
     this.#servers = new NatsMemberServers(this.#own?.nats?.name ?? "", credentials, member);
-    const certificates = clientOf(() => this.#servers.credentials);
+    const certificates = natsClientCertificates(() => this.#servers.credentials);
     this.access = { live: () => this.#live(), certificates };
   }
 
   /** The servers that have the data, or `undefined` if NATS has not confirmed a quorum recently. */
-  get groups(): readonly Group[] | undefined {
+  get groups(): readonly RaftGroupStatus[] | undefined {
     const { atMs = 0, groups } = this.#survey ?? {};
     return this.#options.clock.nowMs() - atMs < SURVEY_LIFE_MS ? groups : undefined;
   }
@@ -191,7 +191,7 @@ export class OwnNatsServer {
     });
   }
 
-  #wanted(phase: Phase): Wanted {
+  #wanted(phase: Phase): DesiredNatsServers {
     const { single, cluster } = PHASES[phase];
     const peers = [...new Set([this.#servers.advertise, ...this.#others])];
     return { single, cluster, peers, pins: this.#pins() };
@@ -224,7 +224,7 @@ export class OwnNatsServer {
     return { servers: addresses.map((one) => servers.urlOf(USERS.cluster, one)), replicas: COPIES };
   }
 
-  #site(phase: Phase): Site {
+  #site(phase: Phase): NatsStepContext {
     const { clock, log } = this.#options;
     return {
       servers: this.#servers,
@@ -275,12 +275,12 @@ export class OwnNatsServer {
     });
   }
 
-  async #checkHealth({ servers, wanted }: Site): Promise<void> {
+  async #checkHealth({ servers, wanted }: NatsStepContext): Promise<void> {
     await servers.checkHealth(wanted, this.groups !== undefined);
     this.#freeBytes = await freeBytesIn(this.#options.folder);
   }
 
-  async #followMove(site: Site, phase: Phase): Promise<void> {
+  async #followMove(site: NatsStepContext, phase: Phase): Promise<void> {
     const canMigrate = site.wanted.peers.length >= COPIES || phase === "copying";
     let isDone = await isMigrated(site, canMigrate);
     if (!isDone && canMigrate && PHASES[phase].task === "migrate") {
@@ -292,7 +292,7 @@ export class OwnNatsServer {
     this.#applyPhase();
   }
 
-  async #takeSurvey(site: Site): Promise<void> {
+  async #takeSurvey(site: NatsStepContext): Promise<void> {
     const { servers, wanted } = site;
     const result = await survey(site);
     if (servers !== this.#servers) return;

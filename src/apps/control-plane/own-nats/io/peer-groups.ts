@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import type { JetStreamManager, NatsConnection } from "nats";
 import { z } from "zod";
-import { streamOf } from "../../../../io/nats/kv-bucket.ts";
-import { COPIES, type Group, type StreamCopy } from "../core/redundancy.ts";
+import { bucketStreamName } from "../../../../io/nats/kv-bucket.ts";
+import { COPIES, type RaftGroupStatus, type StreamCopy } from "../core/redundancy.ts";
 
 /** The inactivity after which a follower is not current. Followers answer a heartbeat every second. */
 const SILENT_NS = 2.5e9;
@@ -46,10 +46,10 @@ const healthz = z.object({
   }),
 });
 
-type Led = z.infer<typeof led>;
+type RaftGroupReport = z.infer<typeof led>;
 
 /** Returns JetStream's meta group. Rejects while it has no leader. @param system a system account connection */
-export async function metaGroup(system: NatsConnection): Promise<Led> {
+export async function metaGroup(system: NatsConnection): Promise<RaftGroupReport> {
   const answer = await ask(system, "$SYS.REQ.SERVER.PING.JSZ", { leader_only: true }).catch(
     () => undefined,
   );
@@ -70,8 +70,8 @@ export async function healthErrors(system: NatsConnection): Promise<string[]> {
 export async function streamGroup(
   { streams }: JetStreamManager,
   bucket: string,
-): Promise<Group & { readonly copies: number }> {
-  const { cluster, config } = await streams.info(streamOf(bucket));
+): Promise<RaftGroupStatus & { readonly copies: number }> {
+  const { cluster, config } = await streams.info(bucketStreamName(bucket));
   const { data } = led.safeParse(cluster);
   if (data === undefined) throw new Error(`the bucket ${bucket} has no leader`);
   const { size, current } = groupOf(data);
@@ -89,13 +89,13 @@ export async function copiesOf(
     const answer = await ask(system, "$SYS.REQ.SERVER.PING.JSZ", request).catch(() => undefined);
     return (stores.safeParse(answer).data?.data.account_details ?? [])
       .flatMap((account) => account.stream_detail)
-      .filter((one) => one.name === streamOf(bucket))
+      .filter((one) => one.name === bucketStreamName(bucket))
       .map(({ state }) => ({ name, messages: state.messages, lastRevision: state.last_seq }));
   };
   return (await Promise.all(names.map(copyAt))).flat();
 }
 
-export function groupOf({ leader, replicas }: Led): Group {
+export function groupOf({ leader, replicas }: RaftGroupReport): RaftGroupStatus {
   const current = replicas.filter(
     (one) =>
       one.current && !one.offline && !one.pending && one.active > 0 && one.active < SILENT_NS,
@@ -104,9 +104,9 @@ export function groupOf({ leader, replicas }: Led): Group {
 }
 
 /** Removes one former member from JetStream, which moves its copies elsewhere. @returns its name, if any was left */
-export async function removeEnded(
+export async function removeFormerNatsServer(
   system: NatsConnection,
-  { replicas }: Led,
+  { replicas }: RaftGroupReport,
   endedNames: readonly string[],
 ): Promise<string | undefined> {
   // A leader that has never seen a server knows only its id.

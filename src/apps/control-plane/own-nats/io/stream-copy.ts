@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { headers, type JetStreamManager, type NatsConnection, type StreamInfo } from "nats";
-import { isMissingStream, nextMessage, streamOf } from "../../../../io/nats/kv-bucket.ts";
+import { bucketStreamName, isMissingStream, nextMessage } from "../../../../io/nats/kv-bucket.ts";
 import { descriptionOf, entryKey } from "../../resources/io/nats-bucket.ts";
 import { ensureResourceBucket, type StreamOptions } from "../../resources/io/nats-stream.ts";
 import { revisionToJson } from "../../resources/io/stored-json.ts";
@@ -65,7 +65,7 @@ export class ResourceStream {
     this.#connection = connection;
     this.#manager = manager;
     this.#options = options;
-    this.#name = streamOf(options.bucket);
+    this.#name = bucketStreamName(options.bucket);
   }
 
   /** Whether the stream exists and is not an unfinished copy. */

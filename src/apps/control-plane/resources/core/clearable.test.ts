@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { serviceKey } from "../../../../core/model/names.ts";
 import { resourceKey } from "../../../../core/resources/resource.ts";
-import { clearable, KEEP_HISTORY_MS, MAX_CLEARED_AT_ONCE } from "./clearable.ts";
+import { findClearable, KEEP_HISTORY_MS, MAX_CLEARED_AT_ONCE } from "./clearable.ts";
 import type { Revision } from "./revision.ts";
 
 const NOW_MS = 1_800_000_000_000;
@@ -27,14 +27,14 @@ test("findClearable returns the policies that were deleted a month ago and are n
   const fresh = removal({ service: "fresh", changedAtMs: NOW_MS - KEEP_HISTORY_MS + 1 });
   const cleared = removal({ service: "cleared", clearedInTerm: 3 });
   const ahead = removal({ service: "ahead", changedAtMs: NOW_MS + 1 });
-  expect(clearable([held, fresh, cleared, ahead, month], NOW_MS)).toEqual([month]);
+  expect(findClearable([held, fresh, cleared, ahead, month], NOW_MS)).toEqual([month]);
 });
 
 test("findClearable returns the oldest deletions first, up to a limit", () => {
   const many = Array.from({ length: MAX_CLEARED_AT_ONCE + 5 }, (_, index) =>
     removal({ service: `s${index}`, revision: 1_000 - index }),
   );
-  const over = clearable(many, NOW_MS);
+  const over = findClearable(many, NOW_MS);
   expect(over).toHaveLength(MAX_CLEARED_AT_ONCE);
   expect(over[0]).toBe(many.at(-1));
 });

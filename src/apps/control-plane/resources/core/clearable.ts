@@ -12,7 +12,7 @@ export const MAX_CLEARED_AT_ONCE = 200;
  * @param wallMs now, in milliseconds since 1970.
  * @returns the deleting revisions, oldest first.
  */
-export function clearable(latest: readonly Revision[], wallMs: number): Revision[] {
+export function findClearable(latest: readonly Revision[], wallMs: number): Revision[] {
   return latest
     .filter(({ spec, clearedInTerm }) => spec === undefined && clearedInTerm === undefined)
     .filter(({ changedAtMs }) => wallMs - changedAtMs >= KEEP_HISTORY_MS)

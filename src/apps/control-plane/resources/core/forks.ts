@@ -1,27 +1,27 @@
-import { countOf, isUndone, totalCount } from "./guards.ts";
+import { changeCountOf, isUndone, totalGuardChanges } from "./guards.ts";
 import type { ResourceHistory } from "./resource-history.ts";
-import { described, type NewRevision, type Revision } from "./revision.ts";
+import { describeResourceKey, type NewRevision, type Revision } from "./revision.ts";
 
 /** A shared store's identity and its latest revision number. */
-export interface StoreAt {
+export interface StorePosition {
   readonly identity: number;
   readonly lastRevision: number;
 }
 
 /** A replica's local state from before it read the shared store. */
-export interface Known extends StoreAt {
+export interface KnownStoreState extends StorePosition {
   readonly latest: readonly Revision[];
 }
 
 /** The state that a replica read from the shared store. */
-export interface Found extends StoreAt {
+export interface FetchedStoreState extends StorePosition {
   /** An operator's repair assigned this identity, so replicas that know an earlier identity adopt the content. */
   readonly isRepaired: boolean;
   readonly history: ResourceHistory;
 }
 
 /** Explains how the shared store diverges from the replica's known state; `""` if it does not diverge. */
-export function whyForked(known: Known, found: Found): string {
+export function whyForked(known: KnownStoreState, found: FetchedStoreState): string {
   if (known.lastRevision === 0 || (found.isRepaired && found.identity > known.identity)) return "";
   if (found.identity !== known.identity) return "was recreated";
   if (found.lastRevision < known.lastRevision) {
@@ -30,7 +30,7 @@ export function whyForked(known: Known, found: Found): string {
   const [first, ...more] = known.latest.filter((own) => isLost(own, found.history.newest(own.key)));
   if (first === undefined) return "";
   const others = more.length === 0 ? "" : `, and ${more.length} more changes`;
-  return `lacks revision ${first.revision} of ${described(first.key)}${others}`;
+  return `lacks revision ${first.revision} of ${describeResourceKey(first.key)}${others}`;
 }
 
 /**
@@ -38,10 +38,14 @@ export function whyForked(known: Known, found: Found): string {
  * have replaced its content or marked it as repaired.
  * @param leastCount the number of guard changes that the cluster is known to have made
  */
-export function whyUnguarded(known: Known, { history }: Found, leastCount: number): string {
+export function whyUnguarded(
+  known: KnownStoreState,
+  { history }: FetchedStoreState,
+  leastCount: number,
+): string {
   const undone = known.latest.find((own) => isUndone(own, history.newest(own.key)));
-  if (undone !== undefined) return `lacks the last change of ${described(undone.key)}`;
-  const missing = known.lastRevision === 0 ? leastCount - totalCount(history) : 0;
+  if (undone !== undefined) return `lacks the last change of ${describeResourceKey(undone.key)}`;
+  const missing = known.lastRevision === 0 ? leastCount - totalGuardChanges(history) : 0;
   return missing > 0 ? `lacks changes of an Access, a BackendTls or Rights (${missing})` : "";
 }
 
@@ -54,10 +58,10 @@ function isLost(own: Revision, stored: Revision | undefined): boolean {
  * Returns the writes, in order, that restore a replica's resources and their history to the shared store. Resources
  * that only the store has are kept, and so are its newer changes of guards (see `isGuard`).
  */
-export function repairs(own: ResourceHistory, stored: ResourceHistory): NewRevision[] {
+export function planRepairWrites(own: ResourceHistory, stored: ResourceHistory): NewRevision[] {
   return own.latest().flatMap((newest) => {
     if (newest.spec === stored.get(newest.key)?.spec && stored.newest(newest.key)) return [];
-    if (countOf(stored.newest(newest.key) ?? newest) > countOf(newest)) return [];
+    if (changeCountOf(stored.newest(newest.key) ?? newest) > changeCountOf(newest)) return [];
     const present = new Set(stored.of(newest.key).map(({ changeId }) => changeId));
     const missing = own
       .of(newest.key)

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { keyOfName } from "../../../../core/resources/resource.ts";
-import { repairs } from "./forks.ts";
-import { counted, isGenuine, isUndone, totalCount } from "./guards.ts";
+import { planRepairWrites } from "./forks.ts";
+import { isGenuine, isUndone, totalGuardChanges, withNextChangeCount } from "./guards.ts";
 import { ResourceHistory } from "./resource-history.ts";
-import { numbered } from "./revision.ts";
+import { assignRevision } from "./revision.ts";
 
 const keyOf = (kind: string) => keyOfName({ kind, namespace: "default", name: "orders" });
 const key = keyOf("Access");
 const at = (revision: number, changeId: string, spec: string | undefined, of = key) =>
-  numbered({ key: of, spec, changeId, changedAtMs: 1, changedBy: "ann" }, revision, 1);
+  assignRevision({ key: of, spec, changeId, changedAtMs: 1, changedBy: "ann" }, revision, 1);
 
 const [later, earlier] = [at(4, "b#2", "B"), at(2, "a#1", "A")];
 const COUNTED = [later, earlier];
@@ -25,9 +25,12 @@ test.each([
   ["the history of an earlier release", at(3, "b", "B"), true, OF_AN_EARLIER_RELEASE, false, true],
   ["an unsigned deletion", at(3, "nats-3", undefined), false, OF_AN_EARLIER_RELEASE, false, false],
   ["an unsigned deletion of nothing", at(3, "nats-3", undefined), false, [], false, true],
-])("isGenuine accepts or rejects a stored guard revision: %s", (_, revision, isSigned, known, hasEarlierReplica, isTaken) => {
-  expect(isGenuine({ revision, isSigned, known, hasEarlierReplica })).toBe(isTaken);
-});
+])(
+  "isGenuine accepts or rejects a stored guard revision: %s",
+  (_, revision, isSigned, known, hasEarlierReplica, isTaken) => {
+    expect(isGenuine({ revision, isSigned, known, hasEarlierReplica })).toBe(isTaken);
+  },
+);
 
 test("only changes of guard resources are counted, and the count survives an uncounted deletion", () => {
   const route = keyOf("Route");
@@ -36,14 +39,21 @@ test("only changes of guard resources are counted, and the count survives an unc
     at(5, "z", undefined),
     at(6, "r#7", "R", route),
   ]);
-  expect([counted("c", key, history), counted("c", route, history)]).toEqual(["c#3", "c"]);
-  expect(totalCount(history)).toBe(2);
-  expect(history.madeBy({ key, changeId: "b" })?.revision).toBe(4);
+  expect([
+    withNextChangeCount("c", key, history),
+    withNextChangeCount("c", route, history),
+  ]).toEqual(["c#3", "c"]);
+  expect(totalGuardChanges(history)).toBe(2);
+  expect(history.findByChangeId({ key, changeId: "b" })?.revision).toBe(4);
 });
 
 test("a repair neither reverts nor removes a guard resource", () => {
-  expect(repairs(new ResourceHistory([earlier]), new ResourceHistory([later]))).toEqual([]);
-  expect(repairs(new ResourceHistory([later]), new ResourceHistory([earlier]))).toHaveLength(1);
+  expect(planRepairWrites(new ResourceHistory([earlier]), new ResourceHistory([later]))).toEqual(
+    [],
+  );
+  expect(
+    planRepairWrites(new ResourceHistory([later]), new ResourceHistory([earlier])),
+  ).toHaveLength(1);
   const undone = [isUndone(later, earlier), isUndone(later, undefined), isUndone(earlier, later)];
   expect(undone).toEqual([true, true, false]);
 });

@@ -11,7 +11,7 @@ const GUARD_KINDS: readonly string[] = ["Access", "BackendTls", "Rights"];
 const COUNT = /#(\d{1,12})$/;
 
 /** Provides the retained revisions of a resource, newest first. */
-export interface Kept {
+export interface RetainedRevisions {
   kept(key: ResourceKey): readonly Revision[];
 }
 
@@ -20,7 +20,7 @@ export function isGuard(key: ResourceKey): boolean {
 }
 
 /** Returns the count at the end of `changeId`; 0 for a change by an earlier release or by a NATS client. */
-export function countOf({ changeId }: Pick<NewRevision, "changeId">): number {
+export function changeCountOf({ changeId }: Pick<NewRevision, "changeId">): number {
   return Number(COUNT.exec(changeId)?.[1] ?? 0);
 }
 
@@ -29,21 +29,25 @@ export function withoutCount(changeId: string): string {
 }
 
 export function highestCount(revisions: readonly Revision[]): number {
-  return Math.max(0, ...revisions.map(countOf));
+  return Math.max(0, ...revisions.map(changeCountOf));
 }
 
 /** Returns `changeId` with the next change count appended if the resource is a guard, otherwise unchanged. */
-export function counted(changeId: string, key: ResourceKey, history: Kept): string {
+export function withNextChangeCount(
+  changeId: string,
+  key: ResourceKey,
+  history: RetainedRevisions,
+): string {
   return isGuard(key) ? `${changeId}#${highestCount(history.kept(key)) + 1}` : changeId;
 }
 
 /** Sums the change counts of all guards. Deletions are retained, so a lower sum reveals a missing change. */
-export function totalCount(history: Kept & { latest(): Revision[] }): number {
+export function totalGuardChanges(history: RetainedRevisions & { latest(): Revision[] }): number {
   const guards = history.latest().filter(({ key }) => isGuard(key));
   return guards.reduce((sum, { key }) => sum + highestCount(history.kept(key)), 0);
 }
 
-export interface Arrival {
+export interface IncomingGuardRevision {
   readonly revision: Revision;
   /** False only for a deletion: other unsigned values are rejected earlier. */
   readonly isSigned: boolean;
@@ -54,11 +58,16 @@ export interface Arrival {
 }
 
 /** Whether a stored revision of a guard resource was written by a replica and is not a replay of an old one. */
-export function isGenuine({ revision, isSigned, known, hasEarlierReplica }: Arrival): boolean {
+export function isGenuine({
+  revision,
+  isSigned,
+  known,
+  hasEarlierReplica,
+}: IncomingGuardRevision): boolean {
   if (known.some((one) => one.revision === revision.revision && one.spec === revision.spec))
     return true;
   const below = known.filter((one) => one.revision < revision.revision);
-  const [count, former] = [countOf(revision), highestCount(below)];
+  const [count, former] = [changeCountOf(revision), highestCount(below)];
   if (count > 0) return isSigned && count >= former;
   if (hasEarlierReplica) return true;
   if (isSigned) return former === 0;
@@ -68,5 +77,5 @@ export function isGenuine({ revision, isSigned, known, hasEarlierReplica }: Arri
 /** Whether replacing `own` with `stored` would remove or revert a guard resource. */
 export function isUndone(own: Revision, stored: Revision | undefined): boolean {
   if (!isGuard(own.key) || own.spec === stored?.spec) return false;
-  return stored === undefined || countOf(stored) < countOf(own);
+  return stored === undefined || changeCountOf(stored) < changeCountOf(own);
 }

@@ -68,7 +68,7 @@ export class ResourceHistory {
   }
 
   /** Finds the revision that an earlier attempt of this change stored, even if the resource has changed since. */
-  madeBy({ key, changeId }: Pick<Revision, "key" | "changeId">): Revision | undefined {
+  findByChangeId({ key, changeId }: Pick<Revision, "key" | "changeId">): Revision | undefined {
     if (changeId === "") return undefined;
     return this.of(key).find((one) => withoutCount(one.changeId) === changeId);
   }

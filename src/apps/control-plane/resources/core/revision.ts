@@ -39,7 +39,11 @@ export const POLICY_KIND = "Policy";
  * Assigns a revision number and an etag. The etag includes the store's identity, because a new store counts from 1
  * again.
  */
-export function numbered(change: NewRevision, revision: number, storeIdentity: number): Revision {
+export function assignRevision(
+  change: NewRevision,
+  revision: number,
+  storeIdentity: number,
+): Revision {
   return { ...change, revision, etag: `${storeIdentity.toString(36)}-${revision}` };
 }
 
@@ -50,12 +54,12 @@ export function isPlainPolicy({ key, spec }: Pick<NewRevision, "key" | "spec">):
 }
 
 /** Formats a key for messages, for example `the Policy of shop/orders`. */
-export function described(key: ResourceKey): string {
+export function describeResourceKey(key: ResourceKey): string {
   return `the ${splitResourceKey(key).kind} of ${serviceOfResource(key)}`;
 }
 
 /** @param expected an etag, `ETAG_OF_NONE` for "must not exist", or `""` for any state. */
-export function isExpected(expected: string, present: Revision | undefined): boolean {
+export function matchesExpectedEtag(expected: string, present: Revision | undefined): boolean {
   return expected === "" || expected === (present?.etag ?? ETAG_OF_NONE);
 }
 
@@ -65,7 +69,7 @@ export function etagMismatch(
   expected: string,
   present: Revision | undefined,
 ): MeshError {
-  const what = `${described(key)} ${whatChanged(expected, present)}`;
+  const what = `${describeResourceKey(key)} ${whatChanged(expected, present)}`;
   const fix = "read it again, and repeat the change with its new etag";
   return new MeshError("ETAG_MISMATCH", `${what}; ${fix}`, {
     info: { key: serviceOfResource(key), expected, etag: present?.etag ?? ETAG_OF_NONE },

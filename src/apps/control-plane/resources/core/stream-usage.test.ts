@@ -25,13 +25,19 @@ test.each([
   [110, 2, 2],
   [210, 20, 3],
   [410, 20, 5],
-])("a budget of %i bytes allows a history depth of %i, or %i if the histories keep growing", (bytes, now, later) => {
-  const usage = sample();
-  expect([usage.depthWithin(bytes, 20), usage.depthToGrowWithin(bytes, 20)]).toEqual([now, later]);
-});
+])(
+  "a budget of %i bytes allows a history depth of %i, or %i if the histories keep growing",
+  (bytes, now, later) => {
+    const usage = sample();
+    expect([usage.depthWithin(bytes, 20), usage.depthToGrowWithin(bytes, 20)]).toEqual([
+      now,
+      later,
+    ]);
+  },
+);
 
 test("lowering the history depth never removes the latest message of a key", () => {
   const usage = sample();
-  expect([usage.beyond(1), usage.firstWithin(1)]).toEqual([[3, 1, 2], 4]);
-  expect([usage.beyond(2), usage.firstWithin(2)]).toEqual([[1], 2]);
+  expect([usage.revisionsBeyondDepth(1), usage.firstWithin(1)]).toEqual([[3, 1, 2], 4]);
+  expect([usage.revisionsBeyondDepth(2), usage.firstWithin(2)]).toEqual([[1], 2]);
 });

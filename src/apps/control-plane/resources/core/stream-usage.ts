@@ -1,5 +1,5 @@
 /** A stream message's revision and storage size. */
-export interface Stored {
+export interface StoredMessageSize {
   readonly revision: number;
   readonly bytes: number;
 }
@@ -13,14 +13,14 @@ export class StreamUsage {
   /** The total size of all superseded messages. */
   replacedBytes = 0;
   /** The messages of each key, newest first. */
-  readonly #keys = new Map<string, readonly Stored[]>();
+  readonly #keys = new Map<string, readonly StoredMessageSize[]>();
 
   constructor(depth: number) {
     this.depth = depth;
   }
 
   /** Accepts messages in any order, and duplicates. @param isAlone the message removed its key's older messages */
-  add(key: string, message: Stored, isAlone: boolean): void {
+  add(key: string, message: StoredMessageSize, isAlone: boolean): void {
     const { revision } = message;
     const others = (this.#keys.get(key) ?? []).filter(
       (one) => one.revision > revision || (one.revision < revision && !isAlone),
@@ -29,7 +29,7 @@ export class StreamUsage {
     this.#set(key, all.slice(0, this.depth));
   }
 
-  latest(key: string): Stored | undefined {
+  latest(key: string): StoredMessageSize | undefined {
     return this.#keys.get(key)?.[0];
   }
 
@@ -57,7 +57,7 @@ export class StreamUsage {
   }
 
   /** The revisions that a lower depth would remove. */
-  beyond(depth: number): number[] {
+  revisionsBeyondDepth(depth: number): number[] {
     return [...this.#keys.values()].flatMap((all) => all.slice(depth).map((one) => one.revision));
   }
 
@@ -74,7 +74,7 @@ export class StreamUsage {
   #depthWithin(
     bytes: number,
     limit: number,
-    at: (messages: readonly Stored[], age: number) => Stored | undefined,
+    at: (messages: readonly StoredMessageSize[], age: number) => StoredMessageSize | undefined,
   ): number {
     let sum = 0;
     for (let age = 1; age < limit; age++) {
@@ -84,14 +84,14 @@ export class StreamUsage {
     return limit;
   }
 
-  #set(key: string, messages: readonly Stored[]): void {
+  #set(key: string, messages: readonly StoredMessageSize[]): void {
     this.#count(this.#keys.get(key) ?? [], -1);
     this.#count(messages, 1);
     if (messages.length === 0) this.#keys.delete(key);
     else this.#keys.set(key, messages);
   }
 
-  #count([latest, ...replaced]: readonly Stored[], sign: 1 | -1): void {
+  #count([latest, ...replaced]: readonly StoredMessageSize[], sign: 1 | -1): void {
     if (latest === undefined) return;
     this.count += sign * (1 + replaced.length);
     this.latestBytes += sign * latest.bytes;

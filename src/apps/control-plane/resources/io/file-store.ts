@@ -7,12 +7,12 @@ import { ROUTE_KIND } from "../../../../core/routing/route-spec.ts";
 import {
   checksummedBytes,
   readChecksummed,
-  setAside,
+  setAsideCorruptFile,
   writeChecksummed,
 } from "../../../../io/file/checksummed.ts";
 import { type FileFormat, POLICY_FILE } from "../../../../io/file/formats.ts";
 import { makeFolder } from "../../../../io/file/make-folder.ts";
-import { isOutOfRoom, storageFailed } from "../../../../io/file/storage-error.ts";
+import { isOutOfSpaceError, storageFailed } from "../../../../io/file/storage-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { SerialQueue } from "../../../../timing/serial-queue.ts";
 import { isGuard } from "../core/guards.ts";
@@ -120,7 +120,7 @@ export async function shedHistoryIfFull(
   try {
     await write(content);
   } catch (error) {
-    if (!isOutOfRoom(error)) throw error;
+    if (!isOutOfSpaceError(error)) throw error;
     const latest = new Map(content.revisions.map(({ key, revision }) => [key, revision]));
     const revisions = content.revisions.filter(({ key, revision }) => latest.get(key) === revision);
     await write({ ...content, revisions });
@@ -147,7 +147,7 @@ function formatFor({ revisions }: SavedResources): FileFormat {
 function load(path: string, problem: (reason: string) => void): SavedResources | undefined {
   const saved = read(path);
   if (typeof saved !== "string") return saved;
-  problem(`${path} cannot be used: ${saved}; ${SET_ASIDE} ${setAside(path)}`);
+  problem(`${path} cannot be used: ${saved}; ${SET_ASIDE} ${setAsideCorruptFile(path)}`);
   return undefined;
 }
 

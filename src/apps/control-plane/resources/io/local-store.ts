@@ -2,9 +2,14 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { ResourceKey } from "../../../../core/resources/resource.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
-import { clearable } from "../core/clearable.ts";
+import { findClearable } from "../core/clearable.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
-import { etagMismatch, isExpected, numbered, type Revision } from "../core/revision.ts";
+import {
+  assignRevision,
+  etagMismatch,
+  matchesExpectedEtag,
+  type Revision,
+} from "../core/revision.ts";
 import type { ResourceChange, ResourceStore, SavedResources } from "../ports/resource-store.ts";
 
 /** The limit on queued writes, enough for several full requests. A longer queue means that the disk is stalled. */
@@ -77,11 +82,11 @@ export class LocalStore implements ResourceStore {
     const batch = new Map<ResourceKey, Write>();
     for (const write of this.#waiting.splice(0)) {
       const { key, expected } = write.change;
-      const made = this.history.madeBy(write.change);
+      const made = this.history.findByChangeId(write.change);
       const present = this.history.get(key);
       if (batch.has(key)) this.#waiting.push(write);
       else if (made !== undefined) write.resolve(made);
-      else if (isExpected(expected, present)) batch.set(key, write);
+      else if (matchesExpectedEtag(expected, present)) batch.set(key, write);
       else write.reject(etagMismatch(key, expected, present));
     }
     return batch;
@@ -92,9 +97,9 @@ export class LocalStore implements ResourceStore {
     const { history } = this;
     const changedAtMs = this.#clock.wallMs();
     const revisions = [...batch.values()].map(({ change: { expected: _, ...change } }, i) =>
-      numbered({ ...change, changedAtMs }, history.lastRevision + 1 + i, this.#identity),
+      assignRevision({ ...change, changedAtMs }, history.lastRevision + 1 + i, this.#identity),
     );
-    for (const { key } of clearable(history.latest(), changedAtMs)) history.forget(key);
+    for (const { key } of findClearable(history.latest(), changedAtMs)) history.forget(key);
     try {
       await this.#persist(() => ({
         identity: this.#identity,

@@ -8,11 +8,11 @@ import {
   splitResourceKey,
 } from "../../../../core/resources/resource.ts";
 import type { Clock } from "../../../../ports/clock.ts";
-import type { Found } from "../core/forks.ts";
+import type { FetchedStoreState } from "../core/forks.ts";
 import {
+  assignRevision,
   MAX_REVISIONS,
   type NewRevision,
-  numbered,
   POLICY_KIND,
   type Revision,
 } from "../core/revision.ts";
@@ -24,7 +24,7 @@ import type {
   StreamMessage,
 } from "../ports/bucket-stream.ts";
 import type { ValueSigner } from "../ports/resource-store.ts";
-import { type ReadValue, revisionFromJson, revisionToJson } from "./stored-json.ts";
+import { type ParsedRevision, revisionFromJson, revisionToJson } from "./stored-json.ts";
 import { StreamFeed } from "./stream-feed.ts";
 
 /** The key of the padding that reserves storage, also used by earlier releases. Resource keys have a dot. */
@@ -52,7 +52,7 @@ export interface BucketOptions {
 }
 
 /** Identity and progress of the stream behind a bucket. */
-export type BucketState = Omit<Found, "history"> &
+export type BucketState = Omit<FetchedStoreState, "history"> &
   Pick<StreamFacts, "messageCount" | "depth" | "copies">;
 
 /** One entry of the stream. `content` is `undefined` when it is no resource, or cannot be read. */
@@ -63,9 +63,9 @@ export interface BucketEntry {
 }
 
 /** Decides whether a stored revision may take effect. */
-export type Admission = (revision: Revision, isSigned: boolean) => boolean;
+export type RevisionFilter = (revision: Revision, isSigned: boolean) => boolean;
 
-const ALL: Admission = () => true;
+const ALL: RevisionFilter = () => true;
 
 /** Resources in a JetStream key-value bucket, over one connection. Calls reject after the connection closes. */
 export class NatsBucket {
@@ -141,7 +141,7 @@ export class NatsBucket {
   async put(change: NewRevision, previous: number, isAlone = false): Promise<Revision | undefined> {
     const value = revisionToJson(change, this.#options.signer);
     const revision = await this.#publish(entryKey(change.key), value, { previous, isAlone });
-    return revision === undefined ? undefined : numbered(change, revision, this.#identity);
+    return revision === undefined ? undefined : assignRevision(change, revision, this.#identity);
   }
 
   /** Reserves storage by writing padding, which replaces the previous padding. */
@@ -194,21 +194,21 @@ export class NatsBucket {
     return revision;
   }
 
-  #decode(entry: StreamMessage, admits: Admission): Revision | Error | undefined {
+  #decode(entry: StreamMessage, admits: RevisionFilter): Revision | Error | undefined {
     const key = resourceKeyOf(entry.key);
     if (key === undefined) return undefined;
     const where = `the key ${entry.key} in the NATS bucket ${this.#options.bucket}`;
     const value = this.#valueOf(entry, key, where);
     if (value instanceof Error) return value;
     const { isUnsigned, ...change } = value;
-    const revision = numbered(change, entry.revision, this.#identity);
+    const revision = assignRevision(change, entry.revision, this.#identity);
     if (admits(revision, !isUnsigned)) return revision;
     return new Error(
       `${where} was deleted or set back by a client of NATS, which has no effect; apply the resource again, or remove it with \`weir delete\``,
     );
   }
 
-  #valueOf(entry: StreamMessage, key: ResourceKey, where: string): ReadValue | Error {
+  #valueOf(entry: StreamMessage, key: ResourceKey, where: string): ParsedRevision | Error {
     // `nats kv del` and `purge` delete the resource: a replica that starts later would not find it either.
     if (entry.value === undefined) {
       const by = { changedBy: "NATS", changeId: `nats-${entry.revision}` };

@@ -3,13 +3,17 @@ import { quietLog } from "../../../../../test/support/control-plane/control-plan
 import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
-import { numbered, type Revision } from "../core/revision.ts";
+import { assignRevision, type Revision } from "../core/revision.ts";
 import { StreamUsage } from "../core/stream-usage.ts";
 import type { BucketEntry, NatsBucket } from "./nats-bucket.ts";
 import { NatsFollower } from "./nats-follower.ts";
 
 const stored = (name: string, revision: number): Revision =>
-  numbered({ ...policyChange(serviceKey("default", name), "random"), changedAtMs: 0 }, revision, 1);
+  assignRevision(
+    { ...policyChange(serviceKey("default", name), "random"), changedAtMs: 0 },
+    revision,
+    1,
+  );
 
 test("a revision that is superseded and removed while the stream is read is not reported as lost", async () => {
   const [orders, carts, newer] = [stored("orders", 1), stored("carts", 2), stored("orders", 3)];

@@ -3,12 +3,17 @@ import { TimedOutError } from "../../../../io/nats/within-time.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { RetriedSave } from "../../../../timing/retried-save.ts";
-import { type Found, type Known, whyForked, whyUnguarded } from "../core/forks.ts";
+import {
+  type FetchedStoreState,
+  type KnownStoreState,
+  whyForked,
+  whyUnguarded,
+} from "../core/forks.ts";
 import { isGenuine, isGuard } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import type { Revision } from "../core/revision.ts";
 import type { LastGoodCopy, SavedResources, ValueSigner } from "../ports/resource-store.ts";
-import type { Admission, BucketEntry, BucketState, NatsBucket } from "./nats-bucket.ts";
+import type { BucketEntry, BucketState, NatsBucket, RevisionFilter } from "./nats-bucket.ts";
 
 /** Reading the whole stream fails when no entry arrives for this long. */
 const STALL_MS = 10_000;
@@ -118,7 +123,7 @@ export class NatsFollower {
   }
 
   /** Creates a filter that rejects forged or replayed guard revisions. @param histories from the same stream */
-  admission(...histories: readonly ResourceHistory[]): Admission {
+  admission(...histories: readonly ResourceHistory[]): RevisionFilter {
     return (revision, isSigned) => {
       const guarding = isGuard(revision.key) ? this.#options.signer?.guarding?.() : undefined;
       if (guarding === undefined) return true;
@@ -174,7 +179,7 @@ export class NatsFollower {
     if (connection !== this.#connection) throw new Error("the connection to NATS ended");
   }
 
-  #whyUntrusted(known: Known, found: Found): string {
+  #whyUntrusted(known: KnownStoreState, found: FetchedStoreState): string {
     const guarding = this.#options.signer?.guarding?.();
     const why = whyForked(known, found);
     if (why !== "" || guarding === undefined) return why;

@@ -2,9 +2,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { ErrorCode, NatsError } from "nats";
 import { expect, test, vi } from "vitest";
 import {
+  appendToStream,
   emptyStream,
   factsOf,
-  published,
 } from "../../../../../test/simulation/jetstream/sim-stream.ts";
 import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
 import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
@@ -61,7 +61,7 @@ async function openStore() {
     changeElsewhere(name: string) {
       const change = { ...policyChange(serviceKey("default", name), "random"), changedAtMs: 0 };
       const message = { key: entryKey(change.key), value: revisionToJson(change) };
-      content = published(content, message, { isAlone: false }) ?? content;
+      content = appendToStream(content, message, { isAlone: false }) ?? content;
     },
     timeOut: () => delay(1_500).then(() => Promise.reject(new NatsError("", ErrorCode.Timeout))),
     write(name = "orders") {

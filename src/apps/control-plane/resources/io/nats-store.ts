@@ -3,18 +3,23 @@ import { outageInfo } from "../../../../core/resources/quorum-outage.ts";
 import type { ResourceKey } from "../../../../core/resources/resource.ts";
 import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import {
+  disconnectedTrouble,
   isStorageFull,
   type PolicyTrouble,
   streamTrouble,
-  withoutConnection,
 } from "../../../../io/nats/jetstream-trouble.ts";
 import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import { SerialQueue } from "../../../../timing/serial-queue.ts";
-import { repairs } from "../core/forks.ts";
-import { counted } from "../core/guards.ts";
+import { planRepairWrites } from "../core/forks.ts";
+import { withNextChangeCount } from "../core/guards.ts";
 import type { ResourceHistory } from "../core/resource-history.ts";
-import { etagMismatch, isExpected, type NewRevision, type Revision } from "../core/revision.ts";
+import {
+  etagMismatch,
+  matchesExpectedEtag,
+  type NewRevision,
+  type Revision,
+} from "../core/revision.ts";
 import type { BucketStream } from "../ports/bucket-stream.ts";
 import type {
   ResourceChange,
@@ -27,7 +32,7 @@ import { NatsBucket } from "./nats-bucket.ts";
 import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
 import { POLL_INTERVAL_MS } from "./stream-feed.ts";
 import { natsStreamLink, type StreamLink } from "./stream-link.ts";
-import { type RoomOptions, StreamRoom } from "./stream-room.ts";
+import { StreamStorageManager, type StreamStorageOptions } from "./stream-room.ts";
 import { WriteDeadline } from "./write-deadline.ts";
 
 /** How often this replica's copy is compared with the stream. */
@@ -39,7 +44,7 @@ const MAX_ATTEMPTS = 3;
 /** The limit on writes in flight. More writes would only queue in NATS and time out there. */
 const MAX_WRITING = 16;
 
-export interface NatsStoreOptions extends SharedBucket, FollowerOptions, RoomOptions {
+export interface NatsStoreOptions extends SharedBucket, FollowerOptions, StreamStorageOptions {
   /** Connects to the stream. Default: a link to the NATS servers in these options. */
   readonly link?: StreamLink;
   readonly verifyIntervalMs?: number;
@@ -47,13 +52,13 @@ export interface NatsStoreOptions extends SharedBucket, FollowerOptions, RoomOpt
 }
 
 /** The objects that belong to one NATS connection. */
-interface Opened {
+interface OpenedBucket {
   readonly bucket: NatsBucket;
-  readonly room: StreamRoom;
+  readonly room: StreamStorageManager;
 }
 
 /** Tracks a write that may have been stored despite an error. `previous` is the revision that it was to follow. */
-interface Doubt {
+interface UncertainWrite {
   previous?: number;
   /** Set as soon as an attempt sends the change. */
   wasSent?: boolean;
@@ -67,12 +72,14 @@ export class NatsStore implements ResourceStore, SharedStore {
   readonly #copy: NatsFollower;
   readonly #lanes: SerialQueue[] = [];
   #writeCount = 0;
-  #opened: Opened | undefined;
+  #opened: OpenedBucket | undefined;
   #isClosed = false;
   #cancelRecovery: () => void = () => undefined;
   #cancelVerify: () => void = () => undefined;
   /** Why resources cannot be changed at present. Excludes an untrusted stream, which the follower reports. */
-  #trouble: PolicyTrouble | undefined = withoutConnection({ message: "NATS has not answered yet" });
+  #trouble: PolicyTrouble | undefined = disconnectedTrouble({
+    message: "NATS has not answered yet",
+  });
   /** The last change, if NATS failed to store it. Tracked because reads still succeed and hide the problem. */
   #refused: { readonly change: NewRevision; readonly trouble: PolicyTrouble } | undefined;
   /** The error of the last failed write. Writes queued behind it fail with this error instead of timing out. */
@@ -171,7 +178,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       this.markSuspect();
       await this.#copy.check(bucket);
       const { untrusted, history, identity } = this.#copy;
-      const changes = untrusted === undefined ? [] : repairs(history, untrusted);
+      const changes = untrusted === undefined ? [] : planRepairWrites(history, untrusted);
       for (const change of changes) {
         const stored = await room.put(change, (await bucket.head(change.key)).previous);
         if (stored === undefined) throw new Error("another change came between");
@@ -191,7 +198,7 @@ export class NatsStore implements ResourceStore, SharedStore {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#lose(withoutConnection({ message: "this server is shutting down" }));
+    this.#lose(disconnectedTrouble({ message: "this server is shutting down" }));
     await this.#link.close();
     await this.#copy.lastGood.stop();
   }
@@ -200,7 +207,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     const deadline = new WriteDeadline(this.#options.clock, async () =>
       this.#opened?.bucket.head(change.key),
     );
-    const doubt: Doubt = {};
+    const doubt: UncertainWrite = {};
     const stored = await deadline.limit(this.#attemptRepeatedly(change, doubt, deadline));
     if (stored !== undefined) return stored;
     const { cause } = deadline;
@@ -219,7 +226,7 @@ export class NatsStore implements ResourceStore, SharedStore {
 
   async #attemptRepeatedly(
     change: ResourceChange,
-    doubt: Doubt,
+    doubt: UncertainWrite,
     deadline: WriteDeadline,
   ): Promise<Revision | undefined> {
     for (let attempt = 1; attempt <= MAX_ATTEMPTS && !deadline.isExpired; attempt++) {
@@ -237,7 +244,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   /** @returns `undefined` when another write came first, or the deadline has expired. */
   async #attempt(
     { expected, ...decided }: ResourceChange,
-    doubt: Doubt,
+    doubt: UncertainWrite,
     deadline: WriteDeadline,
   ): Promise<Revision | undefined> {
     const { key } = decided;
@@ -245,13 +252,13 @@ export class NatsStore implements ResourceStore, SharedStore {
     const { newest, previous } = await opened.bucket.head(key, this.#copy.admission(this.history));
     if (newest !== undefined) this.#copy.learn(newest);
     // The change may already be stored by an attempt whose response was lost, or by the caller's own retry.
-    const made = this.history.madeBy(decided);
+    const made = this.history.findByChangeId(decided);
     if (made !== undefined) return made;
     // Repeating a write that may have been stored could undo a later change.
     if ((doubt.previous ?? previous) !== previous) return undefined;
     if (deadline.isExpired) return undefined;
     const present = this.history.get(key);
-    if (!isExpected(expected, present)) throw etagMismatch(key, expected, present);
+    if (!matchesExpectedEtag(expected, present)) throw etagMismatch(key, expected, present);
     const changeId = this.#counted(decided.changeId, key);
     const change = { ...decided, changeId, changedAtMs: this.#options.clock.wallMs() };
     doubt.wasSent = true;
@@ -269,22 +276,24 @@ export class NatsStore implements ResourceStore, SharedStore {
 
   /** Appends a guard's change count to `changeId`, but only if a signature will cover the count. */
   #counted(changeId: string, key: ResourceKey): string {
-    return this.#options.signer?.guarding ? counted(changeId, key, this.history) : changeId;
+    return this.#options.signer?.guarding
+      ? withNextChangeCount(changeId, key, this.history)
+      : changeId;
   }
 
   /** Frees stream storage, and probes whether NATS would accept the last rejected change. */
-  async #tend(room: StreamRoom): Promise<void> {
+  async #tend(room: StreamStorageManager): Promise<void> {
     if (this.#copy.alarm !== "") return;
     const refused = this.#refused;
     const isWanted = refused?.trouble.kind === "storage-full";
-    await room.tend(this.#options.leaseTrouble?.() !== undefined, isWanted);
+    await room.maintain(this.#options.leaseTrouble?.() !== undefined, isWanted);
     if (refused === undefined) return;
-    const trouble = await room.rehearse(refused.change).then(() => undefined, streamTrouble);
+    const trouble = await room.probeRoomFor(refused.change).then(() => undefined, streamTrouble);
     if (this.#refused === refused) this.#refused = trouble && { ...refused, trouble };
   }
 
   /** Compares the local copy with the stream, then returns the bucket. @throws MeshError STORAGE_FAILED */
-  async #verified(): Promise<Opened> {
+  async #verified(): Promise<OpenedBucket> {
     const opened = this.#opened;
     if (opened !== undefined) await this.#verify(opened);
     if (opened === undefined || this.#copy.alarm !== "") throw this.#unwritable();
@@ -298,7 +307,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     return new MeshError("STORAGE_FAILED", problem, { retryAfterMs: 2_000, ...outage });
   }
 
-  async #verify(opened: Opened): Promise<void> {
+  async #verify(opened: OpenedBucket): Promise<void> {
     await this.#copy.check(opened.bucket);
     if (this.#opened === opened) this.#trouble = undefined;
   }
@@ -309,14 +318,14 @@ export class NatsStore implements ResourceStore, SharedStore {
     this.#copy.stop();
     await this.#copy.check(bucket);
     if (this.#isClosed) return this.#copy.stop();
-    this.#opened = { bucket, room: new StreamRoom(bucket, this.#options) };
+    this.#opened = { bucket, room: new StreamStorageManager(bucket, this.#options) };
     this.#trouble = undefined;
     this.#verifyLater(this.#opened);
     this.#recoverAfterElections(this.#opened);
   }
 
   /** Resumes an interrupted read soon after a NATS election. The regular verification would take many seconds. */
-  #recoverAfterElections(opened: Opened): void {
+  #recoverAfterElections(opened: OpenedBucket): void {
     this.#cancelRecovery();
     this.#cancelRecovery = repeat(this.#options.clock, POLL_INTERVAL_MS, () => {
       if (this.#copy.isInterrupted || this.#trouble?.kind === "no-quorum")
@@ -324,7 +333,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     });
   }
 
-  #verifyLater(opened: Opened): void {
+  #verifyLater(opened: OpenedBucket): void {
     const { clock, verifyIntervalMs = VERIFY_INTERVAL_MS } = this.#options;
     const dueRevision = this.#copy.found?.lastRevision ?? 0;
     this.#cancelVerify();

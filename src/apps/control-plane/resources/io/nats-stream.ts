@@ -9,15 +9,15 @@ import {
   type StreamInfo,
 } from "nats";
 import { MAX_TOTAL_BYTES } from "../../../../core/resources/resource.ts";
-import { accountRoom } from "../../../../io/nats/account-room.ts";
+import { createAccountQuotaCheck } from "../../../../io/nats/account-room.ts";
 import {
-  afterPendingWrite,
+  bucketStreamName,
   ensureBucket,
-  ifFound,
-  ifFresh,
-  ifPresent,
+  ignoreAlreadyRemoved,
+  ignoreMissingMessage,
+  ignoreRevisionConflict,
   nextMessage,
-  streamOf,
+  retryWhileWritePending,
 } from "../../../../io/nats/kv-bucket.ts";
 import { TimedOutError } from "../../../../io/nats/within-time.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -59,8 +59,8 @@ export async function openNatsStream(
   const kv = await client.views.kv(bucket, { bindOnly: true, allow_direct: false });
   const { streams } = manager;
   const version = connection.info?.version ?? "";
-  const withinRoom = await accountRoom(manager, version, replicas);
-  const name = streamOf(bucket);
+  const withinRoom = await createAccountQuotaCheck(manager, version, replicas);
+  const name = bucketStreamName(bucket);
   return {
     miscountsTrimming: MISCOUNTING_VERSION.test(version),
     async facts(description) {
@@ -68,7 +68,7 @@ export async function openNatsStream(
     },
     peek: async () => factsOf(await streams.info(name)),
     async after(revision) {
-      const stored = await ifFound(nextMessage(manager, bucket, revision + 1));
+      const stored = await ignoreMissingMessage(nextMessage(manager, bucket, revision + 1));
       return stored && fetchedMessageOf(stored, bucket);
     },
     async update({ description, depth, maxBytes }) {
@@ -90,9 +90,9 @@ export async function openNatsStream(
       const send = () =>
         client.publish(`$KV.${bucket}.${key}`, bytes, { headers: rollUp, ...expect });
       const published = withinRoom(bytes.length, () =>
-        afterPendingWrite(send, ANSWER_WITHIN_MS, clock),
+        retryWhileWritePending(send, ANSWER_WITHIN_MS, clock),
       );
-      return (await ifFresh(published))?.seq;
+      return (await ignoreRevisionConflict(published))?.seq;
     },
     async follow(listener) {
       const entries = await kv.watch({ include: KvWatchInclude.AllHistory });
@@ -103,7 +103,7 @@ export async function openNatsStream(
       read().catch(() => undefined);
       return () => entries.stop();
     },
-    remove: (revision) => ifPresent(streams.deleteMessage(name, revision, false)),
+    remove: (revision) => ignoreAlreadyRemoved(streams.deleteMessage(name, revision, false)),
     async purge(which) {
       const request =
         "key" in which ? { filter: `$KV.${bucket}.${which.key}` } : { seq: which.below };

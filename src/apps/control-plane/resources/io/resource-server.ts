@@ -14,10 +14,10 @@ import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import { pageFromWire } from "../../../../io/grpc/services/lease-keys.ts";
 import { changeFromWire } from "../../../../io/grpc/services/policy-server.ts";
 import { durationToMs } from "../../../../io/wire/duration.ts";
-import { wholeNumber } from "../../../../io/wire/parts.ts";
+import { safeIntegerFromWire } from "../../../../io/wire/parts.ts";
 import { pendingReasonToWire } from "../../../../io/wire/pending-reason.ts";
 import type { Revision } from "../core/revision.ts";
-import type { Changed, ResourceService } from "../ports/resource-service.ts";
+import type { ResourceChangeResult, ResourceService } from "../ports/resource-service.ts";
 
 const DEFAULT_DEADLINE_MS = 30_000;
 const MAX_DEADLINE_MS = 600_000;
@@ -62,13 +62,13 @@ export function resourceService(resources: ResourceService): GrpcService {
     })),
     rollbackResource: unary(async (request, { principal }) => {
       const name = nameFromWire(request.name);
-      const revision = wholeNumber(request.revision, "revision");
+      const revision = safeIntegerFromWire(request.revision, "revision");
       const changed = await resources.rollback(principal, name, revision, changeFromWire(request));
       return { change: changeToWire(changed) };
     }),
     waitForResource: unary(async (request, { principal, signal }) => {
       const limits = { deadlineMs: deadlineOf(durationToMs(request.deadline)), signal };
-      const revision = wholeNumber(request.revision, "revision");
+      const revision = safeIntegerFromWire(request.revision, "revision");
       const { pending, agentCount } = await resources.wait(
         principal,
         nameFromWire(request.name),
@@ -117,6 +117,6 @@ function revisionToWire({ key, spec, etag, revision, changedAtMs, changedBy }: R
   };
 }
 
-function changeToWire({ revision, formerSpec = "" }: Changed): ResourceChange {
+function changeToWire({ revision, formerSpec = "" }: ResourceChangeResult): ResourceChange {
   return { resource: revisionToWire(revision), formerSpec };
 }

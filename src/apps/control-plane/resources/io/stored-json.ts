@@ -4,7 +4,7 @@ import { LaterFormatError } from "../../../../core/model/later-format.ts";
 import { isName } from "../../../../core/model/names.ts";
 import { isKindName, keyOfName, splitResourceKey } from "../../../../core/resources/resource.ts";
 import { withoutCount } from "../core/guards.ts";
-import { isPlainPolicy, type NewRevision, numbered, POLICY_KIND } from "../core/revision.ts";
+import { assignRevision, isPlainPolicy, type NewRevision, POLICY_KIND } from "../core/revision.ts";
 import type { SavedResources, ValueSigner } from "../ports/resource-store.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
@@ -58,12 +58,12 @@ export function fileFromJson(text: string): SavedResources {
   const { createdMs: identity, revisions } = file.parse(JSON.parse(text));
   return {
     identity,
-    revisions: revisions.map((one) => numbered(fromStored(one), one.revision, identity)),
+    revisions: revisions.map((one) => assignRevision(fromStored(one), one.revision, identity)),
   };
 }
 
 /** A parsed revision. Only a deletion may be unsigned, because `nats kv del` produces no signature. */
-export type ReadValue = NewRevision & { readonly isUnsigned?: true };
+export type ParsedRevision = NewRevision & { readonly isUnsigned?: true };
 
 /** Serializes a revision for a shared store, which assigns the revision number. */
 export function revisionToJson(revision: NewRevision, signer?: ValueSigner): string {
@@ -76,7 +76,11 @@ export function revisionToJson(revision: NewRevision, signer?: ValueSigner): str
  * @param where names the value in messages
  * @throws LaterFormatError for a newer format, or Error for invalid text.
  */
-export function revisionFromJson(text: string, where: string, signer?: ValueSigner): ReadValue {
+export function revisionFromJson(
+  text: string,
+  where: string,
+  signer?: ValueSigner,
+): ParsedRevision {
   const value: unknown = JSON.parse(text);
   const { version, mac } = versioned.parse(value);
   if (version > VALUE_VERSION) {

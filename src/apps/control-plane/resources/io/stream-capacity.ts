@@ -1,5 +1,5 @@
 import { MAX_TOTAL_BYTES } from "../../../../core/resources/resource.ts";
-import { isStorageFull, noRoom } from "../../../../io/nats/jetstream-trouble.ts";
+import { isStorageFull, natsStorageFullError } from "../../../../io/nats/jetstream-trouble.ts";
 import type { NatsBucket } from "./nats-bucket.ts";
 
 const MIB = 2 ** 20;
@@ -42,7 +42,7 @@ export class StreamCapacity {
   }
 
   /** Makes `measure` probe again if the capacity is unknown, or if it is too small and `mayHaveGrown` is set. */
-  doubt(mayHaveGrown: boolean): void {
+  scheduleRemeasure(mayHaveGrown: boolean): void {
     if (this.#grantedBytes === 0 || (mayHaveGrown && this.#grantedBytes < ENOUGH_BYTES))
       this.#isDue = true;
   }
@@ -62,7 +62,9 @@ export class StreamCapacity {
   /** Runs a write of `bytes`, or rejects with a storage-full error if the write does not fit. */
   async within<T>(bytes: number, write: () => Promise<T>): Promise<T> {
     if (this.#usedBytes + bytes > USABLE_SHARE * this.bytes)
-      throw noRoom(`it has about ${Math.round(this.bytes / 1_024)} KiB for resources`);
+      throw natsStorageFullError(
+        `it has about ${Math.round(this.bytes / 1_024)} KiB for resources`,
+      );
     this.#writingBytes += bytes;
     try {
       return await write();

@@ -1,8 +1,8 @@
 import {
+  disconnectedTrouble,
   onForbidden,
   type PolicyTrouble,
   policyTrouble,
-  withoutConnection,
 } from "../../../../io/nats/jetstream-trouble.ts";
 import { dialNats, type NatsDialOptions } from "../../../../io/nats/nats-dial.ts";
 import { NatsLink } from "../../../../io/nats/nats-link.ts";
@@ -54,10 +54,10 @@ export function natsStreamLink(options: NatsDialOptions & StreamOptions): Stream
             throw error;
           }
         },
-        lost: (_connection, problem) => events.lost(withoutConnection(problem)),
+        lost: (_connection, problem) => events.lost(disconnectedTrouble(problem)),
         replaced: () => undefined,
         problem(problem) {
-          events.failed(unusable ?? withoutConnection(problem));
+          events.failed(unusable ?? disconnectedTrouble(problem));
           unusable = undefined;
         },
         // Denials are already handled in `ready`, because a denial can keep a connection from becoming ready.

@@ -25,7 +25,7 @@ const RAISE_UP_TO_SHARE = 0.75;
 /** The limit on concurrent message removals. More would only queue in NATS. */
 const REMOVALS_AT_ONCE = 64;
 
-export interface RoomOptions {
+export interface StreamStorageOptions {
   /** The byte budget for old revisions. Smaller in tests. */
   readonly historyBytes?: number | undefined;
   readonly clock: Clock;
@@ -39,9 +39,9 @@ export interface RoomOptions {
  * A full NATS server rejects even a deletion, but accepts the message that takes it over its limit. This class
  * therefore stores a reserve larger than any message, whose removal brings the server below the limit again.
  */
-export class StreamRoom {
+export class StreamStorageManager {
   readonly #bucket: NatsBucket;
-  readonly #options: RoomOptions;
+  readonly #options: StreamStorageOptions;
   readonly #capacity: StreamCapacity;
   /** The running attempt to free storage, shared by all waiting writes. Never rejects. */
   #freeing: Promise<boolean> | undefined;
@@ -53,7 +53,7 @@ export class StreamRoom {
   #steady = { depth: 0, sinceMs: 0 };
   readonly #warned = new Set<string>();
 
-  constructor(bucket: NatsBucket, options: RoomOptions) {
+  constructor(bucket: NatsBucket, options: StreamStorageOptions) {
     this.#bucket = bucket;
     this.#options = options;
     this.#capacity = new StreamCapacity(bucket);
@@ -87,7 +87,7 @@ export class StreamRoom {
   }
 
   /** Rejects unless NATS currently has room for a change of this size. */
-  async rehearse(change: NewRevision): Promise<void> {
+  async probeRoomFor(change: NewRevision): Promise<void> {
     await this.#reserve(roomFor(change));
     // NATS rejects this second write if the first one took the server over its limit.
     await this.#bucket.reserve(0).catch(async (error: unknown) => {
@@ -101,9 +101,9 @@ export class StreamRoom {
    * @param isRefusing NATS rejects writes of the leader's lease
    * @param isWanted NATS rejected a change for lack of storage
    */
-  async tend(isRefusing: boolean, isWanted: boolean): Promise<void> {
+  async maintain(isRefusing: boolean, isWanted: boolean): Promise<void> {
     this.#hasFailed = false;
-    this.#capacity.doubt(isWanted);
+    this.#capacity.scheduleRemeasure(isWanted);
     const hasHistory = this.#bucket.usage.replacedBytes > NEGLIGIBLE_BYTES;
     if (isRefusing && !(hasHistory && (await this.#halve())))
       await this.#inTurn(() => this.#release());
@@ -170,7 +170,7 @@ export class StreamRoom {
     const bucket = this.#bucket;
     const { depth: former, replacedBytes } = bucket.usage;
     const depth = Math.max(this.#leastDepth, bucket.usage.depthWithin(toBytes, MAX_REVISIONS));
-    const excess = bucket.usage.beyond(depth);
+    const excess = bucket.usage.revisionsBeyondDepth(depth);
     if (excess.length === 0) return false;
     if (bucket.stream.miscountsTrimming)
       await this.#removeCounted(excess).catch((error: unknown) => {
@@ -203,7 +203,7 @@ export class StreamRoom {
     if (usage.depth !== this.#steady.depth) this.#steady = { depth: usage.depth, sinceMs: nowMs };
     if (usage.depth >= MAX_REVISIONS || nowMs - this.#steady.sinceMs < RAISE_AFTER_MS) return;
     this.#steady.sinceMs = nowMs;
-    this.#capacity.doubt(true);
+    this.#capacity.scheduleRemeasure(true);
     // On such a server, each later reduction of the depth would leak storage permanently.
     if (stream.miscountsTrimming && !limits.allowsRemoval) return;
     const limit = Math.min(MAX_REVISIONS, 2 * usage.depth);

@@ -5,7 +5,7 @@ import type { DrainResult, Page, PageRequest } from "../../../../ports/registry-
 import type { Revision } from "../core/revision.ts";
 
 /** A resource as submitted in an apply request. */
-export interface WantedResource extends ResourceName {
+export interface SubmittedResource extends ResourceName {
   /** JSON, not validated yet. */
   readonly spec: string;
   readonly etag: string;
@@ -14,7 +14,7 @@ export interface WantedResource extends ResourceName {
 }
 
 /** The result of a change. With `isValidateOnly`, a revision that would be new has the number 0. */
-export interface Changed {
+export interface ResourceChangeResult {
   readonly revision: Revision;
   readonly formerSpec: string | undefined;
   /** Explains why the resource was left unchanged. */
@@ -31,20 +31,24 @@ export interface KindListing {
 export interface ResourceService {
   apply(
     caller: Principal,
-    wanted: readonly WantedResource[],
+    wanted: readonly SubmittedResource[],
     change: Omit<PolicyChangeFields, "etag">,
-  ): Promise<Changed[]>;
+  ): Promise<ResourceChangeResult[]>;
   get(caller: Principal, name: ResourceName): Revision;
   /** An empty `kind` or `namespace` matches all. */
   list(caller: Principal, kind: string, namespace: string, page: PageRequest): Page<Revision>;
-  delete(caller: Principal, name: ResourceName, change: PolicyChangeFields): Promise<Changed>;
+  delete(
+    caller: Principal,
+    name: ResourceName,
+    change: PolicyChangeFields,
+  ): Promise<ResourceChangeResult>;
   history(caller: Principal, name: ResourceName): readonly Revision[];
   rollback(
     caller: Principal,
     name: ResourceName,
     revision: number,
     change: PolicyChangeFields,
-  ): Promise<Changed>;
+  ): Promise<ResourceChangeResult>;
   wait(
     caller: Principal,
     name: ResourceName,

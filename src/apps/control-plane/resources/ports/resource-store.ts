@@ -62,11 +62,11 @@ export interface ValueSigner {
   /** @param mac `undefined` for an unsigned value */
   accepts(revision: NewRevision, mac: string | undefined): boolean;
   /** Returns the data for verifying guard resources; `undefined` while the store's clients are trusted. */
-  guarding?(): Guarding | undefined;
+  guarding?(): GuardVerification | undefined;
 }
 
 /** The data for checking that no change of a guard resource (see `core/guards`) is missing. */
-export interface Guarding {
+export interface GuardVerification {
   /** The number of guard changes that the certificate authority has recorded. */
   readonly leastCount: number;
   readonly hasEarlierReplica: boolean;

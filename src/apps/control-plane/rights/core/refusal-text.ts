@@ -27,11 +27,11 @@ export function refusalText(
   }
   // A grant to anonymous callers would apply to everyone who can reach the port.
   const mayGrant = port === undefined && subject.names[0] !== "caller/anonymous";
-  return `${what}: ${strangerText(port)}${mayGrant ? `, or ${grant}` : ""}`;
+  return `${what}: ${unidentifiedCallerText(port)}${mayGrant ? `, or ${grant}` : ""}`;
 }
 
 /** The denial message for a caller that has no rights at all. */
-export function strangerText(port: string | undefined): string {
+export function unidentifiedCallerText(port: string | undefined): string {
   const remedy =
     port === undefined
       ? "name the folder of your identity with --identity or WEIR_IDENTITY, or join with a token of `weir token create`"

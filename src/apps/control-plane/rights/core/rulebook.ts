@@ -14,7 +14,7 @@ export const QUOTA_NAMES = ["instances", "streams", "requestsPerSecond"] as cons
 export type Quotas = Readonly<Record<(typeof QUOTA_NAMES)[number], number>>;
 
 /** Ports whose clients cannot authenticate. */
-export type OpenPort = "dns" | "nacos";
+export type UnauthenticatedPort = "dns" | "nacos";
 
 type Optional<T> = { readonly [K in keyof T]?: T[K] | undefined };
 
@@ -22,7 +22,7 @@ export type RightsSpec = Optional<{
   grants: readonly { to: string[]; verbs: string[]; on: string[] }[];
   addresses: readonly { for: string[]; allow: string[] }[];
   quotas: readonly ({ for: string[] } & Optional<Quotas>)[];
-  ports: Optional<Record<OpenPort, string>>;
+  ports: Optional<Record<UnauthenticatedPort, string>>;
   discovery: "mesh" | "namespace";
 }>;
 
@@ -147,7 +147,7 @@ export class Rulebook {
   }
 
   /** Returns the identity of a port's clients. If several resources set it, the first in name order applies. */
-  nameOfPort(port: OpenPort): string | undefined {
+  nameOfPort(port: UnauthenticatedPort): string | undefined {
     return this.#specs.find(({ ports }) => ports?.[port] !== undefined)?.ports?.[port];
   }
 

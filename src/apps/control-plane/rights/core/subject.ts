@@ -34,7 +34,7 @@ export function subjectOf(
 }
 
 /** Converts a name used in rules, such as `reader/ci`, to a SPIFFE ID or a plain caller name. */
-export function idOf(trustDomain: string, name: string): string {
+export function idOfRuleName(trustDomain: string, name: string): string {
   const [kind, namespace, service] = name.split("/");
   if (kind === "caller") return name.slice("caller/".length);
   if (kind === "service") return `spiffe://${trustDomain}/ns/${namespace}/svc/${service}`;

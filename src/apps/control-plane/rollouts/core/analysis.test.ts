@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { judge } from "./analysis.ts";
+import { compareVersionSamples } from "./analysis.ts";
 import { DEFAULT_PLAN } from "./rollout-spec.ts";
 
 /** Builds samples. Each operation has a request count, a failure count and the latency half bucket of its successes. */
@@ -34,6 +34,11 @@ test.each([
   ],
   ["breaks a rare operation", { a: [5_000, 0], b: [6, 6] }, { a: [5_000, 0], b: [500, 0] }, "fail"],
   ["fails an operation of its own", { a: [5_000, 0], b: [60, 60] }, { a: [5_000, 0] }, "fail"],
-] as const)("the analysis returns the expected verdict for a version that %s", (_, fresh, old, kind) => {
-  expect(judge(version(fresh), version(old), DEFAULT_PLAN, { needsEach: true }).kind).toBe(kind);
-});
+] as const)(
+  "the analysis returns the expected verdict for a version that %s",
+  (_, fresh, old, kind) => {
+    expect(
+      compareVersionSamples(version(fresh), version(old), DEFAULT_PLAN, { needsEach: true }).kind,
+    ).toBe(kind);
+  },
+);

@@ -4,7 +4,7 @@ import {
   evidenceOfBad,
   evidenceOfGood,
   type Hypotheses,
-  pooled,
+  poolShares,
   type Share,
   type Shares,
 } from "./share-test.ts";
@@ -81,7 +81,7 @@ export interface TestOptions {
   readonly needsEach?: boolean;
 }
 
-export function judge(
+export function compareVersionSamples(
   fresh: Samples,
   old: Samples,
   tolerance: Tolerance,
@@ -104,7 +104,7 @@ export function judge(
     ...unmatched.map((pair) => failureOf(errors, [pair], limit + Math.log(fresh.size))),
   ].find((verdict) => verdict !== undefined);
   if (failed !== undefined) return failed;
-  const failures = pooled(pairs.map(errors.sharesOf));
+  const failures = poolShares(pairs.map(errors.sharesOf));
   const isRepair =
     evidenceOfBad({ fresh: failures.old, old: failures.fresh }, errors.coarse) >= limit;
   if (![errors, ...others].every((test) => passes(test, pairs, isRepair)))
@@ -133,7 +133,7 @@ function failureOf(test: Test, pairs: readonly Pair[], limit: number): Verdict |
   const parts = pairs.map((pair) => ({ pair, ...test.sharesOf(pair) }));
   const isAlone = (part: Shares): boolean => evidenceOf(part) >= limit + Math.log(pairs.length);
   const guilty = parts.filter(isAlone);
-  if (guilty.length === 0 && evidenceOf(pooled(parts)) < limit) return undefined;
+  if (guilty.length === 0 && evidenceOf(poolShares(parts)) < limit) return undefined;
   const excessOf = ({ fresh, old }: Shares): number =>
     old.count === 0 ? 0 : fresh.hits - (fresh.count * old.hits) / old.count;
   const { pair } = (guilty.length > 0 ? guilty : parts).reduce((worst, part) =>
@@ -147,7 +147,7 @@ function failureOf(test: Test, pairs: readonly Pair[], limit: number): Verdict |
 
 /** @param isRepair the old version fails clearly more often, so agents eject it and its sample may stay too small */
 function passes(test: Test, pairs: readonly Pair[], isRepair: boolean): boolean {
-  const shares = pooled(pairs.map(test.sharesOf));
+  const shares = poolShares(pairs.map(test.sharesOf));
   if (Math.round(Math.min(shares.fresh.count, shares.old.count)) >= MIN_REQUESTS)
     return evidenceOfGood(shares, test.hypotheses, test.most) >= PASS_EVIDENCE;
   if (isRepair && shares.fresh.count >= MIN_REQUESTS) return true;

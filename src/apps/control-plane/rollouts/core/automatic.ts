@@ -2,14 +2,25 @@ import type { Metadata } from "../../../../core/model/instance.ts";
 import { hasLabels, labelsText } from "../../../../core/routing/label-subset.ts";
 import type { Labels } from "../../../../core/routing/route-spec.ts";
 import {
-  hasArrived,
-  isOver,
+  isPromotedOrAdopted,
+  isRolloutFinished,
   type RolloutSettings,
   type RolloutSpec,
   settingsOf,
 } from "./rollout-spec.ts";
-import { adopted, type RolloutContext, started, withdrawn } from "./transitions.ts";
-import { retiring, roleOf, versionsOf, withRole, works } from "./versions.ts";
+import {
+  type RolloutContext,
+  toAdoptedRollout,
+  toStartedRollout,
+  toWithdrawnRollout,
+} from "./transitions.ts";
+import {
+  appendRetiredVersions,
+  hasHealthyInstance,
+  roleOf,
+  versionsOf,
+  withRole,
+} from "./versions.ts";
 
 /** The `rollout` field of a Policy. */
 export interface RolloutPolicy extends RolloutSettings {
@@ -33,7 +44,7 @@ export function isWaiting(
  * Computes the rollout state that the service's Policy requires, given the current instances.
  * @returns `undefined` if the rollout needs no change
  */
-export function byPolicy(
+export function nextRolloutUnderPolicy(
   spec: RolloutSpec | undefined,
   policy: RolloutPolicy | undefined,
   context: RolloutContext,
@@ -44,31 +55,38 @@ export function byPolicy(
   if (!spec?.from || ![spec.to, ...spec.from].some((one) => Object.hasOwn(one, label))) {
     const earlier = members.filter(({ metadata }) => !isWaiting(undefined, policy, metadata));
     const then = earlier.some(isUp) ? { ...context, members: earlier } : context;
-    return spec === undefined ? first(policy, then) : withKnown(spec, label, then);
+    return spec === undefined ? adoptFirstVersion(policy, then) : withKnown(spec, label, then);
   }
   const waiting = withRole(spec, "waiting", members).filter(({ state }) => state !== "draining");
   const versions = versionsOf([label], waiting);
   const to = versions.pop();
   if (to === undefined || spec.state === "paused" || isStandingIn(spec, context)) return undefined;
-  const former = isOver(spec)
+  const former = isRolloutFinished(spec)
     ? spec
-    : withdrawn(spec, "aborted", `superseded by ${labelsText(to)}`, context);
-  const retired = retiring(former, versions, members);
-  const next = started({ ...settingsOf(policy), to }, { ...former, retired }, context);
+    : toWithdrawnRollout(spec, "aborted", `superseded by ${labelsText(to)}`, context);
+  const retired = appendRetiredVersions(former, versions, members);
+  const next = toStartedRollout({ ...settingsOf(policy), to }, { ...former, retired }, context);
   if (withRole(next, "old", members).length > 0) return next;
   // Adopt only a healthy new version, because the old version may only be restarting.
   return waiting.some(isUp)
-    ? adopted(next, "no other version had an instance", context)
+    ? toAdoptedRollout(next, "no other version had an instance", context)
     : undefined;
 }
 
 /** Whether an unproven version serves while the old version may still return. It must not become the next baseline. */
 function isStandingIn(spec: RolloutSpec, { members }: RolloutContext): boolean {
-  if (hasArrived(spec) ? works(spec, "fresh", members) : works(spec, "old", members)) return false;
-  const standIns = hasArrived(spec) ? (["retired"] as const) : (["fresh", "retired"] as const);
-  if (!standIns.some((role) => works(spec, role, members))) return false;
-  const mayReturn = withRole(spec, hasArrived(spec) ? "fresh" : "old", members).length > 0;
-  return mayReturn || (!isOver(spec) && spec.percent !== 100);
+  if (
+    isPromotedOrAdopted(spec)
+      ? hasHealthyInstance(spec, "fresh", members)
+      : hasHealthyInstance(spec, "old", members)
+  )
+    return false;
+  const standIns = isPromotedOrAdopted(spec)
+    ? (["retired"] as const)
+    : (["fresh", "retired"] as const);
+  if (!standIns.some((role) => hasHealthyInstance(spec, role, members))) return false;
+  const mayReturn = withRole(spec, isPromotedOrAdopted(spec) ? "fresh" : "old", members).length > 0;
+  return mayReturn || (!isRolloutFinished(spec) && spec.percent !== 100);
 }
 
 /** Ignores the weight, because a version that waits for its rollout has none. */
@@ -76,12 +94,15 @@ function isUp({ state }: RolloutContext["members"][number]): boolean {
   return state === "healthy";
 }
 
-function first(policy: RolloutPolicy, context: RolloutContext): RolloutSpec | undefined {
+function adoptFirstVersion(
+  policy: RolloutPolicy,
+  context: RolloutContext,
+): RolloutSpec | undefined {
   const from = versionsOf([policy.label], context.members.filter(isUp));
   const to = from.pop();
   if (to === undefined) return undefined;
-  const spec = { ...started({ ...settingsOf(policy), to }, undefined, context), from };
-  return adopted(spec, "it was the first version under the Policy", context);
+  const spec = { ...toStartedRollout({ ...settingsOf(policy), to }, undefined, context), from };
+  return toAdoptedRollout(spec, "it was the first version under the Policy", context);
 }
 
 /** Records the serving versions as needing no rollout, after the Policy was added or its label changed. */

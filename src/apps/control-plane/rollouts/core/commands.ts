@@ -1,8 +1,13 @@
 import { labelsText } from "../../../../core/routing/label-subset.ts";
 import type { Labels } from "../../../../core/routing/route-spec.ts";
-import { hasArrived, isOver, type RolloutSpec } from "./rollout-spec.ts";
-import { promoted, type RolloutContext, withdrawn, withRevived } from "./transitions.ts";
-import { without, works } from "./versions.ts";
+import { isPromotedOrAdopted, isRolloutFinished, type RolloutSpec } from "./rollout-spec.ts";
+import {
+  type RolloutContext,
+  toPromotedRollout,
+  toWithdrawnRollout,
+  withRevived,
+} from "./transitions.ts";
+import { hasHealthyInstance, withoutVersions } from "./versions.ts";
 
 export const ROLLOUT_ACTIONS = ["pause", "resume", "promote", "abort", "undo"] as const;
 
@@ -20,14 +25,15 @@ export interface Command extends RolloutContext {
 }
 
 /** @returns the next state, or the reason why the command is rejected */
-export function commanded(spec: RolloutSpec, command: Command): RolloutSpec | string {
+export function applyRolloutCommand(spec: RolloutSpec, command: Command): RolloutSpec | string {
   const { action, by, service, members, wallMs } = command;
-  if (isOver(spec)) return afterEnd(spec, command);
-  if (action === "abort" || action === "undo") return backed(spec, `aborted by ${by}`, command);
+  if (isRolloutFinished(spec)) return afterEnd(spec, command);
+  if (action === "abort" || action === "undo")
+    return revertToOldVersion(spec, `aborted by ${by}`, command);
   if (action === "promote") {
-    if (!works(spec, "fresh", members))
+    if (!hasHealthyInstance(spec, "fresh", members))
       return `no healthy instance of ${service} has ${labelsText(spec.to)}, and a promotion would retire the version that serves`;
-    return command.whyOverruled ?? promoted(spec, `promoted by ${by}`, command);
+    return command.whyOverruled ?? toPromotedRollout(spec, `promoted by ${by}`, command);
   }
   if ((action === "pause") === (spec.state === "paused")) return spec;
   return { ...spec, state: action === "pause" ? "paused" : "delivering", changedAtMs: wallMs };
@@ -37,13 +43,14 @@ function afterEnd(spec: RolloutSpec, command: Command): RolloutSpec | string {
   const { action, service, by } = command;
   const already = `the rollout of ${service} is ${spec.state} already`;
   // A pipeline's cleanup may abort a rollout that has already failed, but must not revert a successful rollout.
-  if (!hasArrived(spec))
+  if (!isPromotedOrAdopted(spec))
     return action === "abort" || action === "undo" ? spec : `${already}; start another one`;
   if (action === "promote") return spec;
   if (action !== "undo") return `${already}; \`weir rollout undo ${service}\` takes it back`;
   const replaced = replacedBy(spec, command.beforeEnd);
   const revived = withRevived(spec, replaced);
-  if (works(revived, "old", command.members)) return backed(revived, `undone by ${by}`, command);
+  if (hasHealthyInstance(revived, "old", command.members))
+    return revertToOldVersion(revived, `undone by ${by}`, command);
   const names = [...replaced, ...(spec.from ?? [])].map(labelsText).join(" or ");
   return `no healthy instance of ${service} has the former version${names && ` (${names})`}; start one, and repeat the command`;
 }
@@ -53,12 +60,16 @@ function replacedBy(
   before: RolloutSpec | undefined,
 ): Labels[] {
   if (state === "adopted") return [];
-  return before === undefined ? retired.slice(-1) : without(retired, before.retired ?? []);
+  return before === undefined ? retired.slice(-1) : withoutVersions(retired, before.retired ?? []);
 }
 
-function backed(spec: RolloutSpec, reason: string, command: Command): RolloutSpec | string {
+function revertToOldVersion(
+  spec: RolloutSpec,
+  reason: string,
+  command: Command,
+): RolloutSpec | string {
   const { members, service } = command;
-  if (works(spec, "old", members) || !works(spec, "fresh", members))
-    return withdrawn(spec, "aborted", reason, command);
+  if (hasHealthyInstance(spec, "old", members) || !hasHealthyInstance(spec, "fresh", members))
+    return toWithdrawnRollout(spec, "aborted", reason, command);
   return `only ${labelsText(spec.to)} has healthy instances of ${service}; start the old version and repeat the command, or promote this one`;
 }

@@ -3,7 +3,7 @@ import { type Samples, totalOf } from "./sample.ts";
 import { SIDES, type Side, type Version } from "./step-traffic.ts";
 
 /** The request samples of one instance from one traffic report. */
-export interface Counted {
+export interface InstanceSamples {
   readonly side: Side;
   readonly version: Version;
   readonly samples: Samples;
@@ -13,7 +13,7 @@ export interface Counted {
 /** The reports that arrived between two evaluations of a rollout. */
 export interface Batch {
   readonly atMs: number;
-  readonly counted: readonly Counted[];
+  readonly counted: readonly InstanceSamples[];
   /** Callers have ejected every healthy instance of the old version. */
   readonly isOldEjected: boolean;
 }

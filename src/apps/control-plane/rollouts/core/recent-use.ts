@@ -3,19 +3,19 @@ import type { EndpointTraffic } from "../../../../core/telemetry/traffic-report.
 import type { Side } from "./step-traffic.ts";
 
 /** The recent traffic of some instances. */
-export interface Use {
+export interface InstanceTrafficTotals {
   /** The number of finished attempts and closed connections. */
   ended: number;
   /** The sum of the open requests and connections over all reports, which come once a second. */
   openSeconds: number;
 }
 
-type Slice = Record<Side, Map<string, Use>>;
+type Slice = Record<Side, Map<string, InstanceTrafficTotals>>;
 
 /** Requests that stay open this long on average are connections or streams. */
 const LONG_LIVED_SECONDS = 5;
 
-export function isLongLived({ ended, openSeconds }: Use): boolean {
+export function isLongLived({ ended, openSeconds }: InstanceTrafficTotals): boolean {
   return openSeconds > LONG_LIVED_SECONDS * ended;
 }
 
@@ -45,7 +45,7 @@ export class RecentUse {
   }
 
   /** Sums the instances' traffic. Callers and instances may both report a request, so the larger count is used. */
-  of(instances: readonly { readonly id: string }[], nowMs: number): Use {
+  of(instances: readonly { readonly id: string }[], nowMs: number): InstanceTrafficTotals {
     const sum = { ended: 0, openSeconds: 0 };
     for (const { callers, served } of this.#window.slices(nowMs)) {
       for (const { id } of instances) {

@@ -55,21 +55,21 @@ export const DEFAULT_PLAN: RolloutSettings = {
   latencyRatio: 1.5,
 };
 
-export function isOver({ state }: RolloutSpec): boolean {
+export function isRolloutFinished({ state }: RolloutSpec): boolean {
   return state !== "delivering" && state !== "observing" && state !== "paused";
 }
 
 /** Whether the rollout has ended with the new version in service. */
-export function hasArrived({ state }: RolloutSpec): boolean {
+export function isPromotedOrAdopted({ state }: RolloutSpec): boolean {
   return state === "promoted" || state === "adopted";
 }
 
-export type GivenSettings = {
+export type PartialRolloutSettings = {
   readonly [Name in keyof RolloutSettings]?: RolloutSettings[Name] | undefined;
 };
 
 export function settingsOf(
-  given: GivenSettings,
+  given: PartialRolloutSettings,
   defaults: RolloutSettings = DEFAULT_PLAN,
 ): RolloutSettings {
   return {

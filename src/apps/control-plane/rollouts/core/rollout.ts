@@ -1,7 +1,12 @@
 import type { RolloutSpec } from "./rollout-spec.ts";
 import { type Comparison, NO_BASELINE, type StepTraffic } from "./step-traffic.ts";
-import { adopted, promoted, type RolloutContext, withdrawn } from "./transitions.ts";
-import { works } from "./versions.ts";
+import {
+  type RolloutContext,
+  toAdoptedRollout,
+  toPromotedRollout,
+  toWithdrawnRollout,
+} from "./transitions.ts";
+import { hasHealthyInstance } from "./versions.ts";
 
 /** For how long one version may have no healthy instance while the other has. */
 const MAX_GONE_MS = 60_000;
@@ -50,27 +55,31 @@ export function lacksEvidence(
 }
 
 /** @returns the rollout's next state; `undefined` if it does not change */
-export function advanced(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | undefined {
+export function advanceRollout(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | undefined {
   const { wallMs: changedAtMs, nowMs, traffic, members } = facts;
   const { verdict } = comparisonOf(spec, traffic, nowMs);
   // A failing version is not rolled back while the old version has no healthy instance.
-  if (verdict.kind === "fail" && works(spec, "old", members))
-    return failed(spec, verdict.why, facts);
+  if (verdict.kind === "fail" && hasHealthyInstance(spec, "old", members))
+    return handleFailedVerdict(spec, verdict.why, facts);
   const absent = afterAbsence(spec, lacksEvidence(verdict, traffic, nowMs), facts);
   if (absent !== undefined) return absent;
   if (spec.state === "delivering" && facts.isDelivered)
     return { ...spec, state: "observing", changedAtMs };
   const isDue = spec.state === "observing" && traffic.time.leftMs === 0;
-  const isShown = verdict.kind === "pass" && works(spec, "fresh", members) && !facts.isOverruled;
+  const isShown =
+    verdict.kind === "pass" && hasHealthyInstance(spec, "fresh", members) && !facts.isOverruled;
   if (!isDue || !isShown || traffic.time.hasStopped(nowMs)) return undefined;
   const isLast = spec.step === spec.steps.length - 1;
-  return isLast ? promoted(spec, "every step passed", facts) : atStep(spec, spec.step + 1, facts);
+  return isLast
+    ? toPromotedRollout(spec, "every step passed", facts)
+    : atStep(spec, spec.step + 1, facts);
 }
 
 /** Rolls back. A first failure at 100 % only repeats the previous step, because a dependency or load may be the cause. */
-function failed(spec: RolloutSpec, why: string, facts: RolloutFacts): RolloutSpec {
+function handleFailedVerdict(spec: RolloutSpec, why: string, facts: RolloutFacts): RolloutSpec {
   const isAlone = spec.step === spec.steps.length - 1;
-  if (!isAlone || spec.reason !== undefined) return withdrawn(spec, "rolled-back", why, facts);
+  if (!isAlone || spec.reason !== undefined)
+    return toWithdrawnRollout(spec, "rolled-back", why, facts);
   const state = spec.state === "paused" ? spec.state : "delivering";
   return { ...atStep(spec, spec.step - 1, facts), state, baseline: undefined, reason: why };
 }
@@ -80,7 +89,8 @@ function afterAbsence(
   isUndecided: boolean,
   facts: RolloutFacts,
 ): RolloutSpec | undefined {
-  const rolledBack = (why: string): RolloutSpec => withdrawn(spec, "rolled-back", why, facts);
+  const rolledBack = (why: string): RolloutSpec =>
+    toWithdrawnRollout(spec, "rolled-back", why, facts);
   if (facts.freshGoneMs >= MAX_GONE_MS)
     return rolledBack("the new version has had no healthy instance for a minute");
   if (spec.state === "paused") return undefined;
@@ -92,7 +102,7 @@ function afterAbsence(
   if (spec.step < last) return atStep(spec, last, facts);
   const isStalled = isUndecided && facts.nowMs - facts.traffic.sinceMs >= spec.stepTimeoutMs;
   if (!isStalled || spec.from === undefined) return undefined;
-  return adopted(spec, "the old version left before the two could be compared", facts);
+  return toAdoptedRollout(spec, "the old version left before the two could be compared", facts);
 }
 
 function atStep(spec: RolloutSpec, step: number, { traffic, wallMs }: RolloutFacts): RolloutSpec {

@@ -27,7 +27,7 @@ export function totalOf(samples: Samples): Sample {
   return [...samples.values()].reduce(sumOf, NO_SAMPLE);
 }
 
-export function merged(a: Samples, b: Samples): Samples {
+export function mergeSamples(a: Samples, b: Samples): Samples {
   const all = new Map(a);
   for (const [operation, sample] of b)
     all.set(operation, sumOf(all.get(operation) ?? NO_SAMPLE, sample));

@@ -3,7 +3,7 @@ import { aReport } from "../../../../../test/support/telemetry/traffic-reports.t
 import { ABANDONED } from "../../../../core/model/request-outcome.ts";
 import { resultOfStatus } from "../../../../core/resilience/outcome.ts";
 import { RequestCounter } from "../../../../core/telemetry/request-counter.ts";
-import { judge } from "./analysis.ts";
+import { compareVersionSamples } from "./analysis.ts";
 import { DEFAULT_PLAN } from "./rollout-spec.ts";
 import type { Samples } from "./sample.ts";
 import { samplesOf } from "./samples.ts";
@@ -36,5 +36,5 @@ test.each([
   ["has as many client errors", version([200, 200, 404]), version([200, 200, 404]), "pass"],
   ["has only client errors too", version([404]), version([404]), "pass"],
 ])("reported traffic yields the expected verdict for a version that %s", (_, fresh, old, kind) => {
-  expect(judge(fresh, old, DEFAULT_PLAN).kind).toBe(kind);
+  expect(compareVersionSamples(fresh, old, DEFAULT_PLAN).kind).toBe(kind);
 });

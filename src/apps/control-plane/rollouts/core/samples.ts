@@ -1,6 +1,6 @@
 import { isAnswered, RESULT_OF_ATTEMPT } from "../../../../core/model/request-outcome.ts";
 import { addLatencies, type LatencySum } from "../../../../core/telemetry/latency-histogram.ts";
-import { requestsOfAttempts, scaled } from "../../../../core/telemetry/request-rows.ts";
+import { requestsOfAttempts, scaleCounts } from "../../../../core/telemetry/request-rows.ts";
 import { countOf } from "../../../../core/telemetry/request-stats.ts";
 import type { RequestCount, ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
 import type { Sample, Samples } from "./sample.ts";
@@ -29,7 +29,7 @@ function retriedRows(count: number, all: readonly RequestCount[]): RequestCount[
   if (count <= 0) return [];
   const row = { ...RESULT_OF_ATTEMPT.failure, endpoint: "", latency: [], latencySumMs: 0 };
   if (countOf(all) === 0) return [{ ...row, operation: "", count }];
-  const shares = scaled(
+  const shares = scaleCounts(
     all.map((one) => one.count),
     count / countOf(all),
   );

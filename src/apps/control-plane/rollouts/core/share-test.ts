@@ -28,7 +28,7 @@ const CAUTION = 2;
  * Pools the shares of several operations as if both versions had the same operation mix, with effective sample sizes.
  * Sources: Mantel and Haenszel, 1959, for the weights; Kish, "Survey Sampling", 1965, for the counts.
  */
-export function pooled(parts: readonly Shares[]): Shares {
+export function poolShares(parts: readonly Shares[]): Shares {
   const both = parts.filter(({ fresh, old }) => fresh.count > 0 && old.count > 0);
   const shareOf = (version: keyof Shares): Share => {
     let [weights, hits, variance] = [0, 0, 0];

@@ -1,13 +1,18 @@
-import { OTHER } from "../../../../core/model/operation.ts";
+import { OTHER_OPERATION } from "../../../../core/model/operation.ts";
 import {
   type ConnectionCounts,
   NO_CONNECTIONS,
   sumOfConnections,
 } from "../../../../core/telemetry/connection-counts.ts";
 import { SlidingWindow, type WindowOptions } from "../../../../core/telemetry/sliding-window.ts";
-import { judge, RECENT_FALSE_ALARM, type Tolerance, type Verdict } from "./analysis.ts";
+import {
+  compareVersionSamples,
+  RECENT_FALSE_ALARM,
+  type Tolerance,
+  type Verdict,
+} from "./analysis.ts";
 import { connectionFailure } from "./connection-analysis.ts";
-import { merged, NO_SAMPLE, type Sample, type Samples, sumOf, totalOf } from "./sample.ts";
+import { mergeSamples, NO_SAMPLE, type Sample, type Samples, sumOf, totalOf } from "./sample.ts";
 import { StepTime } from "./step-time.ts";
 
 /** Where requests were counted: by the calling agents, or at the serving instances. The two are never mixed. */
@@ -26,7 +31,7 @@ export interface Comparison extends Readonly<Record<Version, Samples>> {
   readonly verdict: Verdict;
 }
 
-export interface Question extends Tolerance {
+export interface ComparisonOptions extends Tolerance {
   /** If set, replaces the old version's samples of the current step. */
   readonly baseline: Baseline | undefined;
   /** If true, each frequent operation must also pass individually. */
@@ -91,7 +96,7 @@ export class StepTraffic {
   /** Returns empty counts whose baseline includes the old version's requests so far. */
   next(nowMs: number): StepTraffic {
     const next = this.restarted(nowMs);
-    const earlier = (side: Side): Samples => merged(this.#earlier[side], this.#all[side].old);
+    const earlier = (side: Side): Samples => mergeSamples(this.#earlier[side], this.#all[side].old);
     next.#earlier = { callers: earlier("callers"), served: earlier("served") };
     for (const side of SIDES)
       next.#earlierConnections[side] = sumOfConnections(
@@ -106,7 +111,7 @@ export class StepTraffic {
     for (const [name, sample] of samples) {
       if (version === "fresh" && sample.requests > sample.failed) this.time.answered(nowMs);
       if (this.#operations.size < MAX_OPERATIONS) this.#operations.add(name);
-      const operation = this.#operations.has(name) ? name : OTHER;
+      const operation = this.#operations.has(name) ? name : OTHER_OPERATION;
       for (const counts of [this.#all[side][version], present[side][version]])
         counts.set(operation, sumOf(counts.get(operation) ?? NO_SAMPLE, sample));
     }
@@ -122,7 +127,7 @@ export class StepTraffic {
       connections[version] = sumOfConnections(connections[version], counts);
   }
 
-  compare(question: Question, nowMs: number): Comparison {
+  compare(question: ComparisonOptions, nowMs: number): Comparison {
     const [callers, served] = SIDES.map((side) => this.#compare(side, question, nowMs)) as [
       Comparison,
       Comparison,
@@ -142,7 +147,11 @@ export class StepTraffic {
   }
 
   /** The last minute is judged separately, because a long healthy period would mask a version that breaks. */
-  #compare(side: Side, { baseline, needsEach, ...tolerance }: Question, nowMs: number): Comparison {
+  #compare(
+    side: Side,
+    { baseline, needsEach, ...tolerance }: ComparisonOptions,
+    nowMs: number,
+  ): Comparison {
     // A replica that started during the rollout has only the stored sum of all operations.
     const stored = baseline?.[side];
     const isSum = stored && 2 * totalOf(this.#earlier[side]).requests < stored.requests;
@@ -151,12 +160,18 @@ export class StepTraffic {
     const recent = (version: Version): Samples =>
       this.#recent
         .slices(nowMs)
-        .reduce<Samples>((sum, counts) => merged(sum, counts[side][version]), new Map());
+        .reduce<Samples>((sum, counts) => mergeSamples(sum, counts[side][version]), new Map());
     const [fresh, old] = [shaped(this.#all[side].fresh), before ?? this.#all[side].old];
-    const lately = judge(shaped(recent("fresh")), before ?? recent("old"), tolerance, {
-      falseAlarm: RECENT_FALSE_ALARM,
-    });
-    const verdict = lately.kind === "fail" ? lately : judge(fresh, old, tolerance, { needsEach });
+    const lately = compareVersionSamples(
+      shaped(recent("fresh")),
+      before ?? recent("old"),
+      tolerance,
+      {
+        falseAlarm: RECENT_FALSE_ALARM,
+      },
+    );
+    const verdict =
+      lately.kind === "fail" ? lately : compareVersionSamples(fresh, old, tolerance, { needsEach });
     if (verdict.kind === "fail") return { fresh, old, verdict };
     const failure = this.#connectionFailure(side, baseline !== undefined, tolerance, nowMs);
     return { fresh, old, verdict: failure ?? verdict };

@@ -1,14 +1,14 @@
 import type { Labels } from "../../../../core/routing/route-spec.ts";
-import { hasArrived, type RolloutPlan, type RolloutSpec } from "./rollout-spec.ts";
+import { isPromotedOrAdopted, type RolloutPlan, type RolloutSpec } from "./rollout-spec.ts";
 import {
-  apartFrom,
-  distinct,
+  appendRetiredVersions,
+  distinctVersions,
   isHealthy,
   type Member,
   membersOf,
-  retiring,
+  versionsDisjointFrom,
   versionsOf,
-  without,
+  withoutVersions,
   withRole,
 } from "./versions.ts";
 
@@ -22,27 +22,30 @@ export interface RolloutContext {
 }
 
 /** @param former the service's previous, finished rollout. The versions that it retired stay retired. */
-export function started(
+export function toStartedRollout(
   plan: RolloutPlan,
   former: RolloutSpec | undefined,
   { members, wallMs }: RolloutContext,
 ): RolloutSpec {
   const { to } = plan;
-  const kept = apartFrom(to, former?.retired ?? [], members);
-  const known = former?.from && [...former.from, ...(hasArrived(former) ? [former.to] : [])];
+  const kept = versionsDisjointFrom(to, former?.retired ?? [], members);
+  const known = former?.from && [
+    ...former.from,
+    ...(isPromotedOrAdopted(former) ? [former.to] : []),
+  ];
   // Detect a manual redeployment of the replaced version. If it stayed retired, the new version would get all requests.
   const isBack =
     former?.state === "promoted" &&
     withRole({ to, retired: kept, from: known }, "old", members).length === 0;
   const replaced = isBack ? (former.retired?.slice(-1) ?? []) : [];
-  const serving = apartFrom(to, replaced, members).filter((one) =>
+  const serving = versionsDisjointFrom(to, replaced, members).filter((one) =>
     membersOf(one, members).some(isHealthy),
   );
   return {
     ...plan,
     ...{ state: "delivering", step: 0, percent: plan.steps[0] },
-    retired: without(kept, serving),
-    from: known && without(distinct([...known, ...serving]), [to]),
+    retired: withoutVersions(kept, serving),
+    from: known && withoutVersions(distinctVersions([...known, ...serving]), [to]),
     // The start time identifies the rollout, and orders it after the previous rollout despite clock skew.
     startedAtMs: Math.max(wallMs, (former?.startedAtMs ?? -1) + 1),
     changedAtMs: wallMs,
@@ -50,39 +53,56 @@ export function started(
 }
 
 /** Ends the rollout and retires the old versions. Later versions receive requests as if there were no rollout. */
-export function promoted(spec: RolloutSpec, reason: string, context: RolloutContext): RolloutSpec {
+export function toPromotedRollout(
+  spec: RolloutSpec,
+  reason: string,
+  context: RolloutContext,
+): RolloutSpec {
   const { members, seen = [] } = context;
   const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", members));
   const old = [...(spec.from ?? []), ...seen, ...present];
-  const retired = apartFrom(spec.to, retiring(spec, old, members), members);
-  return { ...ended(spec, reason, context), state: "promoted", retired, from: spec.from && [] };
+  const retired = versionsDisjointFrom(spec.to, appendRetiredVersions(spec, old, members), members);
+  return {
+    ...toEndedRollout(spec, reason, context),
+    state: "promoted",
+    retired,
+    from: spec.from && [],
+  };
 }
 
 /** Ends the rollout and retires the new version. */
-export function withdrawn(
+export function toWithdrawnRollout(
   spec: RolloutSpec,
   state: "rolled-back" | "aborted",
   reason: string,
   context: RolloutContext,
 ): RolloutSpec {
   return {
-    ...ended(spec, reason, context),
+    ...toEndedRollout(spec, reason, context),
     state,
-    retired: retiring(spec, [spec.to], context.members),
+    retired: appendRetiredVersions(spec, [spec.to], context.members),
   };
 }
 
 /** Ends the rollout without retiring any version, because no comparison took place. */
-export function adopted(spec: RolloutSpec, reason: string, context: RolloutContext): RolloutSpec {
-  return { ...ended(spec, reason, context), state: "adopted" };
+export function toAdoptedRollout(
+  spec: RolloutSpec,
+  reason: string,
+  context: RolloutContext,
+): RolloutSpec {
+  return { ...toEndedRollout(spec, reason, context), state: "adopted" };
 }
 
 /** Returns the rollout with the `replaced` versions no longer retired, to undo a promotion. */
 export function withRevived(spec: RolloutSpec, replaced: readonly Labels[]): RolloutSpec {
-  const from = spec.from && distinct([...spec.from, ...replaced]);
-  return { ...spec, retired: without(spec.retired ?? [], replaced), from };
+  const from = spec.from && distinctVersions([...spec.from, ...replaced]);
+  return { ...spec, retired: withoutVersions(spec.retired ?? [], replaced), from };
 }
 
-function ended(spec: RolloutSpec, reason: string, { wallMs }: RolloutContext): RolloutSpec {
+function toEndedRollout(
+  spec: RolloutSpec,
+  reason: string,
+  { wallMs }: RolloutContext,
+): RolloutSpec {
   return { ...spec, percent: undefined, baseline: undefined, reason, changedAtMs: wallMs };
 }

@@ -34,7 +34,7 @@ export function isHealthy(member: Member): boolean {
   return endpointClass(member) === ORDINARY;
 }
 
-export function works(spec: Roles, role: Role, members: readonly Member[]): boolean {
+export function hasHealthyInstance(spec: Roles, role: Role, members: readonly Member[]): boolean {
   return withRole(spec, role, members).some(isHealthy);
 }
 
@@ -44,39 +44,42 @@ export function membersOf<One extends Member>(labels: Labels, members: readonly 
 
 /** Returns the instances' distinct label values for `keys`, in order of first registration. */
 export function versionsOf(keys: readonly string[], members: readonly Member[]): Labels[] {
-  return distinct(
+  return distinctVersions(
     members
       .toSorted((a, b) => (a.firstRegistered ?? 0) - (b.firstRegistered ?? 0))
       .map(({ metadata }) => Object.fromEntries(keys.map((key) => [key, metadata.get(key) ?? ""]))),
   );
 }
 
-export function distinct(all: readonly Labels[]): Labels[] {
+export function distinctVersions(all: readonly Labels[]): Labels[] {
   return [...new Map(all.map((labels) => [labelsText(labels), labels])).values()];
 }
 
-export function without(all: readonly Labels[], others: readonly Labels[]): Labels[] {
+export function withoutVersions(all: readonly Labels[], others: readonly Labels[]): Labels[] {
   const texts = new Set(others.map(labelsText));
   return all.filter((labels) => !texts.has(labelsText(labels)));
 }
 
 /** Drops the selectors that match an instance of `to`, as `track=canary` might match an instance of `version=v3`. */
-export function apartFrom(
+export function versionsDisjointFrom(
   to: Labels,
   all: readonly Labels[],
   members: readonly Member[],
 ): Labels[] {
   const fresh = membersOf(to, members);
-  return without(all, [to]).filter((labels) => membersOf(labels, fresh).length === 0);
+  return withoutVersions(all, [to]).filter((labels) => membersOf(labels, fresh).length === 0);
 }
 
 /** Returns the retired versions with `more` appended, oldest first and limited in number. */
-export function retiring(
+export function appendRetiredVersions(
   { retired = [] }: Pick<RolloutSpec, "retired">,
   more: readonly Labels[],
   members: readonly Member[],
 ): Labels[] {
-  const all = [...without(retired, more), ...distinct(more)];
+  const all = [...withoutVersions(retired, more), ...distinctVersions(more)];
   const gone = all.filter((labels) => membersOf(labels, members).length === 0);
-  return without(all, without(gone, more).slice(0, Math.max(0, all.length - MAX_RETIRED)));
+  return withoutVersions(
+    all,
+    withoutVersions(gone, more).slice(0, Math.max(0, all.length - MAX_RETIRED)),
+  );
 }

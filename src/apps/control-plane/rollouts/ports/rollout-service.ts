@@ -2,14 +2,14 @@ import type { ServiceKey } from "../../../../core/model/names.ts";
 import type { RolloutStatus } from "../../../../gen/weir/v1/route.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { RolloutAction } from "../core/commands.ts";
-import type { GivenSettings, RolloutPlan } from "../core/rollout-spec.ts";
+import type { PartialRolloutSettings, RolloutPlan } from "../core/rollout-spec.ts";
 
 /** The API behind `weir.v1.RolloutService`. Methods throw MeshError. Changes are idempotent by `requestId`. */
 export interface RolloutService {
   start(
     caller: Principal,
     service: ServiceKey,
-    plan: GivenSettings & Pick<RolloutPlan, "to">,
+    plan: PartialRolloutSettings & Pick<RolloutPlan, "to">,
     requestId: string,
   ): Promise<RolloutStatus>;
   change(

@@ -1,6 +1,6 @@
 import type { FilterField } from "../../../../core/routing/filter-spec.ts";
 import type { Match } from "../../../../core/routing/request-match.ts";
-import { guardsOf } from "../../../../core/routing/route-fields.ts";
+import { mandatoryFiltersOf } from "../../../../core/routing/route-fields.ts";
 import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
 import { coversOverlap, examplesOf, mayOverlap } from "./match-overlap.ts";
 
@@ -68,7 +68,10 @@ function overlapsIn(matches: readonly Match<Rule>[]): { overlaps: Overlap[]; isC
 /** Serializes a rule's guard fields for comparison. All fixed responses are equal, since each blocks the backends. */
 function protectionOf({ spec }: Rule): Map<FilterField, string> {
   return new Map(
-    guardsOf(spec).map((field) => [field, field === "response" ? "" : JSON.stringify(spec[field])]),
+    mandatoryFiltersOf(spec).map((field) => [
+      field,
+      field === "response" ? "" : JSON.stringify(spec[field]),
+    ]),
   );
 }
 

@@ -1,6 +1,6 @@
 /** Finds guards, claim requirements and error pages that are valid, but cannot have their intended effect. */
 import { SCOPE_CLAIMS } from "../../../../core/identity/token-claims.ts";
-import { filledPage } from "../../../../core/routing/error-pages.ts";
+import { renderErrorPage } from "../../../../core/routing/error-pages.ts";
 import type { ClaimRequirement, ClaimValue } from "../../../../core/routing/filter-spec.ts";
 import { commonHost, compileMatch } from "../../../../core/routing/request-match.ts";
 import { guardName, type SpecReaders } from "../../../../core/routing/route-spec.ts";
@@ -30,7 +30,7 @@ export function unservedGuards(
 }
 
 /** Warns about required scopes that contain a space. They never match, because a token's scopes are split at spaces. */
-export function joinedScopes({ guards, rules }: ServiceRules): string[] {
+export function scopesWithSpaces({ guards, rules }: ServiceRules): string[] {
   return [...guards, ...rules].flatMap(({ name, spec: { jwt } }) =>
     [jwt, ...(jwt?.otherIssuers ?? [])].flatMap((issuer) =>
       SCOPE_CLAIMS.flatMap((claim) =>
@@ -79,7 +79,7 @@ export function unreachablePages(
 /** Warns about text in error pages that looks like a placeholder, but is not replaced. */
 export function unknownPlaceholders({ spec }: ServiceRules): string[] {
   return (spec.errorPages ?? []).flatMap(({ body }, i) => {
-    const unknown = [...new Set(filledPage(body, 500, "").match(PLACEHOLDER))];
+    const unknown = [...new Set(renderErrorPage(body, 500, "").match(PLACEHOLDER))];
     if (unknown.length === 0) return [];
     return `error page ${i + 1} sends ${namesOf(unknown)} as text; the only placeholders are {{status}} and {{reason}}, without spaces`;
   });

@@ -5,7 +5,7 @@ import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
 import {
-  joinedScopes,
+  scopesWithSpaces,
   unknownPlaceholders,
   unreachablePages,
   unservedGuards,
@@ -32,13 +32,16 @@ test.each([
     ],
   ],
   ["100ms", []],
-])("a backend's own timeout of %s causes a warning only if it exceeds the rule's timeout", (timeout, warnings) => {
-  const edge = rulesOf("edge", {
-    rules: [{ name: "short", timeout: "500ms", backends: [{ service: "orders" }] }],
-  });
-  const orders = rulesOf("orders", { rules: [{ name: "own", timeout }] });
-  expect(extendedTimeouts(edge, () => orders)).toEqual(warnings);
-});
+])(
+  "a backend's own timeout of %s causes a warning only if it exceeds the rule's timeout",
+  (timeout, warnings) => {
+    const edge = rulesOf("edge", {
+      rules: [{ name: "short", timeout: "500ms", backends: [{ service: "orders" }] }],
+    });
+    const orders = rulesOf("orders", { rules: [{ name: "own", timeout }] });
+    expect(extendedTimeouts(edge, () => orders)).toEqual(warnings);
+  },
+);
 
 test("a backend port that no instance has causes a warning", () => {
   const endpoint = {
@@ -56,12 +59,15 @@ test.each([
   ["v3", "fail", 1],
   ["v1", "fail", 0],
   ["v3", undefined, 0],
-])("a backend of version %s with whenEmpty %s causes %i warnings about failing requests", (version, whenEmpty, count) => {
-  const metadata = new Map([["version", "v1"]]);
-  const endpoint = { state: "healthy", weight: 100, metadata, ports: [] } as unknown as Endpoint;
-  const rules = rulesOf("web", { backends: [{ subset: { version } }], whenEmpty });
-  expect(failingBackends(rules, () => [endpoint])).toHaveLength(count);
-});
+])(
+  "a backend of version %s with whenEmpty %s causes %i warnings about failing requests",
+  (version, whenEmpty, count) => {
+    const metadata = new Map([["version", "v1"]]);
+    const endpoint = { state: "healthy", weight: 100, metadata, ports: [] } as unknown as Endpoint;
+    const rules = rulesOf("web", { backends: [{ subset: { version } }], whenEmpty });
+    expect(failingBackends(rules, () => [endpoint])).toHaveLength(count);
+  },
+);
 
 test("a rule whose only backend service does not exist causes a warning", () => {
   const rules = rulesOf("edge", { rules: [{ name: "shop", backends: [{ service: "ordrs" }] }] });
@@ -108,7 +114,7 @@ test("a required scope with a space causes a warning for each issuer", () => {
     { ...issuer, issuer: "b", requiredClaims: { scp: { anyOf: ["a", "b c"] } } },
   ];
   const jwt = { ...issuer, otherIssuers, requiredClaims: { scope: "read write", name: "A B" } };
-  expect(joinedScopes(rulesOf("edge", { guards: [{ jwt }] }))).toEqual([
+  expect(scopesWithSpaces(rulesOf("edge", { guards: [{ jwt }] }))).toEqual([
     expect.stringContaining('allOf: ["read","write"]'),
     expect.stringContaining('scp "b c"'),
   ]);

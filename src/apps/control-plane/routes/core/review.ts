@@ -1,14 +1,14 @@
 import { endpointClass, ORDINARY } from "../../../../core/balancing/endpoint-class.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
-import { foreignSyntax } from "../../../../core/routing/foreign-syntax.ts";
+import { findForeignRegexSyntax } from "../../../../core/routing/foreign-syntax.ts";
 import { isInSubset } from "../../../../core/routing/label-subset.ts";
 import type { Match } from "../../../../core/routing/request-match.ts";
-import { groupCount, namedGroups } from "../../../../core/routing/rule-path.ts";
+import { groupCount, referencedGroupNumbers } from "../../../../core/routing/rule-path.ts";
 import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
 import { type Backend, serviceNamed } from "../../../../core/routing/split.ts";
 import type { XdsClientKind } from "../../../../core/xds/client-kind.ts";
-import { ignoredBy, type RoutedClient } from "../../xds/core/client-routes.ts";
+import { type RoutedClient, settingsIgnoredByClient } from "../../xds/core/client-routes.ts";
 import { implies } from "./match-overlap.ts";
 
 /** Looks up a service's endpoints for the checks below, which find valid but probably unintended Route settings. */
@@ -19,7 +19,7 @@ export type EndpointsOf = (service: ServiceKey) => readonly Endpoint[] | undefin
 const ANY_PATH = /^\^?\/?\.\*\$?$/;
 
 /** Warns about matches that an earlier match shadows: one with the same host and path, or a catch-all expression. */
-export function unreachable({ index }: ServiceRules): string[] {
+export function unreachableRules({ index }: ServiceRules): string[] {
   const catchAlls: Match<Rule>[] = [];
   const byPath = new Map<string, Match<Rule>[]>();
   const hiders = new Map<Match<Rule>, Rule>();
@@ -45,19 +45,19 @@ export function unreachable({ index }: ServiceRules): string[] {
 /** Warns about capture group references and regular expression syntax that are treated as literal text. */
 export function mistakenSyntax({ rules, index }: ServiceRules): string[] {
   const groups = index.matches.flatMap(({ target: { name, spec }, pattern }) => {
-    const lacking = namedGroups(spec).find((number) => number > groupCount(pattern));
+    const lacking = referencedGroupNumbers(spec).find((number) => number > groupCount(pattern));
     return lacking === undefined
       ? []
       : `the ${spec.redirect ? "redirect" : "rewrite"} of rule ${name} sends $${lacking} as text, because a match has no such group; match by path: { regex } with (...)`;
   });
   const foreign = rules.flatMap(({ name, spec }) =>
-    foreignSyntax(spec.matches).map((why) => `in rule ${name}, ${why}`),
+    findForeignRegexSyntax(spec.matches).map((why) => `in rule ${name}, ${why}`),
   );
   return [...new Set(groups), ...foreign];
 }
 
 /** Warns about filters that protect less than they seem to, or fail all requests. @param judged as in `emptyBackends` */
-export function looseGuards(
+export function weakGuardWarnings(
   rules: ServiceRules,
   known: EndpointsOf,
   judged: EndpointsOf,
@@ -250,7 +250,7 @@ export function ignoredParts(rules: ServiceRules, clients: readonly RoutedClient
   return [...kinds.values()].flatMap((those) => {
     const [first] = those as [RoutedClient];
     const subject = `${CLIENT_NAMES[first.kind]} (${namesOf([...new Set(those.map(({ id }) => id.slice(0, 100)))])})`;
-    const parts = [...ignoredBy(first, rules)].flatMap(([rule, all]) =>
+    const parts = [...settingsIgnoredByClient(first, rules)].flatMap(([rule, all]) =>
       all.map((part) => ({ rule, part })),
     );
     return [...Map.groupBy(parts, ({ part }) => part)].map(

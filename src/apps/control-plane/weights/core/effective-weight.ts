@@ -65,7 +65,7 @@ export function startFactor(ageMs: number, slowStartMs: number): number {
  * slow start steps. Scaling all weights allows the steps and keeps the proportions.
  * @param parts the weight inputs of every instance of the service
  */
-export function scaleFor(parts: readonly WeightParts[]): number {
+export function slowStartWeightScale(parts: readonly WeightParts[]): number {
   const isTooCoarse = ({ base, startFactor }: WeightParts): boolean =>
     startFactor < 1 && base < SMALL_WEIGHT && base % SLOW_START_STEPS !== 0;
   if (!parts.some(isTooCoarse)) return 1;

@@ -84,15 +84,18 @@ const SEEDS = [1, 2, 3, 4, 5];
 /** Five instances at 70 % of their total capacity. The first is three times slower than the others. */
 const UNEQUAL = { ms: [300, 100, 100, 100, 100], perSecond: 243 };
 
-test.each(SEEDS)("the load factor of a 3x slower instance settles near 1/3 within 30 s: seed %i", (seed) => {
-  const settled = run(UNEQUAL, 90, seed).slice(30);
-  for (const [slow = 0, ...others] of settled) {
-    expect(slow).toBeGreaterThan(0.25);
-    expect(slow).toBeLessThan(0.42);
-    for (const factor of others) expect(Math.abs(factor - 1)).toBeLessThan(0.2);
-  }
-  expect(swingOf(settled)).toBeLessThanOrEqual(0.2);
-});
+test.each(SEEDS)(
+  "the load factor of a 3x slower instance settles near 1/3 within 30 s: seed %i",
+  (seed) => {
+    const settled = run(UNEQUAL, 90, seed).slice(30);
+    for (const [slow = 0, ...others] of settled) {
+      expect(slow).toBeGreaterThan(0.25);
+      expect(slow).toBeLessThan(0.42);
+      for (const factor of others) expect(Math.abs(factor - 1)).toBeLessThan(0.2);
+    }
+    expect(swingOf(settled)).toBeLessThanOrEqual(0.2);
+  },
+);
 
 test.each([
   ["busy", { ms: Array(5).fill(100), perSecond: 320 }],
@@ -114,11 +117,14 @@ test.each([
   [0.5, "client_error", 0.75],
   [1, "failure", 0.13],
   [1, "client_error", 0.13],
-] as const)("fast errors never raise an instance's load factor: error share %d, outcome %s", (share, outcome, atMost) => {
-  const history = run({ ms: [100, 100, 100], perSecond: 100, error: { share, outcome } }, 40, 1);
-  expect(Math.max(...history.map(([first = 0]) => first))).toBe(1);
-  expect(history.at(-1)?.[0]).toBeLessThan(atMost);
-});
+] as const)(
+  "fast errors never raise an instance's load factor: error share %d, outcome %s",
+  (share, outcome, atMost) => {
+    const history = run({ ms: [100, 100, 100], perSecond: 100, error: { share, outcome } }, 40, 1);
+    expect(Math.max(...history.map(([first = 0]) => first))).toBe(1);
+    expect(history.at(-1)?.[0]).toBeLessThan(atMost);
+  },
+);
 
 test("load factors stay between MIN_FACTOR and MAX_FACTOR", () => {
   const factors = run({ ms: [1, 100, 100, 100, 5_000], slots: 99, perSecond: 100 }, 60, 1).flat();

@@ -49,7 +49,7 @@ export function nextFactors(
   for (const [id, { logMs, variance, atMs }] of costs) {
     if (atMs !== nowMs) continue;
     const { level: former, error: formerError, factor } = present(id) ?? NEUTRAL;
-    const error = bounded(usualLogMs - logMs) - former;
+    const error = clampLevel(usualLogMs - logMs) - former;
     // Use at least the median variance: a sample that missed the rare slow requests understates its own.
     const noise = Math.max(variance, usualVariance) + usualVariance / costs.size + BASE_VARIANCE;
     // Only an error that persists for two rounds raises the gain, so a single burst or pause has little effect.
@@ -57,16 +57,16 @@ export function nextFactors(
     const gain = (MAX_GAIN * lasting) / (lasting + SIGNIFICANT ** 2 * noise);
     const level = former + Math.max(MIN_GAIN, gain) * error;
     const isOff = Math.abs(level - Math.log(factor)) > DEADBAND;
-    next.set(id, { level, error, factor: isOff ? rounded(level) : factor });
+    next.set(id, { level, error, factor: isOff ? levelToFactor(level) : factor });
   }
   return next;
 }
 
-function bounded(level: number): number {
+function clampLevel(level: number): number {
   return Math.min(Math.log(MAX_FACTOR), Math.max(Math.log(MIN_FACTOR), level));
 }
 
-function rounded(level: number): number {
+function levelToFactor(level: number): number {
   return Math.abs(level) < DEADBAND / 2 ? 1 : Math.round(100 * Math.exp(level)) / 100;
 }
 

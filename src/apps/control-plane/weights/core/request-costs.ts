@@ -1,5 +1,5 @@
 import { AttemptCounter } from "../../../../core/telemetry/attempt-counter.ts";
-import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../../core/telemetry/latency-histogram.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../../core/telemetry/latency-histogram.ts";
 import type { ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
 
 /** An instance's load measurement expires after this time. */
@@ -97,7 +97,8 @@ function costOf(sum: AttemptCounter, atMs: number): Cost | undefined {
   const ofErrors = isFailing ? 0 : (4 * (1 - successShare)) / successShare;
   return {
     logMs,
-    variance: (CORRELATION * relativeVariance(bucketsOf(sum.latency).latency) + ofErrors) / ended,
+    variance:
+      (CORRELATION * relativeVariance(toWholeBuckets(sum.latency).latency) + ofErrors) / ended,
     atMs,
   };
 }

@@ -56,7 +56,7 @@ export interface AssignmentRules {
 }
 
 /** Whether two serving endpoints share a priority. gRPC clients fail calls if every endpoint is ejected. */
-export function hasSpare(endpoints: readonly Endpoint[]): boolean {
+export function hasSpareEndpoint(endpoints: readonly Endpoint[]): boolean {
   const priorities = endpoints
     .filter((one) => endpointClass(one) === ORDINARY)
     .map(({ priority }) => priority);
@@ -176,7 +176,7 @@ function withoutGaps(groups: readonly EndpointGroup[]): EndpointGroup[] {
  * A placeholder for clients that ignore an empty endpoint list. It points to a closed port on the client's own machine,
  * so connections fail immediately.
  */
-export const NOWHERE: readonly EndpointGroup[] = [
+export const UNREACHABLE_GROUPS: readonly EndpointGroup[] = [
   {
     priority: 0,
     locality: { region: "", zone: "", subZone: "none" },

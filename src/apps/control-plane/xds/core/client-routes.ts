@@ -1,6 +1,6 @@
-import { isClosed } from "../../../../core/routing/guarded-route.ts";
+import { isFailClosedRule } from "../../../../core/routing/guarded-route.ts";
 import type { Condition, Match } from "../../../../core/routing/request-match.ts";
-import { guardsOf, ignoredFields } from "../../../../core/routing/route-fields.ts";
+import { ignoredFields, mandatoryFiltersOf } from "../../../../core/routing/route-fields.ts";
 import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
 import { isEnvoy, type XdsClientKind } from "../../../../core/xds/client-kind.ts";
 import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
@@ -62,7 +62,7 @@ const UNUSUAL_PATHS = {
  * Drops the conditions that a client cannot test from a deny-all rule. Skipping the rule instead would send its
  * requests to a broader rule.
  */
-function widened(client: XdsClientKind, match: Match<Rule>): Match<Rule> {
+function dropUntestableConditions(client: XdsClientKind, match: Match<Rule>): Match<Rule> {
   const host = isEnvoy(client) ? match.host : "*";
   const isTested = (one: Condition) => !whySkipped(client, { ...match, host, conditions: [one] });
   return { ...match, host, conditions: match.conditions.filter(isTested) };
@@ -70,10 +70,12 @@ function widened(client: XdsClientKind, match: Match<Rule>): Match<Rule> {
 
 /** Returns the matches to send to a client, in order of precedence, with the conditions that it must test. */
 export function matchesFor(client: XdsClientKind, { index }: ServiceRules): Match<Rule>[] {
-  const closed = index.matches.find(({ target }) => isClosed(target.spec));
+  const closed = index.matches.find(({ target }) => isFailClosedRule(target.spec));
   const first = closed && isEnvoy(client) ? [{ ...closed, ...UNUSUAL_PATHS }] : [];
   return [...first, ...index.matches].flatMap((given) => {
-    const match = isClosed(given.target.spec) ? widened(client, given) : given;
+    const match = isFailClosedRule(given.target.spec)
+      ? dropUntestableConditions(client, given)
+      : given;
     if (whySkipped(client, match) !== undefined) return [];
     if (isEnvoy(client)) return [match];
     // A gRPC call is a POST without a query, so evaluate these conditions here. grpc-js ignores query conditions.
@@ -101,7 +103,7 @@ export function timeoutFor(client: XdsClientKind, { handling }: Rule): number | 
 }
 
 /** Returns human-readable descriptions of the settings that a client ignores, by rule name. */
-export function ignoredBy(
+export function settingsIgnoredByClient(
   { kind: client, takesRoutes }: RoutedClient,
   rules: ServiceRules,
 ): Map<string, string[]> {
@@ -109,12 +111,15 @@ export function ignoredBy(
   const all = [rules.fallback, ...rules.rules].map((rule): [string, string[]] => {
     if (!takesRoutes && rule !== rules.fallback)
       return [rule.name, ["the whole rule, because the proxy has routes of its own"]];
-    const guards = guardsOf(rule.spec);
+    const guards = mandatoryFiltersOf(rule.spec);
     if (guards.length > 0)
       return [rule.name, [`${guards.join(" and ")}, and so fails all requests of the rule`]];
     const matches = (skipped.get(rule) ?? []).flatMap((one) => whySkipped(client, one) ?? []);
     const inherits = rule !== rules.fallback && rule.split === rules.fallback.split;
-    const parts = [...(inherits ? [] : ofSplit(rule, rules)), ...ofHandling(client, rule, rules)];
+    const parts = [
+      ...(inherits ? [] : ignoredSplitSettings(rule, rules)),
+      ...ignoredHandlingSettings(client, rule, rules),
+    ];
     return [rule.name, [...new Set([...matches, ...parts])]];
   });
   const effect = takesRoutes
@@ -124,11 +129,11 @@ export function ignoredBy(
   return new Map(all.filter(([, parts]) => parts.length > 0));
 }
 
-function ofSplit({ split }: Rule, { service: own }: ServiceRules): string[] {
+function ignoredSplitSettings({ split }: Rule, { service: own }: ServiceRules): string[] {
   const { backends, sticky, failsWhenEmpty } = split;
   const others = backends.filter(({ service }) => service !== own);
   const isSplit = backends.length > 1;
-  return present({
+  return truthyKeys({
     sticky: sticky !== undefined && isSplit,
     "whenEmpty: fail, while another backend has instances":
       failsWhenEmpty && isSplit && others.length === 0,
@@ -140,7 +145,7 @@ function ofSplit({ split }: Rule, { service: own }: ServiceRules): string[] {
   });
 }
 
-function ofHandling(client: XdsClientKind, rule: Rule, rules: ServiceRules): string[] {
+function ignoredHandlingSettings(client: XdsClientKind, rule: Rule, rules: ServiceRules): string[] {
   const { spec, handling } = rule;
   // `sticky` applies only to splits, so `ignoredSplitSettings` reports it.
   const whole = ignoredFields(isEnvoy(client) ? "envoy" : "xdsGrpc", {
@@ -149,7 +154,7 @@ function ofHandling(client: XdsClientKind, rule: Rule, rules: ServiceRules): str
   });
   const ignored = Object.fromEntries(whole.map((field) => [field, true]));
   if (isEnvoy(client)) {
-    return present({
+    return truthyKeys({
       ...ignored,
       "a mirror that is a subset": !hasPlainMirror(rule, rules) && spec.mirror !== undefined,
       "retries of injected faults": spec.fault && spec.retries,
@@ -157,7 +162,7 @@ function ofHandling(client: XdsClientKind, rule: Rule, rules: ServiceRules): str
   }
   if (spec.redirect !== undefined) return [];
   const { retries } = spec;
-  return present({
+  return truthyKeys({
     ...ignored,
     "a timeout below 5s": timeoutFor(client, rule) !== handling.timeoutMs,
     "retries of other statuses than 429, 500, 503 and 504": retries?.on?.some(
@@ -173,6 +178,6 @@ export function hasPlainMirror({ handling }: Rule, { service }: ServiceRules): b
   return backend !== undefined && backend.service !== service && backend.subset === undefined;
 }
 
-function present(parts: Readonly<Record<string, unknown>>): string[] {
+function truthyKeys(parts: Readonly<Record<string, unknown>>): string[] {
   return Object.keys(parts).filter((name) => parts[name]);
 }

@@ -37,7 +37,7 @@ export function clusterTlsOf(service: SecuredService, trust: Trust | undefined):
   const names = spec?.serverName ? [spec.serverName] : namesOf(unmarked.map((one) => one.address));
   const backend = spec && { names, ca: spec.ca };
   if (trust === undefined) return { serverId: undefined, isMutualOnly: false, backend };
-  const isMutualOnly = unmarked.length === 0 || needsMark(service, trust);
+  const isMutualOnly = unmarked.length === 0 || requiresMeshTls(service, trust);
   return { serverId: serviceId(trust.trustDomain, service.key), isMutualOnly, backend };
 }
 
@@ -47,11 +47,11 @@ export function reachableEndpoints(
   trust: Trust | undefined,
 ): readonly Endpoint[] {
   const endpoints = service.endpoints();
-  return trust && needsMark(service, trust) ? endpoints.filter(speaksMeshTls) : endpoints;
+  return trust && requiresMeshTls(service, trust) ? endpoints.filter(speaksMeshTls) : endpoints;
 }
 
 /** In strict mode, a caller with an identity must use mutual TLS, unless the service has a `BackendTls`. */
-function needsMark(service: SecuredService, trust: Trust): boolean {
+function requiresMeshTls(service: SecuredService, trust: Trust): boolean {
   const mode = specOf<{ mode?: string }>(service, "Access")?.mode ?? trust.mode;
   return mode === "strict" && specOf(service, "BackendTls") === undefined;
 }

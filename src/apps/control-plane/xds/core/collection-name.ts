@@ -49,7 +49,9 @@ function collectionOfMember(member: string): string {
 }
 
 /** Groups a map from member name to version by collection name. */
-export function byCollection(held: ReadonlyMap<string, string>): Map<string, Map<string, string>> {
+export function groupVersionsByCollection(
+  held: ReadonlyMap<string, string>,
+): Map<string, Map<string, string>> {
   const collections = new Map<string, Map<string, string>>();
   for (const [name, version] of held) {
     const collection = collectionOfMember(name);

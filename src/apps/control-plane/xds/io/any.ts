@@ -5,7 +5,7 @@ import { asBuffer } from "../../../../io/wire/update.ts";
 const EMPTY = Buffer.alloc(0);
 
 /** Wraps a message in a protobuf `Any`. @param typeName the full type name without the `envoy.` prefix */
-export function any(typeName: string, message?: BinaryWriter): Any {
+export function packEnvoyAny(typeName: string, message?: BinaryWriter): Any {
   const value = message === undefined ? EMPTY : asBuffer(message.finish());
   return { typeUrl: `type.googleapis.com/envoy.${typeName}`, value };
 }

@@ -13,7 +13,7 @@ import { WrrLocality } from "../../../../gen/envoy/extensions/load_balancing_pol
 import { HttpProtocolOptions } from "../../../../gen/envoy/extensions/upstreams/http/v3/http_protocol_options.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
 import type { XdsContent } from "../core/resource.ts";
-import { any } from "./any.ts";
+import { packEnvoyAny } from "./any.ts";
 import { THIS_SERVER, THIS_STREAM } from "./config-source.ts";
 import { hashPolicies } from "./hash-policy.ts";
 import { CIRCUIT_BREAKERS, ENVOY_OUTLIERS, GRPC_OUTLIERS } from "./resilience.ts";
@@ -97,11 +97,11 @@ function grpcPolicy(policy: string): LbPolicy {
   return policy === "source_hash" ? LbPolicy.RING_HASH : LbPolicy.ROUND_ROBIN;
 }
 
-const BY_LOAD = any(
+const BY_LOAD = packEnvoyAny(
   "extensions.load_balancing_policies.client_side_weighted_round_robin.v3.ClientSideWeightedRoundRobin",
 );
 
-const ROUND_ROBIN = any("extensions.load_balancing_policies.round_robin.v3.RoundRobin");
+const ROUND_ROBIN = packEnvoyAny("extensions.load_balancing_policies.round_robin.v3.RoundRobin");
 
 /** Clients use the first listed policy that they support. Some reject a list with only least-request. */
 function grpcBalancing(policy: string): LoadBalancingPolicy {
@@ -109,7 +109,7 @@ function grpcBalancing(policy: string): LoadBalancingPolicy {
     ? policies(ROUND_ROBIN)
     : policies(BY_LOAD, ROUND_ROBIN);
   return policies(
-    any(
+    packEnvoyAny(
       "extensions.load_balancing_policies.wrr_locality.v3.WrrLocality",
       WrrLocality.encode({ endpointPickingPolicy }),
     ),
@@ -134,7 +134,7 @@ function httpOptions(protocol: Protocol, { hashOn = "ip" }: Balancing): Any {
   const protocolConfig = isHttp2
     ? { $case: "http2ProtocolOptions" as const, value: {} }
     : { $case: "httpProtocolOptions" as const, value: {} };
-  return any(
+  return packEnvoyAny(
     "extensions.upstreams.http.v3.HttpProtocolOptions",
     HttpProtocolOptions.encode({
       upstreamProtocolOptions: { $case: "explicitHttpConfig", value: { protocolConfig } },

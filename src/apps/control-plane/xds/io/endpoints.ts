@@ -6,7 +6,7 @@ import {
 } from "../../../../gen/envoy/config/endpoint/v3/endpoint.ts";
 import type { EndpointGroup, GroupMember } from "../core/assignment.ts";
 import { THIS_STREAM } from "./config-source.ts";
-import { MARKED } from "./transport-socket.ts";
+import { MESH_TLS_ENDPOINT_METADATA } from "./transport-socket.ts";
 
 /**
  * Encodes an `envoy.config.endpoint.v3.ClusterLoadAssignment`.
@@ -51,7 +51,7 @@ function memberToWire({
   return {
     hostIdentifier: { $case: "endpoint", value: { address: { address } } },
     healthStatus: isForSessions ? HealthStatus.DRAINING : HealthStatus.UNKNOWN,
-    metadata: isMarked ? MARKED : undefined,
+    metadata: isMarked ? MESH_TLS_ENDPOINT_METADATA : undefined,
     loadBalancingWeight: weight,
   };
 }

@@ -1,9 +1,9 @@
 import { Listener } from "../../../../gen/envoy/config/listener/v3/listener.ts";
 import { HttpConnectionManager } from "../../../../gen/envoy/extensions/filters/network/http_connection_manager/v3/http_connection_manager.ts";
 import type { ServiceSession } from "../core/resource.ts";
-import { any } from "./any.ts";
+import { packEnvoyAny } from "./any.ts";
 import { THIS_STREAM } from "./config-source.ts";
-import { FAULT_FILTER, faultOf } from "./routes.ts";
+import { FAULT_FILTER, faultFilterConfig } from "./routes.ts";
 import { sessionFilter } from "./session-filter.ts";
 
 /** Encodes an `envoy.config.listener.v3.Listener` for a gRPC client, which uses the route of the same name. */
@@ -14,9 +14,9 @@ export function encodeListener(
 ): Uint8Array {
   const filters = [
     ...(session === undefined ? [] : [{ name: "session", value: sessionFilter(session) }]),
-    ...(hasFaults ? [{ name: FAULT_FILTER, value: faultOf() }] : []),
+    ...(hasFaults ? [{ name: FAULT_FILTER, value: faultFilterConfig() }] : []),
     // Most clients reject a listener without the router filter.
-    { name: "router", value: any("extensions.filters.http.router.v3.Router") },
+    { name: "router", value: packEnvoyAny("extensions.filters.http.router.v3.Router") },
   ];
   const manager = HttpConnectionManager.encode({
     statPrefix: name,
@@ -34,7 +34,7 @@ export function encodeListener(
   return Listener.encode({
     name,
     apiListener: {
-      apiListener: any(
+      apiListener: packEnvoyAny(
         "extensions.filters.network.http_connection_manager.v3.HttpConnectionManager",
         manager,
       ),

@@ -35,7 +35,7 @@ import {
   timeoutFor,
 } from "../core/client-routes.ts";
 import type { XdsContent } from "../core/resource.ts";
-import { any } from "./any.ts";
+import { packEnvoyAny } from "./any.ts";
 import { hashPolicies } from "./hash-policy.ts";
 
 /** The fault filter's name in a listener, as in Envoy's documentation. */
@@ -92,12 +92,12 @@ function routesOf(match: Match<Rule>, translation: Translation): Route[] {
   const of = (wanted: Condition["source"]) => conditions.filter(({ source }) => source === wanted);
   const common = {
     name: rule.name,
-    requestHeadersToAdd: added(changes?.request),
+    requestHeadersToAdd: headersToAdd(changes?.request),
     requestHeadersToRemove: [...(changes?.request?.removed ?? [])],
-    responseHeadersToAdd: added(changes?.response),
+    responseHeadersToAdd: headersToAdd(changes?.response),
     responseHeadersToRemove: [...(changes?.response?.removed ?? [])],
     typedPerFilterConfig: new Map(
-      handling.fault && [[FAULT_FILTER, faultOf(handling.fault, isProxy)]],
+      handling.fault && [[FAULT_FILTER, faultFilterConfig(handling.fault, isProxy)]],
     ),
   };
   return pathsOf(match, isProxy, rewrite).map(({ pathSpecifier, prefixRewrite }) => ({
@@ -159,7 +159,7 @@ function stringMatcher({ exact, prefix, regex = ".+" }: TextSpec): StringMatcher
 }
 
 /** Returns the headers to add, which Envoy applies after removals. Escapes `%`, which starts a variable. */
-function added(changes: HeaderChanges | undefined): HeaderValueOption[] {
+function headersToAdd(changes: HeaderChanges | undefined): HeaderValueOption[] {
   const pairs = changes?.added ?? [];
   return pairs.map(([key, value]) => ({ header: { key, value: value.replaceAll("%", "%%") } }));
 }
@@ -217,7 +217,7 @@ const OTHER_HOST = {
   name: "previous",
   configType: {
     $case: "typedConfig",
-    value: any("extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate"),
+    value: packEnvoyAny("extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate"),
   },
 } as const;
 
@@ -258,13 +258,13 @@ function redirectOf(spec: RedirectSpec, prefixRewrite: string, match: Match<Rule
 }
 
 /** Returns the fault filter's config. Without `fault`, the config injects nothing. */
-export function faultOf(fault?: Fault, isProxy = false): Any {
+export function faultFilterConfig(fault?: Fault, isProxy = false): Any {
   const { delayMs = 0, delayShare = 0, abortStatus = 0, abortShare = 0 } = fault ?? {};
   const faultDelaySecifier = { $case: "fixedDelay", value: msToDuration(delayMs) } as const;
   const errorType = isProxy
     ? ({ $case: "httpStatus", value: abortStatus } as const)
     : ({ $case: "grpcStatus", value: grpcCodeOfStatus(abortStatus) } as const);
-  return any(
+  return packEnvoyAny(
     "extensions.filters.http.fault.v3.HTTPFault",
     HTTPFault.encode({
       delay:

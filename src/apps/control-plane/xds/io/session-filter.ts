@@ -5,7 +5,7 @@ import { CookieBasedSessionState } from "../../../../gen/envoy/extensions/http/s
 import { HeaderBasedSessionState } from "../../../../gen/envoy/extensions/http/stateful_session/header/v3/header.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
 import type { ServiceSession } from "../core/resource.ts";
-import { any } from "./any.ts";
+import { packEnvoyAny } from "./any.ts";
 
 /** Encodes the session filter as an `envoy.config.core.v3.TypedExtensionConfig`. */
 export function encodeSessionFilter(name: string, session: ServiceSession | undefined): Uint8Array {
@@ -14,7 +14,7 @@ export function encodeSessionFilter(name: string, session: ServiceSession | unde
 
 /** Returns the config of Envoy's stateful session filter. Without `session`, the filter does nothing. */
 export function sessionFilter(session: ServiceSession | undefined): Any {
-  return any(
+  return packEnvoyAny(
     "extensions.filters.http.stateful_session.v3.StatefulSession",
     StatefulSession.encode({ sessionState: session && stateOf(session) }),
   );
@@ -26,11 +26,11 @@ function stateOf({ service, field }: ServiceSession): TypedExtensionConfig {
   const cookie = { name: `${serviceCookie(name, service)}.xds`, path: "/" };
   const typedConfig =
     kind === "header"
-      ? any(
+      ? packEnvoyAny(
           "extensions.http.stateful_session.header.v3.HeaderBasedSessionState",
           HeaderBasedSessionState.encode({ name: name.toLowerCase() }),
         )
-      : any(
+      : packEnvoyAny(
           "extensions.http.stateful_session.cookie.v3.CookieBasedSessionState",
           CookieBasedSessionState.encode({ cookie }),
         );

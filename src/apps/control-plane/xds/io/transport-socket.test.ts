@@ -49,14 +49,17 @@ test("a gRPC client gets the server identity as a SAN matcher, and no TLS field 
   });
 });
 
-test.each(["gRPC Go", "envoy"])("%s gets no TLS settings without a certificate source", (userAgent) => {
-  const { plane } = withOrders("strict", MARKED);
-  aClient(plane, userAgent);
-  expect(clusterOf(aClient(plane, userAgent, false))).toMatchObject({
-    transportSocket: undefined,
-    transportSocketMatches: [],
-  });
-});
+test.each(["gRPC Go", "envoy"])(
+  "%s gets no TLS settings without a certificate source",
+  (userAgent) => {
+    const { plane } = withOrders("strict", MARKED);
+    aClient(plane, userAgent);
+    expect(clusterOf(aClient(plane, userAgent, false))).toMatchObject({
+      transportSocket: undefined,
+      transportSocketMatches: [],
+    });
+  },
+);
 
 test("gRPC uses plaintext if some endpoints lack mTLS, and only the mTLS endpoints in strict mode", () => {
   const { plane, setMode } = withOrders("permissive", MARKED, {});

@@ -18,14 +18,14 @@ import {
 } from "../../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
 import type { StringMatcher } from "../../../../gen/envoy/type/matcher/v3/string.ts";
 import type { BackendTls, ClusterTls } from "../core/cluster-tls.ts";
-import { any } from "./any.ts";
+import { packEnvoyAny } from "./any.ts";
 
 type Sockets = Pick<Cluster, "transportSocket" | "transportSocketMatches">;
 
 const MARK = { [MESH_TLS_MARK.key]: MESH_TLS_MARK.value };
 
 /** The endpoint metadata that selects the cluster's mutual TLS transport socket. */
-export const MARKED: Metadata = {
+export const MESH_TLS_ENDPOINT_METADATA: Metadata = {
   filterMetadata: new Map([["envoy.transport_socket_match", MARK]]),
 };
 
@@ -41,7 +41,7 @@ const PLAINTEXT: TransportSocket = {
   name: "envoy.transport_sockets.raw_buffer",
   configType: {
     $case: "typedConfig",
-    value: any("extensions.transport_sockets.raw_buffer.v3.RawBuffer"),
+    value: packEnvoyAny("extensions.transport_sockets.raw_buffer.v3.RawBuffer"),
   },
 };
 
@@ -86,7 +86,7 @@ export function grpcSockets(tls: ClusterTls | undefined): Sockets {
   const value = {
     ...ANY_PEER,
     caCertificateProviderInstance: provider,
-    matchSubjectAltNames: [exactly(tls.serverId)],
+    matchSubjectAltNames: [exactStringMatcher(tls.serverId)],
   };
   const transportSocket = tlsSocket({
     commonTlsContext: {
@@ -112,7 +112,7 @@ function mutualSocket(serverId: string, protocol: Protocol): TransportSocket {
   const value = {
     defaultValidationContext: {
       ...ANY_PEER,
-      matchTypedSubjectAltNames: [{ sanType: SanType.URI, matcher: exactly(serverId) }],
+      matchTypedSubjectAltNames: [{ sanType: SanType.URI, matcher: exactStringMatcher(serverId) }],
     },
     validationContextSdsSecretConfig: { name: SECRET_NAMES.roots, sdsConfig: AGENT },
   };
@@ -140,7 +140,7 @@ function backendSocket({ names, ca }: BackendTls, protocol: Protocol): Transport
     trustedCa: { specifier },
     matchTypedSubjectAltNames: [first, ...others].map((name) => ({
       sanType: isIP(name) === 0 ? SanType.DNS : SanType.IP_ADDRESS,
-      matcher: exactly(name),
+      matcher: exactStringMatcher(name),
     })),
   };
   return tlsSocket({
@@ -159,13 +159,13 @@ function alpnOf(protocol: Protocol): string[] {
   return [protocol === "http1" ? "http/1.1" : "h2"];
 }
 
-function exactly(value: string): StringMatcher {
+function exactStringMatcher(value: string): StringMatcher {
   return { matchPattern: { $case: "exact", value } };
 }
 
 function tlsSocket(context: Partial<UpstreamTlsContext>): TransportSocket {
   const whole = { commonTlsContext: undefined, sni: "", maxSessionKeys: undefined, ...context };
-  const value = any(
+  const value = packEnvoyAny(
     "extensions.transport_sockets.tls.v3.UpstreamTlsContext",
     UpstreamTlsContext.encode(whole),
   );

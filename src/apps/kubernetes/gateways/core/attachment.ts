@@ -1,5 +1,5 @@
 import { coversHost } from "../../../../core/routing/request-match.ts";
-import { allows, type Listener } from "./listeners.ts";
+import { type Listener, listenerAllowsRoute } from "./listeners.ts";
 import {
   type Cluster,
   type Gateway,
@@ -36,7 +36,7 @@ export function attachToGateway(
   translated: TranslatedRoute,
   reference: Reference,
 ): Problem | undefined {
-  const takers = takersOf(cluster, plan, translated.route, reference);
+  const takers = acceptingListeners(cluster, plan, translated.route, reference);
   if ("reason" in takers) return takers;
   if (translated.refusal !== undefined) return translated.refusal;
   const steps = [...plan.documents].map(([port, document]) => {
@@ -50,7 +50,7 @@ export function attachToGateway(
   return undefined;
 }
 
-function takersOf(
+function acceptingListeners(
   cluster: Cluster,
   { gateway, listeners, refusal }: GatewayPlan,
   route: Route,
@@ -66,7 +66,9 @@ function takersOf(
   );
   if (named.length === 0)
     return { reason: "NoMatchingParent", message: "no listener has this sectionName and port" };
-  const allowing = named.filter((listener) => allows(cluster, gateway, listener, route));
+  const allowing = named.filter((listener) =>
+    listenerAllowsRoute(cluster, gateway, listener, route),
+  );
   if (allowing.length === 0) {
     const message = `no listener allows a ${route.kind} of the namespace ${route.metadata.namespace}`;
     return { reason: "NotAllowedByListeners", message };
@@ -124,7 +126,7 @@ function ownHosts({ listeners }: GatewayPlan, listener: Listener, route: Route):
 }
 
 /** Returns why a Service cannot be a route's parent, if any. Weir's rules apply to all callers and ports of a service. */
-export function meshRefusal(
+export function serviceParentProblem(
   route: Route,
   service: Service | undefined,
   { port, sectionName, name }: Reference,

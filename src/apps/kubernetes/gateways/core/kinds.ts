@@ -15,7 +15,7 @@ export const KINDS = {
   Gateway: kindOf(`${GROUP}/v1`, "Gateway"),
   HTTPRoute: kindOf(`${GROUP}/v1`, "HTTPRoute"),
   GRPCRoute: kindOf(`${GROUP}/v1`, "GRPCRoute"),
-  // // Older releases of the CRDs have no v1 ReferenceGrant.
+  // Older releases of the CRDs have no v1 ReferenceGrant.
   ReferenceGrant: kindOf(`${GROUP}/v1beta1`, "ReferenceGrant"),
   Namespace: kindOf("v1", "Namespace"),
   Service: kindOf("v1", "Service"),

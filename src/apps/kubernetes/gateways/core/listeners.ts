@@ -154,7 +154,7 @@ function resolveSecret(
 }
 
 /** Whether a listener accepts a route's kind and namespace. */
-export function allows(
+export function listenerAllowsRoute(
   cluster: Cluster,
   gateway: Gateway,
   listener: Listener,

@@ -3,10 +3,10 @@ import type { NamedValue, RouteMatch } from "./objects.ts";
 
 /** Converts an HTTPRoute or GRPCRoute match to a Weir match without a host. */
 export function matchOf({ path, method, headers, queryParams }: RouteMatch): MatchSpec {
-  return defined({
+  return omitUndefinedFields({
     ...(typeof method === "object" ? callOf(method) : { method, path: path && pathOf(path) }),
-    headers: byName(headers, (name) => name.toLowerCase(), textOf),
-    query: byName(queryParams, (name) => name, textOf),
+    headers: namedValuesToRecord(headers, (name) => name.toLowerCase(), textOf),
+    query: namedValuesToRecord(queryParams, (name) => name, textOf),
   });
 }
 
@@ -16,7 +16,8 @@ function pathOf({ type, value = "/" }: NonNullable<RouteMatch["path"]>): TextSpe
 }
 
 function callOf({ type, service, method }: Extract<RouteMatch["method"], object>): MatchSpec {
-  if (type !== "RegularExpression" && service) return { grpc: defined({ service, method }) };
+  if (type !== "RegularExpression" && service)
+    return { grpc: omitUndefinedFields({ service, method }) };
   return { path: { regex: `/(?:${unanchored(service)})/(?:${unanchored(method)})` } };
 }
 
@@ -30,7 +31,7 @@ function textOf({ type, value }: NamedValue): string | TextSpec {
 }
 
 /** Converts entries to a record; the first of equivalent names wins. @returns `undefined` if there are no entries */
-export function byName<Value>(
+export function namedValuesToRecord<Value>(
   entries: readonly NamedValue[] | undefined,
   nameOf: (name: string) => string,
   toValue: (entry: NamedValue) => Value,
@@ -40,7 +41,7 @@ export function byName<Value>(
 }
 
 /** Removes `undefined` fields, which a schema would treat as present. */
-export function defined<Fields extends object>(fields: Fields): Fields {
+export function omitUndefinedFields<Fields extends object>(fields: Fields): Fields {
   return Object.fromEntries(
     Object.entries(fields).filter(([, one]) => one !== undefined),
   ) as Fields;

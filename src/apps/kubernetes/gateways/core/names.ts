@@ -5,7 +5,7 @@ import type { Gateway } from "./objects.ts";
  * Returns `text` if it is a DNS label that starts with a letter and fits `length`; otherwise derives such a label with
  * a hash.
  */
-export function labelFor(text: string, length: number): string {
+export function toDnsLabel(text: string, length: number): string {
   if (text.length <= length && /^[a-z][-a-z0-9]*$/.test(text)) return text;
   const plain = text.replace(/[^a-z0-9]/g, "-").replace(/^(?![a-z])/, "x");
   return `${plain.slice(0, length - 8)}-${hash32(text).toString(36)}`;
@@ -13,7 +13,7 @@ export function labelFor(text: string, length: number): string {
 
 /** The name of a Gateway's Deployment, Service, ServiceAccount and Secret. Leaves room for a port suffix. */
 export function workloadName({ metadata }: Gateway): string {
-  return `${labelFor(metadata.name, 50)}-weir`;
+  return `${toDnsLabel(metadata.name, 50)}-weir`;
 }
 
 /** The Route that one port of a Gateway exposes, as `NAMESPACE/NAME`. */

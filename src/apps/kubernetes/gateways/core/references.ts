@@ -83,6 +83,6 @@ export function resolveBackend(
     const message = `the appProtocol ${port.appProtocol} of the Service ${key} is not supported`;
     return { reason: "UnsupportedProtocol", message };
   }
-  // // Omit the name of a single port, because self-registered instances may name that port differently.
+  // Omit the name of a single port, because self-registered instances may name that port differently.
   return ports.length > 1 && port.name ? { service: key, port: port.name } : { service: key };
 }

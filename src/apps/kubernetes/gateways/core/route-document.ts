@@ -51,7 +51,7 @@ export class RouteDocument {
       taken.add(name);
       return { ...rule, name };
     });
-    // // The specification forbids moving the share of a backend without endpoints to other backends.
+    // The specification forbids moving the share of a backend without endpoints to other backends.
     return { managedBy, whenEmpty: "fail", rules };
   }
 }

@@ -1,10 +1,14 @@
 import { expect, test } from "vitest";
-import { aRoute, to, translated } from "../../../../../test/support/kubernetes/gateway-api.ts";
+import {
+  aRoute,
+  ruleToServices,
+  translateObjects,
+} from "../../../../../test/support/kubernetes/gateway-api.ts";
 import type { Route, RouteRule } from "./objects.ts";
 
 function ruleOf(rule: RouteRule, kind: Route["kind"] = "HTTPRoute") {
   const routes = [{ ...aRoute("web", [rule]), kind }];
-  return translated({ routes }).documents.get("shop/edge-weir-80")?.rules?.[0];
+  return translateObjects({ routes }).documents.get("shop/edge-weir-80")?.rules?.[0];
 }
 
 test("HTTPRoute matches, filters and timeouts translate to a Weir rule", () => {
@@ -61,15 +65,18 @@ test.each([
   [{ service: "shop.Orders", method: "Get" }, { grpc: { service: "shop.Orders", method: "Get" } }],
   [{ method: "Get" }, { path: { regex: "/(?:[^/]+)/(?:Get)" } }],
   [{ type: "RegularExpression", service: "^a|b$" }, { path: { regex: "/(?:a|b)/(?:[^/]+)" } }],
-])("the gRPC match %o translates to %o, and an invalid backend responds with 503", (method, match) => {
-  const rule = ruleOf({ matches: [{ method }], ...to("none") }, "GRPCRoute");
-  expect(rule).toMatchObject({ matches: [match], backends: [{ status: 503 }] });
-});
+])(
+  "the gRPC match %o translates to %o, and an invalid backend responds with 503",
+  (method, match) => {
+    const rule = ruleOf({ matches: [{ method }], ...ruleToServices("none") }, "GRPCRoute");
+    expect(rule).toMatchObject({ matches: [match], backends: [{ status: 503 }] });
+  },
+);
 
 test("a CORS filter keeps its fields, also when combined with a redirect", () => {
   const cors = { allowOrigins: ["https://*.example.com"], allowMethods: ["*"], maxAge: 5 };
   const redirect = { type: "RequestRedirect", requestRedirect: { hostname: "other" } };
-  expect(ruleOf({ ...to("a"), filters: [{ type: "CORS", cors }] })?.cors).toEqual(cors);
+  expect(ruleOf({ ...ruleToServices("a"), filters: [{ type: "CORS", cors }] })?.cors).toEqual(cors);
   expect(ruleOf({ filters: [{ type: "CORS", cors: {} }, redirect] })).toMatchObject({
     cors: { allowOrigins: [] },
     redirect: { host: "other" },

@@ -4,8 +4,8 @@ import type {
   RedirectSpec,
   RuleSpec,
 } from "../../../../core/routing/route-spec.ts";
-import { byName, defined, matchOf } from "./matches.ts";
-import { labelFor } from "./names.ts";
+import { matchOf, namedValuesToRecord, omitUndefinedFields } from "./matches.ts";
+import { toDnsLabel } from "./names.ts";
 import {
   type Cluster,
   type Filter,
@@ -49,7 +49,7 @@ export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck)
   const given = route.spec.rules ?? [];
   const faults: string[] = [];
   const rules = given.flatMap((rule, i) => {
-    const name = `${labelFor(route.metadata.name, 36)}-${rule.name ? labelFor(rule.name, 20) : i + 1}`;
+    const name = `${toDnsLabel(route.metadata.name, 36)}-${rule.name ? toDnsLabel(rule.name, 20) : i + 1}`;
     const matches = rule.matches?.length ? rule.matches.map(matchOf) : [{}];
     const spec = { name, matches, ...handlingOf(rule, references) };
     const fault = whyUnsupported(rule) ?? check(spec);
@@ -59,7 +59,7 @@ export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck)
     return valid.length === 0 ? [] : { name, matches: valid, backends: [references.failing] };
   });
   const isWhole = faults.length === given.length;
-  // // The specification requires the "Dropped Rule" prefix for partially invalid routes.
+  // The specification requires the "Dropped Rule" prefix for partially invalid routes.
   const text = faults.map((fault) => `${isWhole ? "rule" : "Dropped Rule"} ${fault}`).join("; ");
   const problem = text === "" ? undefined : unsupported(text);
   return {
@@ -127,8 +127,8 @@ function handlingOf(rule: RouteRule, references: References): RuleSpec {
   const mirror = requestMirror && mirrorOf(requestMirror, references);
   const cors = filters.cors && { allowOrigins: [], ...filters.cors };
   if (requestRedirect !== undefined)
-    return defined({ redirect: urlOf(requestRedirect), responseHeaders, mirror, cors });
-  return defined({
+    return omitUndefinedFields({ redirect: urlOf(requestRedirect), responseHeaders, mirror, cors });
+  return omitUndefinedFields({
     backends: backends.length > 0 ? backends : [references.missing],
     requestHeaders: headersOf(filters.requestHeaderModifier),
     rewrite: urlRewrite && urlOf(urlRewrite),
@@ -141,13 +141,13 @@ function handlingOf(rule: RouteRule, references: References): RuleSpec {
 function headersOf(filter: HeaderFilter | undefined): HeaderSpec | undefined {
   if (filter === undefined) return undefined;
   const [set, add] = [filter.set, filter.add].map((entries) =>
-    byName(
+    namedValuesToRecord(
       entries,
       (name) => name.toLowerCase(),
       ({ value }) => value,
     ),
   );
-  return defined({ set, add, remove: filter.remove });
+  return omitUndefinedFields({ set, add, remove: filter.remove });
 }
 
 function urlOf({
@@ -158,13 +158,13 @@ function urlOf({
   statusCode: status,
 }: UrlFilter): RedirectSpec {
   const prefix = path?.replacePrefixMatch === "" ? "/" : path?.replacePrefixMatch;
-  return defined({ scheme, host, port, path: path?.replaceFullPath, prefix, status });
+  return omitUndefinedFields({ scheme, host, port, path: path?.replaceFullPath, prefix, status });
 }
 
 function mirrorOf({ backendRef, percent, fraction }: MirrorFilter, references: References) {
   const backend = references.backend(backendRef);
   const share = fraction && (100 * fraction.numerator) / (fraction.denominator ?? 100);
-  return backend && defined({ ...backend, percent: percent ?? share });
+  return backend && omitUndefinedFields({ ...backend, percent: percent ?? share });
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };

@@ -5,16 +5,16 @@ import {
   aRoute,
   aService,
   CLASS,
+  type ClusterObjects,
   CONTROLLER,
   HTTP,
-  https,
-  type Objects,
-  to,
-  translated,
+  httpsListener,
+  ruleToServices,
+  translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import type { GatewayPlan } from "./attachment.ts";
 import type { Condition, Deployment, Gateway, Route } from "./objects.ts";
-import { classStatus, gatewayStatus, type Provisioned, routeStatus } from "./status.ts";
+import { classStatus, gatewayStatus, type ProvisionedWorkload, routeStatus } from "./status.ts";
 
 const aDeployment = (status: Deployment["status"] & object): Deployment => ({
   metadata: { name: "edge-weir", generation: 2 },
@@ -32,8 +32,12 @@ const balanced = (...ingress: object[]) => ({
   status: { loadBalancer: { ingress } },
 });
 
-function statusOf(gateway: Gateway, provisioned: Partial<Provisioned> = {}, objects: Objects = {}) {
-  const [plan] = translated({ gateways: [gateway], ...objects }).gateways as [GatewayPlan];
+function statusOf(
+  gateway: Gateway,
+  provisioned: Partial<ProvisionedWorkload> = {},
+  objects: ClusterObjects = {},
+) {
+  const [plan] = translateObjects({ gateways: [gateway], ...objects }).gateways as [GatewayPlan];
   const running = {
     deployment: aDeployment({}),
     service: balanced({ ip: "192.0.2.1" }),
@@ -51,26 +55,28 @@ function faults(conditions: readonly Condition[] = []): string {
 const OFF = "Programmed=False/Invalid";
 
 test.each([
-  [https("good"), ""],
-  [https("other/good"), ""],
-  [https("other/more"), `ResolvedRefs=False/RefNotPermitted ${OFF}`],
-  [https("bad"), `ResolvedRefs=False/InvalidCertificateRef ${OFF}`],
-  [https("none"), `ResolvedRefs=False/InvalidCertificateRef ${OFF}`],
+  [httpsListener("good"), ""],
+  [httpsListener("other/good"), ""],
+  [httpsListener("other/more"), `ResolvedRefs=False/RefNotPermitted ${OFF}`],
+  [httpsListener("bad"), `ResolvedRefs=False/InvalidCertificateRef ${OFF}`],
+  [httpsListener("none"), `ResolvedRefs=False/InvalidCertificateRef ${OFF}`],
   [
-    https("", { tls: { certificateRefs: [{ name: "good", kind: "Vault" }, { name: "good" }] } }),
+    httpsListener("", {
+      tls: { certificateRefs: [{ name: "good", kind: "Vault" }, { name: "good" }] },
+    }),
     "ResolvedRefs=False/InvalidCertificateRef",
   ],
-  [https("", { tls: { options: { a: "b" } } }), `Accepted=False/UnsupportedValue ${OFF}`],
-  [https("", { tls: {} }), `Accepted=False/UnsupportedValue ${OFF}`],
+  [httpsListener("", { tls: { options: { a: "b" } } }), `Accepted=False/UnsupportedValue ${OFF}`],
+  [httpsListener("", { tls: {} }), `Accepted=False/UnsupportedValue ${OFF}`],
   [
-    https("good", { port: 80 }),
+    httpsListener("good", { port: 80 }),
     `Accepted=False/ProtocolConflict ${OFF} Conflicted=True/ProtocolConflict`,
   ],
-  [https("good", { port: 15_003 }), `Accepted=False/PortUnavailable ${OFF}`],
-  [https("good", { protocol: "TLS" }), `Accepted=False/UnsupportedProtocol ${OFF}`],
-  [https("good", { allowedRoutes: { kinds: [{ kind: "GRPCRoute" }] } }), ""],
+  [httpsListener("good", { port: 15_003 }), `Accepted=False/PortUnavailable ${OFF}`],
+  [httpsListener("good", { protocol: "TLS" }), `Accepted=False/UnsupportedProtocol ${OFF}`],
+  [httpsListener("good", { allowedRoutes: { kinds: [{ kind: "GRPCRoute" }] } }), ""],
   [
-    https("good", { allowedRoutes: { kinds: [{ group: "x", kind: "HTTPRoute" }] } }),
+    httpsListener("good", { allowedRoutes: { kinds: [{ group: "x", kind: "HTTPRoute" }] } }),
     `ResolvedRefs=False/InvalidRouteKinds ${OFF}`,
   ],
 ])("the listener %j reports the problem conditions %j", (listener, wanted) => {
@@ -87,7 +93,7 @@ const annotated = {
 
 test.each([
   [aGateway(), {}, ""],
-  [aGateway([HTTP, https("bad")]), {}, "Accepted=True/ListenersNotValid"],
+  [aGateway([HTTP, httpsListener("bad")]), {}, "Accepted=True/ListenersNotValid"],
   [aGateway([{ ...HTTP, protocol: "UDP" }]), {}, `Accepted=False/ListenersNotValid ${OFF}`],
   [aGateway([HTTP], { addresses: [{}] }), {}, `Accepted=False/UnsupportedAddress ${OFF}`],
   [aGateway([HTTP], { tls: { frontend: {} } }), {}, `Accepted=False/Invalid ${OFF}`],
@@ -110,9 +116,12 @@ test.each([
     { problem: { reason: "NoResources", message: "quota" } },
     "Programmed=False/NoResources",
   ],
-])("the Gateway %j with the workload state %j reports the problem conditions %j", (gateway, provisioned, wanted) => {
-  expect(faults(statusOf(gateway, provisioned).conditions)).toBe(wanted);
-});
+])(
+  "the Gateway %j with the workload state %j reports the problem conditions %j",
+  (gateway, provisioned, wanted) => {
+    expect(faults(statusOf(gateway, provisioned).conditions)).toBe(wanted);
+  },
+);
 
 test("a Gateway stays Programmed during a pod rollout that no Gateway change caused", () => {
   const gateway = { ...aGateway(), status: statusOf(aGateway()) };
@@ -121,7 +130,9 @@ test("a Gateway stays Programmed during a pod rollout that no Gateway change cau
 
 test("a Gateway's status lists its Service's addresses, and counts each attached route once", () => {
   const routes = [
-    aRoute("web", [to("a")], { parentRefs: [{ name: "edge" }, { name: "edge", port: 80 }] }),
+    aRoute("web", [ruleToServices("a")], {
+      parentRefs: [{ name: "edge" }, { name: "edge", port: 80 }],
+    }),
   ];
   expect(
     statusOf(aGateway(), { service: balanced({ hostname: "lb.example" }) }, { routes }),
@@ -147,19 +158,27 @@ test("a GatewayClass with parametersRef is rejected, and so are its Gateways", (
 
 test("a route status keeps other controllers' entries in place, and the transition times of unchanged conditions", () => {
   const statusAt = (route: Route, now: string) =>
-    routeStatus(route, translated({ routes: [route] }).verdicts.get(route) ?? [], CONTROLLER, now);
+    routeStatus(
+      route,
+      translateObjects({ routes: [route] }).verdicts.get(route) ?? [],
+      CONTROLLER,
+      now,
+    );
   const theirs = {
     parentRef: { name: "theirs" },
     controllerName: "example.com/other",
     conditions: [],
   };
   const first = statusAt(
-    aRoute("web", [to("a"), { filters: [{ type: "ExternalAuth" }] }]),
+    aRoute("web", [ruleToServices("a"), { filters: [{ type: "ExternalAuth" }] }]),
     "first",
   );
   expect(faults(first.parents[0]?.conditions)).toBe("PartiallyInvalid=True/UnsupportedValue");
   const status = { parents: [...first.parents, theirs] };
-  const [own, other] = statusAt({ ...aRoute("web", [to("none")]), status }, "second").parents;
+  const [own, other] = statusAt(
+    { ...aRoute("web", [ruleToServices("none")]), status },
+    "second",
+  ).parents;
   expect(own?.conditions.map((one) => `${one.type} ${one.lastTransitionTime}`)).toEqual([
     "Accepted first",
     "ResolvedRefs second",

@@ -27,7 +27,7 @@ function condition(type: string, problem: Problem | undefined): Condition {
 }
 
 /** Merges the wanted conditions into the former ones. @param now the RFC 3339 time for conditions whose status changes */
-function stamped(
+function mergeStampedConditions(
   { metadata }: KubernetesObject,
   former: readonly Condition[] | undefined,
   wanted: readonly Condition[],
@@ -87,7 +87,7 @@ const FEATURES = [
 export function classStatus(own: GatewayClass, now: string) {
   const accepted = condition("Accepted", classRefusal(own));
   return {
-    conditions: stamped(own, own.status?.conditions, [accepted], now),
+    conditions: mergeStampedConditions(own, own.status?.conditions, [accepted], now),
     supportedFeatures: FEATURES.map((name) => ({ name })),
   };
 }
@@ -108,7 +108,7 @@ export function routeStatus(
     return {
       parentRef,
       controllerName,
-      conditions: stamped(route, before?.conditions, wanted, now),
+      conditions: mergeStampedConditions(route, before?.conditions, wanted, now),
     };
   });
   return { parents: inPlace(former, own, isOwn, (a, b) => isSameParent(a.parentRef, b.parentRef)) };
@@ -120,14 +120,14 @@ function isSameParent(a: Reference, b: Reference): boolean {
 }
 
 /** The Deployment and Service that run a Gateway. */
-export interface Provisioned {
+export interface ProvisionedWorkload {
   readonly deployment: Deployment | undefined;
   readonly service: Service | undefined;
   /** Why the Gateway's Kubernetes objects or Weir Routes could not be written, if a write failed. */
   readonly problem: Problem | undefined;
 }
 
-export function gatewayStatus(plan: GatewayPlan, provisioned: Provisioned, now: string) {
+export function gatewayStatus(plan: GatewayPlan, provisioned: ProvisionedWorkload, now: string) {
   const { gateway, listeners } = plan;
   const accepted = acceptance(plan);
   const pending = whyPending(plan, provisioned);
@@ -139,7 +139,7 @@ export function gatewayStatus(plan: GatewayPlan, provisioned: Provisioned, now: 
   const wanted = [accepted, condition("Programmed", invalid ?? pending ?? unassigned)];
   return {
     addresses,
-    conditions: stamped(gateway, gateway.status?.conditions, wanted, now),
+    conditions: mergeStampedConditions(gateway, gateway.status?.conditions, wanted, now),
     listeners: listeners.map((listener) => {
       const { name } = listener.spec;
       const former = gateway.status?.listeners?.find((one) => one.name === name)?.conditions;
@@ -147,7 +147,12 @@ export function gatewayStatus(plan: GatewayPlan, provisioned: Provisioned, now: 
         name,
         supportedKinds: listener.kinds.map((kind) => ({ group: GROUP, kind })),
         attachedRoutes: listener.routes.size,
-        conditions: stamped(gateway, former, listenerConditions(plan, listener, pending), now),
+        conditions: mergeStampedConditions(
+          gateway,
+          former,
+          listenerConditions(plan, listener, pending),
+          now,
+        ),
       };
     }),
   };
@@ -191,7 +196,7 @@ function listenerConditions(
  */
 function whyPending(
   { gateway }: GatewayPlan,
-  { deployment, problem }: Provisioned,
+  { deployment, problem }: ProvisionedWorkload,
 ): Problem | undefined {
   if (problem !== undefined) return problem;
   const { observedGeneration, replicas, updatedReplicas, availableReplicas } =

@@ -5,10 +5,10 @@ import {
   aRoute,
   aService,
   CLASS,
+  type ClusterObjects,
   HTTP,
-  type Objects,
-  to,
-  translated,
+  ruleToServices,
+  translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import { readRules } from "../../../../config/route-documents.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
@@ -18,8 +18,8 @@ const EDGE = "shop/edge-weir-80";
 const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
 
 /** The backends that an agent selects for a URL. */
-function backendsAt(objects: Objects, url: string, key = EDGE): string {
-  const spec = JSON.stringify(translated(objects).documents.get(key));
+function backendsAt(objects: ClusterObjects, url: string, key = EDGE): string {
+  const spec = JSON.stringify(translateObjects(objects).documents.get(key));
   const rules = readRules(key as ServiceKey, [{ kind: "Route", spec }]);
   if (typeof rules !== "object") throw new Error(rules);
   const { host, pathname } = new URL(`http://${url}`);
@@ -27,8 +27,8 @@ function backendsAt(objects: Objects, url: string, key = EDGE): string {
   return match?.target.split.backends.map(({ name }) => name).join(", ") ?? "no rule";
 }
 
-function verdictOf(route: Route, objects: Objects = {}) {
-  return translated({ ...objects, routes: [route, ...(objects.routes ?? [])] }).verdicts.get(
+function verdictOf(route: Route, objects: ClusterObjects = {}) {
+  return translateObjects({ ...objects, routes: [route, ...(objects.routes ?? [])] }).verdicts.get(
     route,
   )?.[0];
 }
@@ -49,9 +49,12 @@ describe("a request is routed by the most specific listener on its port", () => 
   const objects = {
     gateways: [aGateway([HTTP, ...listeners])],
     routes: [
-      aRoute("exact", [at("/only", to("a"))], on("exact")),
-      aRoute("wild", [to("b")], { ...on("wild"), hostnames: ["*.com"] }),
-      aRoute("any", [to("a", "b")], { ...on("http"), hostnames: ["a.example.com", "example.com"] }),
+      aRoute("exact", [at("/only", ruleToServices("a"))], on("exact")),
+      aRoute("wild", [ruleToServices("b")], { ...on("wild"), hostnames: ["*.com"] }),
+      aRoute("any", [ruleToServices("a", "b")], {
+        ...on("http"),
+        hostnames: ["a.example.com", "example.com"],
+      }),
     ],
   };
   test.each([
@@ -60,18 +63,20 @@ describe("a request is routed by the most specific listener on its port", () => 
     ["x.y.example.com/", "shop/b"],
     ["example.com/", "shop/a, shop/b"],
     ["other.com/", "status 404"],
-  ])("with overlapping listeners, a request for %s is routed to %s", (url, backends) => expect(backendsAt(objects, url)).toBe(backends));
+  ])("with overlapping listeners, a request for %s is routed to %s", (url, backends) =>
+    expect(backendsAt(objects, url)).toBe(backends),
+  );
 });
 
 test("among equal matches the oldest route wins, then the first by name, regardless of input order", () => {
   const routes = [
-    since(2021, aRoute("a", [to("a")])),
-    since(2020, aRoute("c", [to("a")])),
-    since(2020, aRoute("b", [to("b")])),
+    since(2021, aRoute("a", [ruleToServices("a")])),
+    since(2020, aRoute("c", [ruleToServices("a")])),
+    since(2020, aRoute("b", [ruleToServices("b")])),
   ];
   expect(backendsAt({ routes }, "x/")).toBe("shop/b");
-  expect(translated({ routes: routes.toReversed() }).documents).toEqual(
-    translated({ routes }).documents,
+  expect(translateObjects({ routes: routes.toReversed() }).documents).toEqual(
+    translateObjects({ routes }).documents,
   );
 });
 
@@ -96,20 +101,23 @@ describe("backend references", () => {
       "RefNotPermitted",
     ],
     [{ name: "a", namespace: "other" }, [aGrant("HTTPRoute", "Service")], "other/a", undefined],
-  ])("the backend reference %o with the grants %j resolves to %s", (reference, grants, backend, reason) => {
-    const route = aRoute("web", [
-      {
-        backendRefs: [
-          { port: 80, ...reference },
-          { name: "b", port: 80 },
-        ],
-      },
-    ]);
-    const objects = { routes: [route], services, grants };
-    expect(backendsAt(objects, "x/")).toBe(`${backend}, shop/b`);
-    expect(translated(objects).verdicts.get(route)?.[0]?.unresolved?.reason).toBe(reason);
-    expect(translated(objects).services.size).toBe(reason === undefined ? 2 : 1);
-  });
+  ])(
+    "the backend reference %o with the grants %j resolves to %s",
+    (reference, grants, backend, reason) => {
+      const route = aRoute("web", [
+        {
+          backendRefs: [
+            { port: 80, ...reference },
+            { name: "b", port: 80 },
+          ],
+        },
+      ]);
+      const objects = { routes: [route], services, grants };
+      expect(backendsAt(objects, "x/")).toBe(`${backend}, shop/b`);
+      expect(translateObjects(objects).verdicts.get(route)?.[0]?.unresolved?.reason).toBe(reason);
+      expect(translateObjects(objects).services.size).toBe(reason === undefined ? 2 : 1);
+    },
+  );
 });
 
 describe("unsupported rules", () => {
@@ -133,17 +141,20 @@ describe("unsupported rules", () => {
       },
       "linear time",
     ],
-  ])("an unsupported rule with %j is reported in the status, and fails its requests", (fields, text) => {
-    const rule = at("/x", { ...to("a"), ...fields });
-    const route = aRoute("web", [to("b"), rule]);
-    expect(backendsAt({ routes: [route] }, "x/x")).toBe("status 500");
-    expect(verdictOf(route)?.dropped?.message).toMatch(new RegExp(`^Dropped Rule 2: .*${text}`));
-    expect(verdictOf(aRoute("web", [rule]))?.refusal?.reason).toBe("UnsupportedValue");
-  });
+  ])(
+    "an unsupported rule with %j is reported in the status, and fails its requests",
+    (fields, text) => {
+      const rule = at("/x", { ...ruleToServices("a"), ...fields });
+      const route = aRoute("web", [ruleToServices("b"), rule]);
+      expect(backendsAt({ routes: [route] }, "x/x")).toBe("status 500");
+      expect(verdictOf(route)?.dropped?.message).toMatch(new RegExp(`^Dropped Rule 2: .*${text}`));
+      expect(verdictOf(aRoute("web", [rule]))?.refusal?.reason).toBe("UnsupportedValue");
+    },
+  );
 
   test("a rule with an ExtensionRef filter or without backends responds with 500", () => {
     const filters = [{ type: "ExtensionRef", extensionRef: { kind: "Auth", name: "login" } }];
-    for (const rule of [{ ...to("a"), filters }, {}])
+    for (const rule of [{ ...ruleToServices("a"), filters }, {}])
       expect(backendsAt({ routes: [aRoute("web", [rule])] }, "x/")).toBe("status 500");
     expect(verdictOf(aRoute("web", [{ filters }]))?.unresolved?.message).toContain("Auth login");
   });
@@ -168,15 +179,19 @@ test.each([
     },
     false,
   ],
-])("a listener with allowed namespaces %j accepts a route from another namespace: %s", (namespaces, isTaken) => {
-  const gateways = [aGateway([{ ...HTTP, allowedRoutes: { namespaces } }])];
-  const { refusal } = verdictOf(aRoute("other/web", [to("other/a")]), { gateways }) ?? {};
-  expect(refusal?.reason).toBe(isTaken ? undefined : "NotAllowedByListeners");
-});
+])(
+  "a listener with allowed namespaces %j accepts a route from another namespace: %s",
+  (namespaces, isTaken) => {
+    const gateways = [aGateway([{ ...HTTP, allowedRoutes: { namespaces } }])];
+    const { refusal } =
+      verdictOf(aRoute("other/web", [ruleToServices("other/a")]), { gateways }) ?? {};
+    expect(refusal?.reason).toBe(isTaken ? undefined : "NotAllowedByListeners");
+  },
+);
 
 test("a parent that rejects a route reports the reason, and other controllers' parents get no status", () => {
-  const reasonOf = (spec: Partial<Route["spec"]>, objects: Objects = {}) =>
-    verdictOf(aRoute("web", [to("a")], spec), objects)?.refusal?.reason;
+  const reasonOf = (spec: Partial<Route["spec"]>, objects: ClusterObjects = {}) =>
+    verdictOf(aRoute("web", [ruleToServices("a")], spec), objects)?.refusal?.reason;
   const hostnames = ["a.example.com"];
   expect(reasonOf({ parentRefs: [{ name: "edge", port: 81 }] })).toBe("NoMatchingParent");
   expect(reasonOf({}, { gateways: [aGateway([HTTP], { addresses: [{}] })] })).toBe(
@@ -185,21 +200,24 @@ test("a parent that rejects a route reports the reason, and other controllers' p
   expect(
     reasonOf({ hostnames }, { gateways: [aGateway([{ ...HTTP, hostname: "example.com" }])] }),
   ).toBe("NoMatchingListenerHostname");
-  const older = { ...aRoute("calls", [to("b")], { hostnames }), kind: "GRPCRoute" as const };
+  const older = {
+    ...aRoute("calls", [ruleToServices("b")], { hostnames }),
+    kind: "GRPCRoute" as const,
+  };
   expect(reasonOf({ hostnames }, { routes: [older] })).toBe("HostnameConflict");
   expect(reasonOf({}, { routes: [older] })).toBeUndefined();
   const classes = [{ ...CLASS, spec: { controllerName: "example.com/other" } }];
-  expect(verdictOf(aRoute("web", [to("a")]), { classes })).toBeUndefined();
-  expect(translated({ classes }).documents.size).toBe(0);
+  expect(verdictOf(aRoute("web", [ruleToServices("a")]), { classes })).toBeUndefined();
+  expect(translateObjects({ classes }).documents.size).toBe(0);
 });
 
 test("when routes exceed the size limit of a Weir Route, the newest routes are rejected", () => {
   const hostnames = Array.from({ length: 16 }, (_, i) => `${i}.example.com`);
-  const rules = hostnames.map((_, i) => at(`/${"x".repeat(300)}${i}`, to("a")));
+  const rules = hostnames.map((_, i) => at(`/${"x".repeat(300)}${i}`, ruleToServices("a")));
   const routes = [2020, 2021, 2022].map((year) =>
     since(year, aRoute(`${year}.web`, rules, { hostnames })),
   );
-  const { verdicts, documents } = translated({ routes });
+  const { verdicts, documents } = translateObjects({ routes });
   expect(routes.map((one) => verdicts.get(one)?.[0]?.refusal?.reason)).toEqual([
     undefined,
     undefined,
@@ -210,10 +228,10 @@ test("when routes exceed the size limit of a Weir Route, the newest routes are r
 
 test("routes with the same name get distinct rule names", () => {
   const routes = [
-    aRoute("web", [to("a")]),
-    { ...aRoute("web", [to("b")]), kind: "GRPCRoute" as const },
+    aRoute("web", [ruleToServices("a")]),
+    { ...aRoute("web", [ruleToServices("b")]), kind: "GRPCRoute" as const },
   ];
-  const names = translated({ routes })
+  const names = translateObjects({ routes })
     .documents.get(EDGE)
     ?.rules?.map(({ name }) => name);
   expect(names).toEqual(["web-1", "web-1-2", "no-route"]);
@@ -221,10 +239,14 @@ test("routes with the same name get distinct rule names", () => {
 
 describe("a route whose parent is a Service", () => {
   test("a route whose parent is a Service becomes that service's Weir Route", () => {
-    const objects = { routes: [aRoute("web", [at("/new", to("b")), at("/old", to("a"))], OF_A)] };
+    const objects = {
+      routes: [
+        aRoute("web", [at("/new", ruleToServices("b")), at("/old", ruleToServices("a"))], OF_A),
+      ],
+    };
     const found = ["a/new", "a/old", "a/"].map((url) => backendsAt(objects, url, "shop/a"));
     expect(found).toEqual(["shop/b", "all", "status 404"]);
-    expect([...translated(objects).services].sort()).toEqual(["shop/a", "shop/b"]);
+    expect([...translateObjects(objects).services].sort()).toEqual(["shop/a", "shop/b"]);
   });
 
   const parent = { group: "", kind: "Service", name: "a" };
@@ -240,10 +262,13 @@ describe("a route whose parent is a Service", () => {
     [{ parentRefs: [{ ...parent, name: "many", port: 81 }] }, [], "all ports"],
     [{ ...OF_A, hostnames: ["a"] }, [], "leave hostnames out"],
     [OF_A, ["shop/a"], "another author"],
-  ])("a route to a Service parent is rejected with the spec %j and the foreign Weir Routes %j", (spec, foreign, text) => {
-    const route = aRoute("web", [to("b")], spec);
-    const { verdicts, documents } = translated({ routes: [route], services, foreign });
-    expect(verdicts.get(route)?.[0]?.refusal?.message).toContain(text);
-    expect([...documents.keys()]).toEqual([EDGE]);
-  });
+  ])(
+    "a route to a Service parent is rejected with the spec %j and the foreign Weir Routes %j",
+    (spec, foreign, text) => {
+      const route = aRoute("web", [ruleToServices("b")], spec);
+      const { verdicts, documents } = translateObjects({ routes: [route], services, foreign });
+      expect(verdicts.get(route)?.[0]?.refusal?.message).toContain(text);
+      expect([...documents.keys()]).toEqual([EDGE]);
+    },
+  );
 });

@@ -1,5 +1,10 @@
 import type { RouteSpec } from "../../../../core/routing/route-spec.ts";
-import { attachToGateway, type GatewayPlan, meshRefusal, TOO_LARGE } from "./attachment.ts";
+import {
+  attachToGateway,
+  type GatewayPlan,
+  serviceParentProblem,
+  TOO_LARGE,
+} from "./attachment.ts";
 import { type CertificateCheck, classRefusal, gatewayRefusal, listenersOf } from "./listeners.ts";
 import { portRoute } from "./names.ts";
 import {
@@ -16,7 +21,7 @@ import { RouteDocument } from "./route-document.ts";
 import { type RuleCheck, type TranslatedRoute, translateRoute } from "./rules.ts";
 
 /** The inputs of a translation other than the cluster's objects. */
-export interface Context {
+export interface TranslationContext {
   /** The `controllerName` of the GatewayClasses that this controller serves. */
   readonly controllerName: string;
   /** The `managedBy` value that marks this controller's Weir Routes. */
@@ -45,7 +50,7 @@ export interface Translation {
 }
 
 /** Turns the Gateway API's objects into Weir's Routes. The order of the objects does not matter. */
-export function translate(cluster: Cluster, context: Context): Translation {
+export function translate(cluster: Cluster, context: TranslationContext): Translation {
   const classes = cluster.classes.filter(
     (one) => one.spec.controllerName === context.controllerName,
   );
@@ -74,7 +79,7 @@ function planOf(
   cluster: Cluster,
   gateway: Gateway,
   refusal: Problem | undefined,
-  { checkCertificate }: Context,
+  { checkCertificate }: TranslationContext,
 ): GatewayPlan {
   const listeners = listenersOf(cluster, gateway, refusal, checkCertificate);
   const ports = [...Map.groupBy(listeners, ({ spec }) => spec.port)]
@@ -98,9 +103,9 @@ class Parents {
   readonly ofServices = new Map<string, RouteDocument>();
   readonly #gateways: ReadonlyMap<string, GatewayPlan>;
   readonly #cluster: Cluster;
-  readonly #context: Context;
+  readonly #context: TranslationContext;
 
-  constructor(cluster: Cluster, plans: readonly GatewayPlan[], context: Context) {
+  constructor(cluster: Cluster, plans: readonly GatewayPlan[], context: TranslationContext) {
     this.#cluster = cluster;
     this.#context = context;
     this.#gateways = new Map(plans.map((plan) => [keyOf(plan.gateway), plan]));
@@ -128,9 +133,10 @@ class Parents {
 
   #attachToService(key: string, translated: TranslatedRoute, reference: Reference) {
     const service = this.#cluster.services.get(key);
-    const refusal = meshRefusal(translated.route, service, reference) ?? translated.refusal;
+    const refusal =
+      serviceParentProblem(translated.route, service, reference) ?? translated.refusal;
     if (refusal !== undefined) return refusal;
-    if (this.#context.foreign.has(key) || this.ofPorts.has(key)) return foreignRoute(key);
+    if (this.#context.foreign.has(key) || this.ofPorts.has(key)) return foreignRouteProblem(key);
     const document = this.ofServices.get(key) ?? new RouteDocument();
     const step = document.prepare(translated, ["*"]);
     if (step === undefined) return TOO_LARGE;
@@ -141,7 +147,7 @@ class Parents {
 }
 
 /** The `Conflicted` problem for an object whose Weir Route is managed by someone else. */
-export function foreignRoute(key: string): Problem {
+export function foreignRouteProblem(key: string): Problem {
   const message = `the Weir Route ${key} has another author, and stays as it is; delete it to apply these rules`;
   return { reason: "Conflicted", message };
 }

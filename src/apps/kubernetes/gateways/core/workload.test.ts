@@ -4,18 +4,18 @@ import {
   aGrant,
   CONTROLLER,
   HTTP,
-  https,
-  translated,
+  httpsListener,
+  translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import { isName } from "../../../../core/model/names.ts";
 import { gatewayConfigFrom, gatewaySettings } from "../../../agent/gateway/config.ts";
 import type { GatewayPlan } from "./attachment.ts";
 import { portRoute, workloadName } from "./names.ts";
 import type { Gateway } from "./objects.ts";
-import { contains, ownerOf, workloadOf } from "./workload.ts";
+import { containsDeepSubset, ownerOf, workloadOf } from "./workload.ts";
 
 function workloadFor(gateway: Gateway) {
-  const [plan] = translated({ gateways: [gateway], grants: [aGrant("Gateway", "Secret")] })
+  const [plan] = translateObjects({ gateways: [gateway], grants: [aGrant("Gateway", "Secret")] })
     .gateways as [GatewayPlan];
   return workloadOf(plan, {
     image: "weir",
@@ -27,9 +27,9 @@ function workloadFor(gateway: Gateway) {
 
 test("a Gateway's pods get valid `weir gateway` settings, and the certificates of valid listeners", () => {
   const listeners = [
-    https("other/good", { hostname: "a.example.com" }),
-    https("good"),
-    https("bad", { port: 8443 }),
+    httpsListener("other/good", { hostname: "a.example.com" }),
+    httpsListener("good"),
+    httpsListener("bad", { port: 8443 }),
     HTTP,
   ];
   const { Deployment, Secret, Service } = workloadFor(aGateway(listeners));
@@ -55,7 +55,7 @@ test("a Gateway's pods get valid `weir gateway` settings, and the certificates o
     type: "LoadBalancer",
     ports: [{ port: 80 }, { port: 443 }],
   });
-  expect(workloadFor(aGateway([https("bad")]))).toEqual({});
+  expect(workloadFor(aGateway([httpsListener("bad")]))).toEqual({});
 });
 
 test("a workload object is up to date despite added defaults, but not after a field was removed", () => {
@@ -63,11 +63,9 @@ test("a workload object is up to date despite added defaults, but not after a fi
     (infrastructure) => workloadFor(aGateway([HTTP], { infrastructure })).Service,
   );
   const defaulted = { ...plain, spec: { ...plain?.spec, clusterIP: "10.96.0.9" } };
-  expect([defaulted, labelled, { ...plain, spec: {} }].map((one) => contains(one, plain))).toEqual([
-    true,
-    false,
-    false,
-  ]);
+  expect(
+    [defaulted, labelled, { ...plain, spec: {} }].map((one) => containsDeepSubset(one, plain)),
+  ).toEqual([true, false, false]);
   const metadata = plain?.metadata ?? { name: "" };
   expect([CONTROLLER, "example.com/other"].map((name) => ownerOf(metadata, name))).toEqual([
     "edge",

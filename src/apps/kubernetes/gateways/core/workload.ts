@@ -2,15 +2,15 @@ import type { KubernetesObject, ObjectMeta } from "../../../../core/kubernetes/o
 import { hash32 } from "../../../../core/model/hash.ts";
 import {
   type ControlPlaneOfPods,
-  EVICTABLE,
   podAccess,
-  RESTRICTED,
+  RESTRICTED_SECURITY_CONTEXT,
+  SAFE_TO_EVICT_ANNOTATION,
   STATE_VOLUME,
 } from "../../injection/core/pod-access.ts";
 import type { GatewayPlan } from "./attachment.ts";
 import { KINDS } from "./kinds.ts";
 import { PROBE_PORT, SERVICE_TYPE } from "./listeners.ts";
-import { labelFor, portRoute, workloadName } from "./names.ts";
+import { portRoute, toDnsLabel, workloadName } from "./names.ts";
 import { type Gateway, GROUP, type Secret } from "./objects.ts";
 
 /** The label on every object created for a Gateway. Its value is the workload name. */
@@ -56,12 +56,12 @@ export function workloadOf(
     protocol: "TCP",
   }));
   const secrets = listeners.flatMap(({ isServed, certificates }) => (isServed ? certificates : []));
-  // // Copy the certificates, because a pod cannot mount a Secret from another namespace.
+  // Copy the certificates, because a pod cannot mount a Secret from another namespace.
   const files = secrets.flatMap((secret) =>
     ["crt", "key"].map((part) => [`${fileName(secret)}.${part}`, secret.data?.[`tls.${part}`]]),
   );
   const type = gateway.metadata.annotations?.[SERVICE_TYPE] ?? "LoadBalancer";
-  const object = (fields: object) => owned(gateway, settings.controllerName, fields);
+  const object = (fields: object) => buildOwnedObject(gateway, settings.controllerName, fields);
   return {
     ServiceAccount: object({ automountServiceAccountToken: false }),
     ...(files.length > 0 && { Secret: object({ data: Object.fromEntries(files) }) }),
@@ -77,7 +77,7 @@ export function workloadOf(
 }
 
 function fileName({ metadata }: Secret): string {
-  return `${metadata.namespace}_${labelFor(metadata.name, 100)}`;
+  return `${metadata.namespace}_${toDnsLabel(metadata.name, 100)}`;
 }
 
 function marksOf(gateway: Gateway) {
@@ -85,17 +85,21 @@ function marksOf(gateway: Gateway) {
   const { name } = gateway.metadata;
   const own = {
     [WORKLOAD_LABEL]: workloadName(gateway),
-    [`${GROUP}/gateway-name`]: name.length > 63 ? labelFor(name, 63) : name,
+    [`${GROUP}/gateway-name`]: name.length > 63 ? toDnsLabel(name, 63) : name,
   };
   return { labels: { ...labels, ...own }, annotations };
 }
 
 function podMarksOf(gateway: Gateway): object {
   const { labels, annotations } = marksOf(gateway);
-  return { labels, annotations: { [EVICTABLE]: STATE_VOLUME, ...annotations } };
+  return { labels, annotations: { [SAFE_TO_EVICT_ANNOTATION]: STATE_VOLUME, ...annotations } };
 }
 
-function owned(gateway: Gateway, controllerName: string, fields: object): WorkloadObject {
+function buildOwnedObject(
+  gateway: Gateway,
+  controllerName: string,
+  fields: object,
+): WorkloadObject {
   const { name, namespace, uid = "" } = gateway.metadata;
   const { apiVersion, kind } = KINDS.Gateway;
   const { labels, annotations } = marksOf(gateway);
@@ -122,14 +126,14 @@ function podOf(plan: GatewayPlan, settings: WorkloadSettings, hasCertificates: b
     readinessProbe: { ...probe, periodSeconds: 2, failureThreshold: 5 },
     lifecycle: { preStop: { sleep: { seconds: LINGER_SECONDS } } },
     resources: { requests: { cpu: "100m", memory: "128Mi" } },
-    securityContext: RESTRICTED,
+    securityContext: RESTRICTED_SECURITY_CONTEXT,
     volumeMounts: hasCertificates ? [...volumeMounts, CERTIFICATES] : volumeMounts,
   };
   return {
     serviceAccountName: name,
-    // // Service link variables of a Service named `weir` would be read as WEIR_ settings.
+    // Service link variables of a Service named `weir` would be read as WEIR_ settings.
     enableServiceLinks: false,
-    // // Requests in flight get 20 s after the preStop hook.
+    // Requests in flight get 20 s after the preStop hook.
     terminationGracePeriodSeconds: LINGER_SECONDS + 30,
     securityContext: { sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }] },
     containers: [container],
@@ -143,7 +147,7 @@ function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
   const ports = [...documents.keys()].map((port) => {
     const certificates = listeners
       .filter(({ spec, isServed }) => isServed && spec.port === port)
-      // // The first certificate is the default for clients without SNI.
+      // The first certificate is the default for clients without SNI.
       .sort((a, b) => Number(b.host === "*") - Number(a.host === "*"))
       .flatMap(({ spec, certificates: secrets }) =>
         secrets.map((secret) => {
@@ -170,10 +174,12 @@ export function ownerOf(metadata: ObjectMeta, controllerName: string): string | 
 }
 
 /** Whether `wanted` is a deep subset of `actual`. The API server and other controllers may add fields and entries. */
-export function contains(actual: unknown, wanted: unknown): boolean {
+export function containsDeepSubset(actual: unknown, wanted: unknown): boolean {
   if (typeof wanted !== "object" || wanted === null) return actual === wanted;
   if (Array.isArray(wanted))
-    return wanted.every((one) => Array.isArray(actual) && actual.some((its) => contains(its, one)));
+    return wanted.every(
+      (one) => Array.isArray(actual) && actual.some((its) => containsDeepSubset(its, one)),
+    );
   const fields = (actual ?? {}) as Record<string, unknown>;
-  return Object.entries(wanted).every(([name, value]) => contains(fields[name], value));
+  return Object.entries(wanted).every(([name, value]) => containsDeepSubset(fields[name], value));
 }

@@ -1,6 +1,6 @@
 import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../core/kubernetes/pod-readiness.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { type Injection, inject } from "./inject.ts";
+import { type InjectionOptions, inject } from "./inject.ts";
 import type { Pod } from "./pod.ts";
 
 /** The `response` of an AdmissionReview, with its patch not yet encoded. */
@@ -17,7 +17,7 @@ export function lacksAgent(pod: Pod): boolean {
 }
 
 /** Injects an agent into a pod that requests one and has none. Works without the pod's name, which may not be set yet. */
-export function admit(pod: Pod, injection: Injection): Admission {
+export function admit(pod: Pod, injection: InjectionOptions): Admission {
   if (!lacksAgent(pod)) return { allowed: true };
   try {
     const { edits, warnings } = inject(pod, injection);

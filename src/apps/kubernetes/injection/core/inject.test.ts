@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { admit } from "./admission.ts";
 import { inject } from "./inject.ts";
 import type { Container, Pod } from "./pod.ts";
-import { EVICTABLE } from "./pod-access.ts";
+import { SAFE_TO_EVICT_ANNOTATION } from "./pod-access.ts";
 
 const TARGET = {
   image: "weir:1",
@@ -160,9 +160,9 @@ describe("an injected pod", () => {
 
   it("the agent's volume is marked safe to evict, and can be disabled", () => {
     const given = aPod();
-    const annotations = { ...given.metadata?.annotations, [EVICTABLE]: "cache" };
+    const annotations = { ...given.metadata?.annotations, [SAFE_TO_EVICT_ANNOTATION]: "cache" };
     const { pod } = injected({ ...given, metadata: { annotations } });
-    expect(pod.metadata.annotations[EVICTABLE]).toBe("cache,weir-state");
+    expect(pod.metadata.annotations[SAFE_TO_EVICT_ANNOTATION]).toBe("cache,weir-state");
     const bare = injected(pod, { ...TARGET, agentVolume: "none" });
     expect(bare.pod.spec.volumes.map(({ name }: Container) => name)).toEqual(["weir-token"]);
     expect(bare.agent.securityContext.readOnlyRootFilesystem).toBe(false);
@@ -184,11 +184,14 @@ describe("an injected pod", () => {
       { requests: usual, limits: { cpu: "200m", memory: "512Mi" } },
     ],
     [{ limits: { cpu: "2", memory: "1Gi" } }, { requests: same, limits: same }],
-  ])("for a pod with the resources %j, the agent's resources preserve quota compliance and the QoS class", (resources, expected) => {
-    const pod = aPod({ app: { resources } });
-    expect(injected(pod).agent.resources).toEqual(expected);
-    expect(injected(pod, { ...TARGET, agentResources: {} }).agent.resources).toEqual({});
-  });
+  ])(
+    "for a pod with the resources %j, the agent's resources preserve quota compliance and the QoS class",
+    (resources, expected) => {
+      const pod = aPod({ app: { resources } });
+      expect(injected(pod).agent.resources).toEqual(expected);
+      expect(injected(pod, { ...TARGET, agentResources: {} }).agent.resources).toEqual({});
+    },
+  );
 
   const timing = { container: "app", interval: "10s", timeout: "1s", rise: 1, fall: 3 };
   const headers = { "user-agent": "kube-probe/1.30", accept: "*/*" };
@@ -260,9 +263,12 @@ describe("a pod with only the agent label", () => {
     [[aService("a", [grpc]), aService("b", [grpc])], "the Services a, b select it"],
     [[aService("a", [grpc, { name: "http", port: 81 }])], "exactly one of its TCP ports"],
     [[aService("a", [{ port: 5432 }])], "nothing says what its port 5432 speaks"],
-  ])("a pod stays unregistered with a warning when the Services %j are ambiguous", (services, why) => {
-    expect(outcome(services)).toContain(why);
-  });
+  ])(
+    "a pod stays unregistered with a warning when the Services %j are ambiguous",
+    (services, why) => {
+      expect(outcome(services)).toContain(why);
+    },
+  );
 });
 
 it.each<[Given, string]>([

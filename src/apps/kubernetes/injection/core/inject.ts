@@ -2,34 +2,34 @@ import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../core/kubernetes/pod-re
 import { isName } from "../../../../core/model/names.ts";
 import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
 import type { ServiceObject } from "../../services/core/objects.ts";
-import { type LimitRange, withinRanges } from "./limit-range.ts";
+import { clampToLimitRanges, type LimitRange } from "./limit-range.ts";
 import {
   annotationOf,
+  applicationContainersOf,
   CAPTURE_CONTAINER,
   type Container,
   type Edit,
   type Pod,
-  programsOf,
   type Resources,
   serviceOf,
 } from "./pod.ts";
 import {
   agentSecurity,
   type ControlPlaneOfPods,
-  EVICTABLE,
   podAccess,
-  RESTRICTED,
+  RESTRICTED_SECURITY_CONTEXT,
+  SAFE_TO_EVICT_ANNOTATION,
   STATE_VOLUME,
 } from "./pod-access.ts";
-import { metadataEdits, namedEdits } from "./pod-edits.ts";
-import { podInstance, refusal } from "./pod-instance.ts";
+import { metadataEdits, upsertByNameEdits } from "./pod-edits.ts";
+import { injectionError, podInstance } from "./pod-instance.ts";
 import { podProbes } from "./pod-probes.ts";
 import { agentResources } from "./pod-resources.ts";
 import { podUpstreams } from "./pod-upstreams.ts";
 import { podVariables } from "./pod-variables.ts";
 import { annotationsFromService } from "./selecting-service.ts";
 
-export interface Injection extends ControlPlaneOfPods {
+export interface InjectionOptions extends ControlPlaneOfPods {
   readonly image: string;
   /** The workload's namespace, used if the pod does not specify a namespace. */
   readonly namespace?: string | undefined;
@@ -47,7 +47,7 @@ export interface Injection extends ControlPlaneOfPods {
   readonly whyUnusable: (settings: string) => string | undefined;
 }
 
-export interface Injected {
+export interface InjectionResult {
   /** The edits to the pod, to be applied in order. */
   readonly edits: readonly Edit[];
   readonly warnings: readonly string[];
@@ -92,7 +92,7 @@ const ONLY_PORT =
  * each program's hook delays its SIGTERM until the drain completes.
  * @throws MeshError INVALID_ARGUMENT
  */
-export function inject(given: Pod, injection: Injection): Injected {
+export function inject(given: Pod, injection: InjectionOptions): InjectionResult {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const derived = annotationsFromService(given, injection.services ?? [], warn);
@@ -113,7 +113,7 @@ export function inject(given: Pod, injection: Injection): Injected {
     (pod.spec[list] ?? []).flatMap((one, i) =>
       [AGENT_CONTAINER, CAPTURE_CONTAINER].includes(one.name)
         ? []
-        : namedEdits(["spec", list, i, "env"], one.env, podVariables(one, proxy, upstreams)),
+        : upsertByNameEdits(["spec", list, i, "env"], one.env, podVariables(one, proxy, upstreams)),
     );
   const service = serviceOf(pod);
   const labels = { [AGENT_LABEL]: "true" };
@@ -123,8 +123,8 @@ export function inject(given: Pod, injection: Injection): Injected {
     ...forPrograms("containers"),
     ...forPrograms("initContainers"),
     ...(service ? containers.flatMap((one, i) => hookEdits(one, i, warn)) : []),
-    // // The agent comes first, so that other init containers can call services too.
-    ...namedEdits(
+    // The agent comes first, so that other init containers can call services too.
+    ...upsertByNameEdits(
       ["spec", "initContainers"],
       initContainers,
       [agent, ...(isCaptured(pod) ? [captureContainer(agent)] : [])],
@@ -133,7 +133,8 @@ export function inject(given: Pod, injection: Injection): Injected {
     ...stored.edits,
   ];
   const problem = injection.whyUnusable(agent.args.at(-1) ?? "");
-  if (problem !== undefined) throw refusal(`its agent's settings cannot be used: ${problem}`);
+  if (problem !== undefined)
+    throw injectionError(`its agent's settings cannot be used: ${problem}`);
   return { edits, warnings, service };
 }
 
@@ -142,7 +143,7 @@ function isCaptured(pod: Pod): boolean {
 }
 
 function portsOf(pod: Pod): number[] {
-  const declared = programsOf(pod)
+  const declared = applicationContainersOf(pod)
     .flatMap(({ ports }) => ports ?? [])
     .map(({ containerPort }) => containerPort);
   return [...declared, ...(annotationOf(pod, "port") ?? "").split(",").map(Number)];
@@ -154,7 +155,12 @@ function portsOf(pod: Pod): number[] {
  */
 function captureContainer({ image, args, env, resources }: ReturnType<typeof agentContainer>) {
   const capabilities = { drop: ["ALL"], add: ["NET_ADMIN"] };
-  const securityContext = { ...RESTRICTED, capabilities, runAsNonRoot: false, runAsUser: 0 };
+  const securityContext = {
+    ...RESTRICTED_SECURITY_CONTEXT,
+    capabilities,
+    runAsNonRoot: false,
+    runAsUser: 0,
+  };
   return {
     name: CAPTURE_CONTAINER,
     image,
@@ -165,36 +171,40 @@ function captureContainer({ image, args, env, resources }: ReturnType<typeof age
   };
 }
 
-function check(pod: Pod, { pin }: Injection): void {
+function check(pod: Pod, { pin }: InjectionOptions): void {
   const { hostNetwork, serviceAccountName: account = "default" } = pod.spec;
   if (hostNetwork === true)
-    throw refusal("with hostNetwork, every program on the node could call through its agent");
-  if (pod.spec.os?.name === "windows") throw refusal("the agent's image runs only on Linux");
+    throw injectionError(
+      "with hostNetwork, every program on the node could call through its agent",
+    );
+  if (pod.spec.os?.name === "windows") throw injectionError("the agent's image runs only on Linux");
   const taken = portsOf(pod).find(
     (port) => AGENT_PORTS.includes(port) || (port === CAPTURE_PORT && isCaptured(pod)),
   );
-  if (taken !== undefined) throw refusal(`the agent needs the port ${taken}`);
+  if (taken !== undefined) throw injectionError(`the agent needs the port ${taken}`);
   const unknown = Object.keys(pod.metadata?.annotations ?? {}).find(
     (key) => key.startsWith("weir.mesh/") && !ANNOTATIONS.includes(key.slice("weir.mesh/".length)),
   );
   if (unknown !== undefined)
-    throw refusal(`${unknown} is no annotation of pods; known: ${ANNOTATIONS.join(", ")}`);
+    throw injectionError(`${unknown} is no annotation of pods; known: ${ANNOTATIONS.join(", ")}`);
   for (const name of ["proxy", "capture", "while-selected"])
     if (!["true", "false"].includes(annotationOf(pod, name) ?? "true"))
-      throw refusal(`weir.mesh/${name} must be "true" or "false"`);
+      throw injectionError(`weir.mesh/${name} must be "true" or "false"`);
   const service = serviceOf(pod);
   const idle = FOR_A_SERVICE.find((name) => annotationOf(pod, name) !== undefined);
   if (service === undefined && idle !== undefined)
-    throw refusal(`weir.mesh/${idle} has no effect without the annotation weir.mesh/service`);
+    throw injectionError(
+      `weir.mesh/${idle} has no effect without the annotation weir.mesh/service`,
+    );
   if (pin !== undefined && !isName(account))
-    throw refusal(
+    throw injectionError(
       `its identity has the name of its service account, and ${account} is none: use at most 63 of a-z, 0-9 and -`,
     );
 }
 
 function agentContainer(
   pod: Pod,
-  injection: Injection,
+  injection: InjectionOptions,
   {
     env,
     volumeMounts,
@@ -212,7 +222,7 @@ function agentContainer(
   const graceSeconds = pod.spec.terminationGracePeriodSeconds ?? 30;
   const settings = {
     id: "$(POD_NAME).$(WEIR_NAMESPACE)",
-    // // Leave at least half of the grace period for the program's own shutdown.
+    // Leave at least half of the grace period for the program's own shutdown.
     drainDeadline: `${Math.min(20, graceSeconds / 2)}s`,
     ...(isCaptured(pod) && { capture: true, captureAllow: ["$(HOST_IP)"] }),
     ...mapOf("settings"),
@@ -243,7 +253,7 @@ function agentContainer(
     resources:
       mapOf("resources") ??
       injection.agentResources ??
-      withinRanges(agentResources(pod), injection.limitRanges ?? []),
+      clampToLimitRanges(agentResources(pod), injection.limitRanges ?? []),
     securityContext: agentSecurity(pod, injection.agentVolume !== "none"),
     volumeMounts,
   };
@@ -257,17 +267,21 @@ function fieldsOf(pod: Pod): object[] {
   }));
 }
 
-function annotatedMap(pod: Pod, name: string, { readYaml }: Injection): object | undefined {
+function annotatedMap(pod: Pod, name: string, { readYaml }: InjectionOptions): object | undefined {
   const text = annotationOf(pod, name);
   if (text === undefined) return undefined;
   let value: unknown;
   try {
     value = readYaml(text);
   } catch (error) {
-    throw refusal(`weir.mesh/${name} is no YAML: ${(error as Error).message.split("\n")[0]}`);
+    throw injectionError(
+      `weir.mesh/${name} is no YAML: ${(error as Error).message.split("\n")[0]}`,
+    );
   }
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw refusal(`weir.mesh/${name} must be a text that holds a map, like "{ key: value }"`);
+    throw injectionError(
+      `weir.mesh/${name} must be a text that holds a map, like "{ key: value }"`,
+    );
   const own = [
     "instances",
     "sidecar",
@@ -279,9 +293,9 @@ function annotatedMap(pod: Pod, name: string, { readYaml }: Injection): object |
   ];
   const apart = ["upstream", "capture"].find((key) => key in value);
   if (apart !== undefined)
-    throw refusal(`weir.mesh/${name} cannot set ${apart}; use weir.mesh/${apart}`);
+    throw injectionError(`weir.mesh/${name} cannot set ${apart}; use weir.mesh/${apart}`);
   const fixed = own.find((key) => key in value);
-  if (fixed !== undefined) throw refusal(`weir.mesh/${name} cannot set ${fixed} in a pod`);
+  if (fixed !== undefined) throw injectionError(`weir.mesh/${name} cannot set ${fixed} in a pod`);
   return value;
 }
 
@@ -294,13 +308,15 @@ function volumeEdits(pod: Pod, volumes: readonly { readonly name: string }[]) {
   const isState = ({ name }: { readonly name: string }): boolean => name === STATE_VOLUME;
   const present = pod.spec.volumes;
   if (volumes.some(isState)) {
-    const given = pod.metadata?.annotations?.[EVICTABLE]?.split(",") ?? [];
-    const annotations = { [EVICTABLE]: [...new Set([...given, STATE_VOLUME])].join() };
-    return { annotations, edits: namedEdits(path, present, volumes) };
+    const given = pod.metadata?.annotations?.[SAFE_TO_EVICT_ANNOTATION]?.split(",") ?? [];
+    const annotations = {
+      [SAFE_TO_EVICT_ANNOTATION]: [...new Set([...given, STATE_VOLUME])].join(),
+    };
+    return { annotations, edits: upsertByNameEdits(path, present, volumes) };
   }
   const value = present?.filter((one) => !isState(one));
   const removal: Edit[] = present?.some(isState) ? [{ op: "add", path, value }] : [];
-  return { annotations: {}, edits: [...removal, ...namedEdits(path, value, volumes)] };
+  return { annotations: {}, edits: [...removal, ...upsertByNameEdits(path, value, volumes)] };
 }
 
 function hookEdits(

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { amountOf, withinRanges } from "./limit-range.ts";
+import { clampToLimitRanges, parseQuantity } from "./limit-range.ts";
 
 const USUAL = { requests: { cpu: "50m", memory: "96Mi" }, limits: { memory: "512Mi" } };
 
@@ -13,16 +13,19 @@ test.each([
     "125m 256Mi",
     "512Mi 500m",
   ],
-])("under the LimitRange %j, the agent requests %s and is limited to %s", (bounds, requests, limits) => {
-  const range = { metadata: {}, spec: { limits: [{ type: "Container", ...bounds }] } };
-  const texts = Object.values(withinRanges(USUAL, [range])).map((one) =>
-    Object.values(one).join(" "),
-  );
-  expect(texts).toEqual([requests, limits]);
-});
+])(
+  "under the LimitRange %j, the agent requests %s and is limited to %s",
+  (bounds, requests, limits) => {
+    const range = { metadata: {}, spec: { limits: [{ type: "Container", ...bounds }] } };
+    const texts = Object.values(clampToLimitRanges(USUAL, [range])).map((one) =>
+      Object.values(one).join(" "),
+    );
+    expect(texts).toEqual([requests, limits]);
+  },
+);
 
 test("parseQuantity accepts decimal suffixes, binary suffixes and exponents", () => {
-  expect(["250m", 2, "1k", "1Ki", "1e3", "1.5Gi", "much", undefined].map(amountOf)).toEqual([
+  expect(["250m", 2, "1k", "1Ki", "1e3", "1.5Gi", "much", undefined].map(parseQuantity)).toEqual([
     ...[0.25, 2, 1_000, 1_024, 1_000, 1.5 * 2 ** 30, Number.NaN, Number.NaN],
   ]);
 });

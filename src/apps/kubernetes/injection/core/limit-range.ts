@@ -26,7 +26,7 @@ const UNITS = {
 } as const;
 
 /** Parses a Kubernetes quantity. Source: k8s.io/apimachinery, pkg/api/resource. @returns NaN if it is invalid */
-export function amountOf(quantity: string | number | undefined): number {
+export function parseQuantity(quantity: string | number | undefined): number {
   const [, digits, prefix = "", binary] = /^(.+?)(?:([mkKMGTPE])(i)?)?$/.exec(`${quantity}`) ?? [];
   if (prefix === "m") return Number(digits) / 1_000;
   const power = prefix === "" ? 0 : "KMGTPE".indexOf(prefix.toUpperCase()) + 1;
@@ -34,7 +34,7 @@ export function amountOf(quantity: string | number | undefined): number {
 }
 
 /** Adjusts a container's resources to the nearest values that the LimitRanges allow. */
-export function withinRanges(wanted: Resources, ranges: readonly LimitRange[]): Resources {
+export function clampToLimitRanges(wanted: Resources, ranges: readonly LimitRange[]): Resources {
   const all = ranges.flatMap(({ spec }) => spec?.limits ?? []);
   const bounds = all.filter(({ type }) => type === "Container");
   const [requests, limits] = [{ ...wanted.requests }, { ...wanted.limits }];
@@ -43,13 +43,13 @@ export function withinRanges(wanted: Resources, ranges: readonly LimitRange[]): 
     const { size, suffix } = UNITS[name];
     const inUnits = (amount: number): number => Math.round((amount / size) * 1e3) / 1e3;
     const amounts = (key: Exclude<keyof Bounds, "type">): number[] =>
-      bounds.map((one) => amountOf(one[key]?.[name])).filter((amount) => amount > 0);
+      bounds.map((one) => parseQuantity(one[key]?.[name])).filter((amount) => amount > 0);
     const least = Math.ceil(inUnits(Math.max(0, ...amounts("min"))));
     const most = Math.floor(inUnits(Math.min(...amounts("max"))));
-    const own = limits[name] === undefined ? amounts("default")[0] : amountOf(limits[name]);
+    const own = limits[name] === undefined ? amounts("default")[0] : parseQuantity(limits[name]);
     const limit = Math.min(most, Math.max(least, Math.floor(inUnits(own ?? Infinity))));
     const forRatio = limit / Math.min(...amounts("maxLimitRequestRatio")) || 0;
-    const request = Math.ceil(Math.max(least, inUnits(amountOf(requests[name])), forRatio));
+    const request = Math.ceil(Math.max(least, inUnits(parseQuantity(requests[name])), forRatio));
     if (!Number.isFinite(request)) continue;
     requests[name] = `${Math.min(request, limit)}${suffix}`;
     if (Number.isFinite(limit)) limits[name] = `${limit}${suffix}`;

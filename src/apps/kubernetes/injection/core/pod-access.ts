@@ -9,7 +9,7 @@ export interface ControlPlaneOfPods {
 }
 
 /** A container `securityContext` that passes Pod Security `restricted`. The user id is the one in Weir's image. */
-export const RESTRICTED = {
+export const RESTRICTED_SECURITY_CONTEXT = {
   allowPrivilegeEscalation: false,
   capabilities: { drop: ["ALL"] },
   readOnlyRootFilesystem: true,
@@ -26,8 +26,8 @@ export const RESTRICTED = {
 export function agentSecurity({ spec }: Pod, hasVolume: boolean) {
   const user = spec.securityContext?.runAsUser || spec.containers[0]?.securityContext?.runAsUser;
   const isFree = hasVolume && spec.shareProcessNamespace !== true;
-  const runAsUser = (isFree && user) || RESTRICTED.runAsUser;
-  return { ...RESTRICTED, runAsUser, readOnlyRootFilesystem: hasVolume };
+  const runAsUser = (isFree && user) || RESTRICTED_SECURITY_CONTEXT.runAsUser;
+  return { ...RESTRICTED_SECURITY_CONTEXT, runAsUser, readOnlyRootFilesystem: hasVolume };
 }
 
 const STATE = { name: "weir-state", mountPath: "/var/lib/weir" };
@@ -37,7 +37,8 @@ const TOKEN = { name: "weir-token", mountPath: "/var/run/secrets/weir", readOnly
 const TOKEN_SECONDS = 3_600;
 
 /** The annotation that lists the local volumes that must not stop the cluster autoscaler from removing a node. */
-export const EVICTABLE = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
+export const SAFE_TO_EVICT_ANNOTATION =
+  "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
 
 export const STATE_VOLUME = STATE.name;
 

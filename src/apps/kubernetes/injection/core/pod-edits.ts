@@ -22,7 +22,7 @@ export function metadataEdits(
 }
 
 /** Returns edits that replace list entries by name, and add the rest. @param isFirst prepend instead of append */
-export function namedEdits(
+export function upsertByNameEdits(
   path: Edit["path"],
   list: readonly { readonly name: string }[] | null | undefined,
   entries: readonly { readonly name: string }[],

@@ -1,7 +1,13 @@
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { isName } from "../../../../core/model/names.ts";
 import { echo } from "../../../../core/model/text.ts";
-import { annotationOf, type Container, type ContainerPort, type Pod, programsOf } from "./pod.ts";
+import {
+  annotationOf,
+  applicationContainersOf,
+  type Container,
+  type ContainerPort,
+  type Pod,
+} from "./pod.ts";
 
 const PROTOCOLS = ["http1", "http2", "grpc", "tcp"];
 
@@ -18,10 +24,10 @@ const VERSION_LABEL = /(^|\/)(version|pod-template-hash|controller-revision-hash
  */
 export function podInstance(pod: Pod, service: string, warn: (text: string) => void) {
   if (!isName(service))
-    throw refusal(
+    throw injectionError(
       `weir.mesh/service: ${echo(service)} is no name; use at most 63 of a-z, 0-9 and -`,
     );
-  const [wanted, all] = [annotationOf(pod, "port"), tcpPorts(programsOf(pod))];
+  const [wanted, all] = [annotationOf(pod, "port"), tcpPorts(applicationContainersOf(pod))];
   const own = tcpPorts(pod.spec.containers);
   const chosen = chosenPorts(wanted, wanted === undefined && own.length > 0 ? own : all);
   if (wanted === undefined && all.length > 1)
@@ -56,7 +62,7 @@ function chosenPorts(
 ): ContainerPort[] {
   if (wanted === undefined) {
     if (declared.length === 1) return [...declared];
-    throw refusal(
+    throw injectionError(
       `its containers declare ${declared.length} TCP ports; name those of the service in the annotation weir.mesh/port`,
     );
   }
@@ -65,7 +71,9 @@ function chosenPorts(
     const found = declared.find((one) => one.name === text || `${one.containerPort}` === text);
     if (found !== undefined) return found;
     if (/^[1-9]\d*$/.test(text) && Number(text) <= 65_535) return { containerPort: Number(text) };
-    throw refusal(`weir.mesh/port: ${echo(text)} is neither a number nor a container's port`);
+    throw injectionError(
+      `weir.mesh/port: ${echo(text)} is neither a number nor a container's port`,
+    );
   });
 }
 
@@ -74,10 +82,10 @@ function protocolOf(given: string | undefined, portName = ""): string {
   const named = portName.split("-")[0]?.replace("h2c", "http2") ?? "";
   if (given === undefined) return PROTOCOLS.includes(named) ? named : "http1";
   if (PROTOCOLS.includes(given)) return given;
-  throw refusal(`weir.mesh/protocol: ${echo(given)} is none of ${PROTOCOLS.join(", ")}`);
+  throw injectionError(`weir.mesh/protocol: ${echo(given)} is none of ${PROTOCOLS.join(", ")}`);
 }
 
 /** Creates the error for a pod that cannot get an agent. */
-export function refusal(why: string): MeshError {
+export function injectionError(why: string): MeshError {
   return new MeshError("INVALID_ARGUMENT", why);
 }

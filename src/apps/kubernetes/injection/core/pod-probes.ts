@@ -1,4 +1,10 @@
-import { type Container, type Pod, type Probe, portNumber, programsOf } from "./pod.ts";
+import {
+  applicationContainersOf,
+  type Container,
+  type Pod,
+  type Probe,
+  portNumber,
+} from "./pod.ts";
 
 /** The kubelet's probe headers. Programs use them to exempt probes from authentication and logging. */
 const KUBELET_HEADERS = { "user-agent": "kube-probe/1.30", accept: "*/*" };
@@ -13,7 +19,7 @@ export interface PodProbes {
 
 /** Converts a pod's startup and readiness probes to the agent's `sidecar` settings. */
 export function podProbes(pod: Pod, servicePort: number): PodProbes {
-  const copies = programsOf(pod).flatMap((container) => [
+  const copies = applicationContainersOf(pod).flatMap((container) => [
     ...(container.startupProbe ? [copyOf(container, container.startupProbe, true)] : []),
     ...(container.readinessProbe ? [copyOf(container, container.readinessProbe, false)] : []),
   ]);

@@ -1,5 +1,5 @@
-import { amountOf } from "./limit-range.ts";
-import { type Pod, programsOf, type Resources } from "./pod.ts";
+import { parseQuantity } from "./limit-range.ts";
+import { applicationContainersOf, type Pod, type Resources } from "./pod.ts";
 
 /** The agent's default resources. There is no CPU limit, because throttling a proxy delays every request. */
 const USUAL = { requests: { cpu: "50m", memory: "96Mi" }, limits: { memory: "512Mi" } };
@@ -14,12 +14,12 @@ const GUARANTEED_MEMORY = "256Mi";
  * every container, and requests that equal the limits.
  */
 export function agentResources(pod: Pod): Resources {
-  // // With pod-level resources, set none: container requests must fit within the pod's requests.
+  // With pod-level resources, set none: container requests must fit within the pod's requests.
   if (pod.spec.resources?.requests ?? pod.spec.resources?.limits) return {};
-  const all = programsOf(pod).map(({ resources }) => resources ?? {});
+  const all = applicationContainersOf(pod).map(({ resources }) => resources ?? {});
   const limits = all.map(({ limits: own }) => milliOf(own?.["cpu"]));
   if (!limits.every((limit) => limit > 0)) return USUAL;
-  // // Stay within the programs' largest CPU limit, so that the agent also fits any LimitRange.
+  // Stay within the programs' largest CPU limit, so that the agent also fits any LimitRange.
   const cpuOf = (most: number): string =>
     `${Math.max(CPU_LIMIT.least, Math.min(most, Math.max(...limits)))}m`;
   if (!all.every(isGuaranteed))
@@ -36,5 +36,5 @@ function isGuaranteed({ requests, limits }: Resources): boolean {
 }
 
 function milliOf(quantity: string | number = 0): number {
-  return Math.round(amountOf(quantity) * 1_000);
+  return Math.round(parseQuantity(quantity) * 1_000);
 }

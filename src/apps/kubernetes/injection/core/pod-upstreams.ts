@@ -1,7 +1,7 @@
 import { isUpstreamAddress, readUpstreams } from "../../../../core/routing/upstream.ts";
 import { hostsOf, placeUpstreams } from "../../../../core/routing/upstream-places.ts";
 import { annotationOf, type Edit, type Pod } from "./pod.ts";
-import { refusal } from "./pod-instance.ts";
+import { injectionError } from "./pod-instance.ts";
 
 /** The sysctl that allows binding low ports. Pod Security `restricted` permits it. */
 const LOW_PORTS = { name: "net.ipv4.ip_unprivileged_port_start", value: "0" };
@@ -29,7 +29,7 @@ export function podUpstreams(
   const texts = (annotationOf(pod, "upstream") ?? "").split(/[\s,]+/).filter((text) => text !== "");
   const { upstreams, problems } = readUpstreams(texts, namespace ?? "default");
   const [problem] = problems.values();
-  if (problem !== undefined) throw refusal(`weir.mesh/upstream: ${problem}`);
+  if (problem !== undefined) throw injectionError(`weir.mesh/upstream: ${problem}`);
   const isCaptured = annotationOf(pod, "capture") === "true";
   const written =
     namespace === undefined
@@ -54,7 +54,8 @@ function aliasEdits({ spec }: Pod, hosts: ReadonlyMap<string, string[]>): Edit[]
   const taken = others
     .flatMap(({ hostnames }) => hostnames ?? [])
     .find((name) => names.includes(name));
-  if (taken !== undefined) throw refusal(`${taken} is an upstream, and also in its hostAliases`);
+  if (taken !== undefined)
+    throw injectionError(`${taken} is an upstream, and also in its hostAliases`);
   const value = [...others, ...Array.from(hosts, ([ip, hostnames]) => ({ ip, hostnames }))];
   const isSame = hosts.size === 0 && value.length === (spec.hostAliases?.length ?? 0);
   return isSame ? [] : [{ op: "add", path: ["spec", "hostAliases"], value }];

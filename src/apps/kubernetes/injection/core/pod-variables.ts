@@ -1,6 +1,6 @@
-import { exceptions, proxyVariables } from "../../../../core/model/proxy-variables.ts";
+import { noProxyVariablesWith, proxyVariables } from "../../../../core/model/proxy-variables.ts";
 import type { Container } from "./pod.ts";
-import { refusal } from "./pod-instance.ts";
+import { injectionError } from "./pod-instance.ts";
 import type { PodUpstreams } from "./pod-upstreams.ts";
 
 const AGENT_URL = "http://127.0.0.1:15001";
@@ -32,7 +32,7 @@ export function podVariables(
   const given = ownVariables(
     Object.fromEntries((env ?? []).map(({ name, value = "" }) => [name, value])),
   );
-  // // `envFrom` may supply a corporate proxy, which a variable set here would override.
+  // `envFrom` may supply a corporate proxy, which a variable set here would override.
   const takesTls = proxy === "true" || !envFrom?.length;
   const options = {
     direct: DIRECT,
@@ -44,14 +44,14 @@ export function podVariables(
     proxy === "false" ? {} : proxyVariables(own, AGENT_URL, options);
   const isWhole = "https_proxy" in proxiesOf(given);
   if (!isWhole && proxyOnly.length > 0)
-    throw refusal(
+    throw injectionError(
       `the pod listens on the port of the upstream ${proxyOnly[0]}, so ${name} can reach that only with the agent as its proxy. Set weir.mesh/proxy: "true" if it needs no other proxy, or weir.mesh/capture: "true"`,
     );
-  // // Upstream names must bypass any other proxy, which cannot resolve them.
+  // Upstream names must bypass any other proxy, which cannot resolve them.
   const direct = isWhole ? [] : names.filter((one) => !given["no_proxy"]?.split(",").includes(one));
-  const excepted = direct.length === 0 ? {} : exceptions(given, direct);
+  const excepted = direct.length === 0 ? {} : noProxyVariablesWith(given, direct);
   const wanted = { WEIR_AGENT: AGENT_URL, ...excepted, ...proxiesOf({ ...given, ...excepted }) };
-  // // A variable that comes from a ConfigMap or a Secret cannot be extended.
+  // A variable that comes from a ConfigMap or a Secret cannot be extended.
   const isReference = (key: string) => env?.some((one) => one.name === key && "valueFrom" in one);
   return Object.entries(wanted).flatMap(([key, value]) =>
     isReference(key) ? [] : { name: key, value },

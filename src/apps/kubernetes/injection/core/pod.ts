@@ -99,7 +99,7 @@ export function serviceOf(pod: Pod): string | undefined {
 }
 
 /** The containers that run as long as the pod, apart from the agent. */
-export function programsOf({ spec }: Pod): Container[] {
+export function applicationContainersOf({ spec }: Pod): Container[] {
   const sidecars = (spec.initContainers ?? []).filter(
     ({ name, restartPolicy }) => restartPolicy === "Always" && name !== AGENT_CONTAINER,
   );

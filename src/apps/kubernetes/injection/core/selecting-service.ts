@@ -4,7 +4,7 @@ import {
 } from "../../../../core/kubernetes/service-selector.ts";
 import { declaredProtocol } from "../../services/core/imported-instance.ts";
 import { isTcp, type KubernetesPort, type ServiceObject } from "../../services/core/objects.ts";
-import { annotationOf, type Pod, portNumber, programsOf } from "./pod.ts";
+import { annotationOf, applicationContainersOf, type Pod, portNumber } from "./pod.ts";
 
 /** Matches the names of metrics ports, which scrapers call directly at the pod's address. */
 const METRICS_PORT = /(^|-)metrics$/;
@@ -66,7 +66,7 @@ export function annotationsFromService(
 }
 
 function targetOf(pod: Pod, port: KubernetesPort) {
-  const containers = programsOf(pod);
+  const containers = applicationContainersOf(pod);
   const wanted = port.targetPort || (port.port ?? 0);
   const number = containers.map((one) => portNumber(one, wanted)).find(Boolean);
   if (number === undefined) return undefined;
@@ -81,7 +81,7 @@ function targetOf(pod: Pod, port: KubernetesPort) {
   });
   const named =
     declaredProtocol(port.appProtocol, port.name) ?? declaredProtocol(undefined, declared?.name);
-  // // Helm charts often name any port `http`, so a gRPC probe overrides that name.
+  // Helm charts often name any port `http`, so a gRPC probe overrides that name.
   const isGrpc = probed[0] === "grpc" && port.appProtocol === undefined && named === "http1";
   return { number, protocol: isGrpc ? "grpc" : (named ?? probed[0]) };
 }

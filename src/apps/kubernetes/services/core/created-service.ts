@@ -13,7 +13,7 @@ const APP_PROTOCOLS: Readonly<Record<Protocol, string>> = {
 };
 
 /** @param patterns `NAMESPACE/SERVICE` or `NAMESPACE/*` */
-export function isSelected(patterns: readonly string[], key: ServiceKey): boolean {
+export function matchesExportPattern(patterns: readonly string[], key: ServiceKey): boolean {
   return patterns.includes(key) || patterns.includes(`${splitServiceKey(key).namespace}/*`);
 }
 

@@ -4,8 +4,8 @@ import { aService } from "../../../../../test/support/kubernetes/service-objects
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import type { Port } from "../../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
-import { createdPorts, createdService, isSelected } from "./created-service.ts";
-import { exportedSlices, outsideEndpoints, sliceContent } from "./exported-slices.ts";
+import { createdPorts, createdService, matchesExportPattern } from "./created-service.ts";
+import { exportedSlices, nonKubernetesEndpoints, sliceContent } from "./exported-slices.ts";
 import { type KubernetesPort, knownService } from "./objects.ts";
 
 const KEY = "default/billing" as ServiceKey;
@@ -91,7 +91,7 @@ test("pods and instances imported from this cluster are not exported back to it"
     at("192.0.2.1", { metadata: new Map([[key, value]]) });
   const foreign = marked("kubernetes.cluster", "west");
   const all = [marked("kubernetes.pod", "p1"), marked("kubernetes.cluster", "east"), foreign];
-  expect(outsideEndpoints(all, "east")).toEqual([foreign]);
+  expect(nonKubernetesEndpoints(all, "east")).toEqual([foreign]);
 });
 
 test("a created Service uses port 80 for its first HTTP port, and keeps its existing port numbers", () => {
@@ -107,5 +107,10 @@ test("a created Service uses port 80 for its first HTTP port, and keeps its exis
 
 test("an export pattern matches one service or a whole namespace", () => {
   const patterns = ["default/billing", "default/*", "shop/*", "default/bill"];
-  expect(patterns.map((one) => isSelected([one], KEY))).toEqual([true, true, false, false]);
+  expect(patterns.map((one) => matchesExportPattern([one], KEY))).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
 });

@@ -1,4 +1,4 @@
-import { serving } from "../../../../core/mirroring/serving.ts";
+import { endpointsToMirror } from "../../../../core/mirroring/serving.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { hash32, hash64 } from "../../../../core/model/hash.ts";
 import type { Port } from "../../../../core/model/instance.ts";
@@ -29,7 +29,7 @@ const CONDITIONS = {
 };
 
 /** Returns the IP addresses of a host name, or `undefined` while the name is unresolved. */
-export type AddressesOf = (host: string) => readonly string[] | undefined;
+export type HostAddressLookup = (host: string) => readonly string[] | undefined;
 
 export interface ExportedSlices {
   /** Keyed by slice name. */
@@ -45,7 +45,10 @@ interface Group {
 }
 
 /** The instances that did not come from Kubernetes. */
-export function outsideEndpoints(endpoints: readonly Endpoint[], cluster: string): Endpoint[] {
+export function nonKubernetesEndpoints(
+  endpoints: readonly Endpoint[],
+  cluster: string,
+): Endpoint[] {
   return endpoints.filter(
     ({ metadata }) => !metadata.has(POD_KEY) && metadata.get(CLUSTER_KEY) !== cluster,
   );
@@ -56,7 +59,7 @@ export function exportedSlices(
   key: ServiceKey,
   service: KnownService,
   endpoints: readonly Endpoint[],
-  addressesOf: AddressesOf,
+  addressesOf: HostAddressLookup,
 ): ExportedSlices {
   const problems = new Set<string>();
   const usable = endpoints.filter((endpoint) => {
@@ -94,7 +97,7 @@ export function sliceContent({ metadata, ports, endpoints }: SliceObject): strin
 function whyNotExported(
   endpoint: Endpoint,
   service: KnownService,
-  addressesOf: AddressesOf,
+  addressesOf: HostAddressLookup,
 ): string | undefined {
   const { kind, value } = endpoint.address;
   if (kind === "unix") return "instances at a unix socket are not exported";
@@ -107,7 +110,7 @@ function whyNotExported(
   return `the Service has no TCP port named as one of an instance: ${names}`;
 }
 
-function ipsOf({ address }: Endpoint, addressesOf: AddressesOf): string[] {
+function ipsOf({ address }: Endpoint, addressesOf: HostAddressLookup): string[] {
   const all = address.kind === "ip" ? [address.value] : (addressesOf(address.value) ?? []);
   return all.filter((ip) => !REFUSED.test(ip));
 }
@@ -127,9 +130,13 @@ function portsOf(ports: readonly Port[], service: KnownService): KubernetesPort[
 }
 
 /** Groups endpoints by address type and port numbers, which must be uniform within a slice. */
-function groupsOf(endpoints: readonly Endpoint[], service: KnownService, addressesOf: AddressesOf) {
+function groupsOf(
+  endpoints: readonly Endpoint[],
+  service: KnownService,
+  addressesOf: HostAddressLookup,
+) {
   const groups = new Map<string, Group>();
-  const ready = new Set(serving(endpoints));
+  const ready = new Set(endpointsToMirror(endpoints));
   // Ready instances come last, so they overwrite unready instances with the same address and port.
   for (const endpoint of [...endpoints.filter((one) => !ready.has(one)), ...ready]) {
     const ports = portsOf(endpoint.ports, service);

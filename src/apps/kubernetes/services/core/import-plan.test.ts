@@ -8,7 +8,7 @@ import { CONDITION_KEY } from "../../../../core/model/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
 import { instanceViolations } from "../../../../core/model/validate-instance.ts";
 import { ImportPlan } from "./import-plan.ts";
-import { contentOf, importedPorts } from "./imported-instance.ts";
+import { importedPorts, instanceContentHash } from "./imported-instance.ts";
 import * as objects from "./objects.ts";
 
 const SHOP = "default/shop" as ServiceKey;
@@ -210,7 +210,8 @@ test("an instance's hash ignores an operator's drain or weight, but detects a te
   const alike = [...instances.values()].map((instance) =>
     (["healthy", "draining"] as const).map(
       (state) =>
-        contentOf({ ...endpoint("a"), ...instance, weight: 1, state }) === contentOf(instance),
+        instanceContentHash({ ...endpoint("a"), ...instance, weight: 1, state }) ===
+        instanceContentHash(instance),
     ),
   );
   expect(alike).toEqual([

@@ -40,7 +40,7 @@ export interface ImportSource {
 }
 
 /** Returns a key that identifies an instance across all services. */
-export function entryName(service: string, id: string): string {
+export function instanceEntryKey(service: string, id: string): string {
   return `${service}/${id}`;
 }
 
@@ -86,7 +86,7 @@ export class ImportPlan {
     if (!isImported) {
       for (const name of former?.keys() ?? []) {
         this.#set(service, name, undefined);
-        this.#further.delete(entryName(service, name));
+        this.#further.delete(instanceEntryKey(service, name));
       }
       this.#imported.delete(service);
       return;
@@ -123,7 +123,7 @@ export class ImportPlan {
     const name = key.slice(key.indexOf("/") + 1);
     const prefix = key.slice(0, -name.length);
     for (const [service, endpoints] of this.#imported) {
-      const isKnown = endpoints.has(name) || this.#waiting.has(entryName(service, name));
+      const isKnown = endpoints.has(name) || this.#waiting.has(instanceEntryKey(service, name));
       if (isKnown && service.startsWith(prefix)) this.#update(service, name, nowMs);
     }
   }
@@ -142,7 +142,7 @@ export class ImportPlan {
     for (const [service, endpoints] of this.#imported) {
       if (this.#source.services.get(service)?.isExternalName)
         yield [service, "a Service of the type ExternalName has no endpoints to import"];
-      if ([...(this.#slices.get(service)?.values() ?? [])].some(isOfHostNames))
+      if ([...(this.#slices.get(service)?.values() ?? [])].some(isFqdnSlice))
         yield [service, "endpoints of the address type FQDN are not imported"];
       const all = [...endpoints.values()];
       if (all.some(({ ports }) => ports.length === 0))
@@ -163,7 +163,7 @@ export class ImportPlan {
   }
 
   #slicesOf(service: string): KnownSlice[] {
-    return [...(this.#slices.get(service)?.values() ?? [])].filter((one) => !isOfHostNames(one));
+    return [...(this.#slices.get(service)?.values() ?? [])].filter((one) => !isFqdnSlice(one));
   }
 
   #update(service: ServiceKey, name: string, nowMs: number): void {
@@ -209,7 +209,7 @@ export class ImportPlan {
   }
 
   #setFurther(service: ServiceKey, name: string, further: readonly ImportedEndpoint[]): void {
-    const [key, names] = [entryName(service, name), further.map((one) => one.name)];
+    const [key, names] = [instanceEntryKey(service, name), further.map((one) => one.name)];
     for (const former of this.#further.get(key) ?? [])
       if (!names.includes(former)) this.#set(service, former, undefined);
     for (const one of further) this.#set(service, one.name, one);
@@ -218,7 +218,7 @@ export class ImportPlan {
   }
 
   #waits(service: ServiceKey, name: string, nowMs: number): boolean {
-    const key = entryName(service, name);
+    const key = instanceEntryKey(service, name);
     const wait = this.#waiting.get(key) ?? { service, name, untilMs: nowMs + POD_WAIT_MS };
     this.#waiting.set(key, wait);
     return nowMs < wait.untilMs;
@@ -228,7 +228,7 @@ export class ImportPlan {
     const endpoints = this.#imported.get(service);
     if (imported === undefined) endpoints?.delete(name);
     else endpoints?.set(name, imported);
-    const entry = entryName(service, importedId(this.#source.cluster, name));
+    const entry = instanceEntryKey(service, importedId(this.#source.cluster, name));
     const isWanted = endpoints && imported?.ports.length && !imported.pod?.agentService;
     if (isWanted) this.#wanted.set(entry, imported);
     else this.#wanted.delete(entry);
@@ -257,7 +257,7 @@ function byServer(listings: readonly Listing[]): Listing[][] {
 }
 
 /** FQDN slices are skipped: kube-proxy ignores them, and the API server does not validate their targets. */
-function isOfHostNames({ addressType }: KnownSlice): boolean {
+function isFqdnSlice({ addressType }: KnownSlice): boolean {
   return addressType === "FQDN";
 }
 

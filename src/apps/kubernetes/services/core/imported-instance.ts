@@ -1,5 +1,5 @@
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { withFitting } from "../../../../core/model/fitting-metadata.ts";
+import { addMetadataWithinLimits } from "../../../../core/model/fitting-metadata.ts";
 import { hash64 } from "../../../../core/model/hash.ts";
 import {
   DEFAULT_WEIGHT,
@@ -79,7 +79,7 @@ export function importedInstance(of: ImportedEndpoint): Instance {
     weight: DEFAULT_WEIGHT,
     priority: 0,
     locality: { region: "", zone, subZone: "" },
-    metadata: withFitting(
+    metadata: addMetadataWithinLimits(
       own,
       labels.filter(([key]) => !RESERVED_LABEL.test(key)),
     ),
@@ -100,7 +100,7 @@ export function isTerminating({ metadata }: Pick<Endpoint, "metadata">): boolean
  * Returns a hash that is equal for an instance and its registered endpoint. For a terminating instance, the hashes
  * match only once the endpoint is draining.
  */
-export function contentOf(one: Instance | Endpoint): string {
+export function instanceContentHash(one: Instance | Endpoint): string {
   const lacksDrain = "state" in one && one.state !== "draining" && isTerminating(one);
   const ports = one.ports.map(({ name, port, protocol }) => [name, port, protocol]);
   const parts = [one.address.value, one.locality.zone, lacksDrain, ports, [...one.metadata].sort()];

@@ -1,9 +1,9 @@
 import { status as Code, experimental, type Metadata, type StatusObject } from "@grpc/grpc-js";
 import {
   NO_INSTANCE,
+  parseRefusalCause,
   REFUSED_BY,
   type RequestResult,
-  refusalBy,
   SUCCESS,
 } from "../../../../core/model/request-outcome.ts";
 import { resultOfCall } from "../../../../core/resilience/outcome.ts";
@@ -56,7 +56,7 @@ export class CountedCall extends experimental.BaseFilter {
   #resultOf({ code, metadata }: StatusObject): RequestResult {
     // Cancelling after a message is the normal way for a caller to end a stream.
     if (code === Code.OK || (code === Code.CANCELLED && this.#hasMessage)) return SUCCESS;
-    const refusal = refusalBy(String(metadata.get(REFUSED_BY)[0] ?? ""));
+    const refusal = parseRefusalCause(String(metadata.get(REFUSED_BY)[0] ?? ""));
     if (refusal !== undefined) return refusal;
     // A status that the gRPC client generated locally has no metadata.
     const isOwn = metadata.get("content-type").length === 0 && this.#respondedAtMs === undefined;

@@ -3,7 +3,7 @@ import { invariant } from "../../../../core/model/invariant.ts";
 import type { EndpointTls } from "../../../../core/model/mesh-tls.ts";
 import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
-import { secured } from "../secured.ts";
+import { upgradeSocketToTls } from "../secured.ts";
 
 /** gRPC shares connections only between equal options, so a new value of this option forces a new connection. */
 const CONNECTION_OPTION = "weir.tls_connection";
@@ -38,7 +38,7 @@ export class LeafTls {
         const replace = () => this.#replace(options[CONNECTION_OPTION]);
         real.secureConnector = {
           connect: async (socket) => ({
-            socket: await secured(socket, dialer, { tls, address, replace }, "h2"),
+            socket: await upgradeSocketToTls(socket, dialer, { tls, address, replace }, "h2"),
             secure: tls.kind === "backend",
           }),
           waitForReady: () => Promise.resolve(),

@@ -1,12 +1,12 @@
 import { status as Code, Metadata } from "@grpc/grpc-js";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { AnswerHold, LONGEST_HOLD_MS } from "./mesh-answer.ts";
+import { GrpcResponseHold, LONGEST_HOLD_MS } from "./mesh-answer.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** Returns a function that feeds response events to the hold, and returns the events passed on to gRPC. */
-function playing(answers = new AnswerHold(), method = "/a.B/C") {
+function playing(answers = new GrpcResponseHold(), method = "/a.B/C") {
   const heard: string[] = [];
   const listener = answers.hold(method, {
     onReceiveMetadata: () => heard.push("headers"),
@@ -54,19 +54,22 @@ test("a streaming response is released when its second message arrives", () => {
   expect(play(Code.UNAVAILABLE)).toEqual(["headers", "one", "two", "three", "status 14"]);
 });
 
-test.each([[["headers"]], [["headers", "one"]]])("a response with only %j is released after the maximum hold time", (pieces) => {
-  const play = playing();
-  play(...pieces);
-  vi.advanceTimersByTime(LONGEST_HOLD_MS - 1);
-  expect(play()).toEqual([]);
-  vi.advanceTimersByTime(2);
-  expect(play()).toEqual(pieces);
-  expect(play("next", Code.OK)).toEqual([...pieces, "next", "status 0"]);
-  expect(vi.getTimerCount()).toBe(0);
-});
+test.each([[["headers"]], [["headers", "one"]]])(
+  "a response with only %j is released after the maximum hold time",
+  (pieces) => {
+    const play = playing();
+    play(...pieces);
+    vi.advanceTimersByTime(LONGEST_HOLD_MS - 1);
+    expect(play()).toEqual([]);
+    vi.advanceTimersByTime(2);
+    expect(play()).toEqual(pieces);
+    expect(play("next", Code.OK)).toEqual([...pieces, "next", "status 0"]);
+    expect(vi.getTimerCount()).toBe(0);
+  },
+);
 
 test("responses are not held for a method that is known to stream", () => {
-  const answers = new AnswerHold();
+  const answers = new GrpcResponseHold();
   playing(answers)("headers", "one");
   expect(playing(answers)("headers", "one")).toEqual([]);
   playing(answers)("headers", "one", "two");
@@ -75,7 +78,7 @@ test("responses are not held for a method that is known to stream", () => {
 });
 
 test("a method is marked as streaming even if its second message arrives after the hold time", () => {
-  const answers = new AnswerHold();
+  const answers = new GrpcResponseHold();
   const play = playing(answers);
   play("headers", "one");
   vi.advanceTimersByTime(LONGEST_HOLD_MS + 1);

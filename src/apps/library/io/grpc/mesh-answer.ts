@@ -15,7 +15,7 @@ export const LONGEST_HOLD_MS = 100;
 const MAX_METHODS = 1_000;
 
 /** Status codes for which a held response is discarded: gRPC retries the call, or the caller has aborted it. */
-const FORGETTING: ReadonlySet<Code> = new Set([
+const DISCARD_RESPONSE_CODES: ReadonlySet<Code> = new Set([
   Code.UNAVAILABLE,
   Code.CANCELLED,
   Code.DEADLINE_EXCEEDED,
@@ -29,7 +29,7 @@ const FORGETTING: ReadonlySet<Code> = new Set([
  * gRPC does not expose which methods stream, so a stream's first message is also held, for up to `LONGEST_HOLD_MS`.
  * Once a method has sent a second message, its responses are not held again.
  */
-export class AnswerHold {
+export class GrpcResponseHold {
   readonly #streaming = new Set<string>();
 
   /** @param method the method's path, `/package.Service/Method` */
@@ -70,7 +70,7 @@ function heldListener(listener: CallListener, streams: () => void): CallListener
       if (!isHolding) listener.onReceiveMessage(content);
     },
     onReceiveStatus: (status) => {
-      if (FORGETTING.has(status.code)) isHolding = false;
+      if (DISCARD_RESPONSE_CODES.has(status.code)) isHolding = false;
       clearTimeout(timer);
       release();
       listener.onReceiveStatus(status);

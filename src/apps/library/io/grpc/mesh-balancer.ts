@@ -4,7 +4,7 @@ import type { ChannelEndpoint, ChannelService } from "../../../../ports/channel-
 import { MeshLeaf } from "./mesh-leaf.ts";
 import { type Connections, type Leaf, MeshPicker, RefusingPicker } from "./mesh-picker.ts";
 import { MESH_POLICY, MeshConfig } from "./mesh-plan.ts";
-import type { NoMesh } from "./mesh-registry.ts";
+import type { MeshLookupFailure } from "./mesh-registry.ts";
 
 /** Extracts the connection error from the error message of a gRPC leaf load balancer. */
 const LEAF_ERROR = /Last error: (?:Error: )?(.*?)\. Resolution note:/;
@@ -74,7 +74,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
     this.#update(service);
   }
 
-  #refuse(failure: NoMesh): void {
+  #refuse(failure: MeshLookupFailure): void {
     this.#leave();
     const picker = new RefusingPicker(failure);
     this.#helper.updateState(State.TRANSIENT_FAILURE, picker, failure.problem);

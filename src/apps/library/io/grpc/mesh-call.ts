@@ -8,20 +8,20 @@ import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
 import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import { httpStatusOf } from "../../../../core/resilience/grpc-status.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
-import { decodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
+import { decodeOrcaReport, GRPC_LOAD_REPORT_TRAILER } from "../../../../io/wire/orca-report.ts";
 import type {
   CallRoute,
   ChannelEndpoint,
   ChannelService,
 } from "../../../../ports/channel-balancing.ts";
-import { AnswerHold, type CallListener } from "./mesh-answer.ts";
+import { type CallListener, GrpcResponseHold } from "./mesh-answer.ts";
 import { RuledAttempt } from "./mesh-rule.ts";
 
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 type RealSubchannel = ReturnType<Subchannel["getRealSubchannel"]>;
 
 /** Shared by all clients in the process, since a path identifies the same method for every client. */
-const answers = new AnswerHold();
+const answers = new GrpcResponseHold();
 
 /** The calls picked in the current event loop turn, which may not have started yet. */
 let picked: MeshCall[] = [];
@@ -141,7 +141,7 @@ export class MeshCall implements experimental.PickResult {
   }
 
   #readReport(trailers: Metadata): void {
-    const [report] = trailers.get(GRPC_REPORT);
+    const [report] = trailers.get(GRPC_LOAD_REPORT_TRAILER);
     const read = report instanceof Buffer ? decodeOrcaReport(report) : undefined;
     if (read === undefined) return;
     if (this.#route === undefined) this.#endpoint.reported(read);

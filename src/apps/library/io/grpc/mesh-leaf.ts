@@ -1,5 +1,5 @@
 import { type ChannelOptions, experimental, connectivityState as State } from "@grpc/grpc-js";
-import { FOLLOW_MS, sharedLookup } from "../../../../io/host-lookup.ts";
+import { HOST_RECHECK_MS, sharedLookup } from "../../../../io/host-lookup.ts";
 import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
 import { LeafTls } from "./leaf-tls.ts";
@@ -43,7 +43,7 @@ export class MeshLeaf extends experimental.LeafLoadBalancer {
       this.startConnecting();
       return;
     }
-    this.#timer = setInterval(() => void this.#followName(), FOLLOW_MS).unref();
+    this.#timer = setInterval(() => void this.#followName(), HOST_RECHECK_MS).unref();
     void this.#followName();
   }
 

@@ -5,7 +5,7 @@ import type {
   ChannelService,
 } from "../../../../ports/channel-balancing.ts";
 import { MeshCall } from "./mesh-call.ts";
-import type { NoMesh } from "./mesh-registry.ts";
+import type { MeshLookupFailure } from "./mesh-registry.ts";
 import { callOfPick } from "./mesh-selector.ts";
 
 /** A connection to one endpoint. */
@@ -108,7 +108,7 @@ export class MeshPicker implements experimental.Picker {
 export class RefusingPicker implements experimental.Picker {
   readonly #result: experimental.PickResult;
 
-  constructor({ problem, isFinal }: NoMesh) {
+  constructor({ problem, isFinal }: MeshLookupFailure) {
     this.#result = refusal(problem, isFinal);
   }
 

@@ -1,7 +1,7 @@
 import type { experimental } from "@grpc/grpc-js";
 import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelService } from "../../../../ports/channel-balancing.ts";
-import type { NoMesh } from "./mesh-registry.ts";
+import type { MeshLookupFailure } from "./mesh-registry.ts";
 
 /** The name under which Weir's load balancing policy is registered with gRPC. */
 export const MESH_POLICY = "weir";
@@ -14,7 +14,7 @@ export type MeshPlan =
       readonly retries: boolean;
       readonly dialer?: TlsDialer | undefined;
     }
-  | { readonly failure: NoMesh };
+  | { readonly failure: MeshLookupFailure };
 
 /** Passes a plan from the resolver to the balancer by reference, since both run in the same process. */
 export class MeshConfig implements experimental.TypedLoadBalancingConfig {

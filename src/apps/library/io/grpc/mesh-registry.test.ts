@@ -16,9 +16,12 @@ test.each([
   { open: ["eu"], asks: undefined, gets: "eu", because: "it is the only one" },
   { open: ["eu", "us"], asks: "us", gets: "us", because: "it is named" },
   { open: ["eu", "default"], asks: undefined, gets: "default", because: "it is the default" },
-])("with open meshes $open, a target that names $asks resolves to $gets because $because", ({ open, asks, gets }) => {
-  expect(registryOf(open).find(asks)).toMatchObject({ name: gets, isOpen: true });
-});
+])(
+  "with open meshes $open, a target that names $asks resolves to $gets because $because",
+  ({ open, asks, gets }) => {
+    expect(registryOf(open).find(asks)).toMatchObject({ name: gets, isOpen: true });
+  },
+);
 
 test.each([
   { open: [], closed: [], asks: undefined, says: /^no mesh is open .*Mesh.connect/, final: false },
@@ -35,12 +38,15 @@ test.each([
     final: true,
   },
   { open: ["default", "default"], closed: [], asks: undefined, says: /^several/, final: true },
-])("with open meshes $open and closed meshes $closed, looking up $asks fails with $says", ({ open, closed, asks, says, final }) => {
-  expect(registryOf(open, closed).find(asks)).toEqual({
-    problem: expect.stringMatching(says),
-    isFinal: final,
-  });
-});
+])(
+  "with open meshes $open and closed meshes $closed, looking up $asks fails with $says",
+  ({ open, closed, asks, says, final }) => {
+    expect(registryOf(open, closed).find(asks)).toEqual({
+      problem: expect.stringMatching(says),
+      isFinal: final,
+    });
+  },
+);
 
 test("the registry notifies listeners of each open and close, but not of a second close or after unsubscribing", () => {
   const registry = new MeshRegistry();

@@ -19,7 +19,7 @@ export interface RegisteredMesh {
 }
 
 /** The reason why a target has no mesh. If `isFinal` is set, waiting will not resolve the problem. */
-export interface NoMesh {
+export interface MeshLookupFailure {
   readonly problem: string;
   readonly isFinal: boolean;
 }
@@ -50,7 +50,7 @@ export class MeshRegistry {
   }
 
   /** @param name the mesh name in the target; `undefined` selects the only open mesh, or else the default mesh */
-  find(name: string | undefined): RegisteredMesh | NoMesh {
+  find(name: string | undefined): RegisteredMesh | MeshLookupFailure {
     const called = [...this.#open].filter((mesh) => name === undefined || mesh.name === name);
     const [only, ...others] = called;
     if (only !== undefined && others.length === 0) return only;
@@ -72,7 +72,7 @@ export class MeshRegistry {
     return () => this.#listeners.delete(listener);
   }
 
-  #noneCalled(name: string | undefined): NoMesh {
+  #noneCalled(name: string | undefined): MeshLookupFailure {
     const wasClosed = name === undefined ? this.#closedNames.size > 0 : this.#closedNames.has(name);
     const called = name === undefined ? "" : ` "${name}"`;
     if (wasClosed) {
@@ -99,7 +99,7 @@ export class MeshRegistry {
   }
 }
 
-function ambiguous(what: string): NoMesh {
+function ambiguous(what: string): MeshLookupFailure {
   const fix =
     "give each its own name in Mesh.connect, and name the one that is meant: weir://MESH/SERVICE";
   return { problem: `${what}: ${fix}`, isFinal: true };

@@ -60,8 +60,8 @@ test("the resolver reports a missing mesh, a timeout, the first endpoints and a 
   const close = open();
   expect(plans).toHaveLength(1);
   clock.advance(5_000);
-  mesh.has([endpoint("a")]);
-  mesh.has([endpoint("a"), endpoint("b")]);
+  mesh.setEndpoints([endpoint("a")]);
+  mesh.setEndpoints([endpoint("a"), endpoint("b")]);
   expect(plans.slice(1)).toEqual(["no control plane", "default/orders"]);
   expect(opened.size).toBe(1);
   close();
@@ -76,7 +76,7 @@ test("a destroyed resolver unsubscribes, and can be restarted", async () => {
   await turn();
   expect(plans).toEqual([]);
   open();
-  mesh.has([endpoint("a")]);
+  mesh.setEndpoints([endpoint("a")]);
   resolver.updateResolution();
   await turn();
   expect(opened.size).toBe(1);

@@ -3,7 +3,7 @@ import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
 import { peerTimeout } from "../../../../core/resilience/peer-timeout.ts";
-import { LATE } from "../../../../core/routing/fault.ts";
+import { FAULT_TIMED_OUT } from "../../../../core/routing/fault.ts";
 import type { HeaderChanges } from "../../../../core/routing/message-changes.ts";
 import { systemClock } from "../../../../io/system-clock.ts";
 import type { CallRoute } from "../../../../ports/channel-balancing.ts";
@@ -70,11 +70,12 @@ export class RuledAttempt {
 
   /** Returns a stub call that sends nothing and ends with the injected status. */
   abort(listener: CallListener, number = 0): Call {
-    const status = this.#status === LATE ? 504 : this.#status;
+    const status = this.#status === FAULT_TIMED_OUT ? 504 : this.#status;
     const details = `the rule ${this.#route.decision.rule.name} injects this fault`;
     const metadata = new Metadata();
     metadata.set("x-weir-reason", "FI");
-    if (this.#status !== LATE) metadata.set(REFUSED_BY, `rule:${this.#route.decision.rule.name}`);
+    if (this.#status !== FAULT_TIMED_OUT)
+      metadata.set(REFUSED_BY, `rule:${this.#route.decision.rule.name}`);
     this.#route.injected(outcomeOfStatus(status), this.#delayMs);
     setImmediate(() =>
       listener.onReceiveStatus({ code: grpcCodeOfStatus(status), details, metadata }),

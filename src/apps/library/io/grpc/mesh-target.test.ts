@@ -13,10 +13,13 @@ test.each([
   { authority: "", path: "orders", names: [undefined, undefined, "orders"] },
   { authority: "eu", path: "orders", names: ["eu", undefined, "orders"] },
   { authority: "eu", path: "shop/orders", names: ["eu", "shop", "orders"] },
-])("a target with authority $authority and path $path is parsed as $names", ({ authority, path, names }) => {
-  const [mesh, namespace, service] = names;
-  expect(parseMeshTarget(uri(authority, path))).toEqual({ mesh, namespace, service });
-});
+])(
+  "a target with authority $authority and path $path is parsed as $names",
+  ({ authority, path, names }) => {
+    const [mesh, namespace, service] = names;
+    expect(parseMeshTarget(uri(authority, path))).toEqual({ mesh, namespace, service });
+  },
+);
 
 test.each(["", "Orders", "orders:80", "//orders", "/orders", "orders/", "a/b/c", "-a"])(
   "the target path '%s' is rejected as invalid",

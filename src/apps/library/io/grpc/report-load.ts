@@ -5,7 +5,7 @@ import { ABANDONED, type RequestResult } from "../../../../core/model/request-ou
 import { outcomeOfCall, resultOfCall } from "../../../../core/resilience/outcome.ts";
 import { operationOf } from "../../../../core/routing/operation.ts";
 import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
-import { encodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
+import { encodeOrcaReport, GRPC_LOAD_REPORT_TRAILER } from "../../../../io/wire/orca-report.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 
 export type { ServerInterceptor };
@@ -17,7 +17,7 @@ const PROBES = "/grpc.health.v1.Health/";
  * one instance.
  * @param counterAt returns a port's request counter, which is reported to the control plane
  */
-export function reportLoadInterceptorOn(
+export function createLoadReportInterceptor(
   clock: Clock,
   counterAt: (port: number | undefined) => ServedCounter,
 ): ServerInterceptor {
@@ -47,7 +47,7 @@ export function reportLoadInterceptorOn(
         const metadata = status.metadata ?? new Metadata();
         const outcome = outcomeOfCall(status.code);
         const report = encodeOrcaReport(served.report(clock.nowMs(), isOver ? undefined : outcome));
-        metadata.set(GRPC_REPORT, Buffer.from(report));
+        metadata.set(GRPC_LOAD_REPORT_TRAILER, Buffer.from(report));
         end(outcome, resultOfCall(status.code));
         next({ ...status, metadata });
       },

@@ -23,9 +23,12 @@ test.each([
   { error: failure("UND_ERR_BODY_TIMEOUT"), sent: true, relayed: true, end: "truncated" },
   { error: failure("ECONNRESET"), sent: true, relayed: true, end: "truncated" },
   { error: "no error at all", sent: true, relayed: false, end: "reset" },
-])("error $error.code with sent=$sent and relayed=$relayed is classified as $end", ({ error, sent, relayed, end }) => {
-  expect(attemptFailure(error, sent, relayed).end).toBe(end);
-});
+])(
+  "error $error.code with sent=$sent and relayed=$relayed is classified as $end",
+  ({ error, sent, relayed, end }) => {
+    expect(attemptFailure(error, sent, relayed).end).toBe(end);
+  },
+);
 
 test("the failure detail has the error code, and the first message of an AggregateError", () => {
   const several = Object.assign(new AggregateError([failure("ECONNREFUSED")]), {

@@ -1,5 +1,5 @@
 import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
-import { connectEnd, errorParts } from "../../../../io/error-text.ts";
+import { classifyConnectError, errorParts } from "../../../../io/error-text.ts";
 import { NOT_SENT, NOT_SENT_DETAIL } from "../../../../io/not-sent.ts";
 
 /** A failure between the proxy and an endpoint, classified for the request path. */
@@ -29,7 +29,7 @@ export function attemptFailure(
   const { code, message } = errorParts(error);
   const detail = code === "" ? message : `${message} (${code})`;
   if (wasRelayed) return { end: "truncated", detail };
-  if (!wasSent) return { end: connectEnd(error), detail };
+  if (!wasSent) return { end: classifyConnectError(error), detail };
   if (isUnprocessed(error, message)) return { end: "refused", detail };
   switch (code) {
     case "UND_ERR_HEADERS_TIMEOUT":

@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import { FormData } from "undici";
-import { withOwnForm } from "./own-form.ts";
+import { convertForeignFormData } from "./own-form.ts";
 
 /** The maximum bytes of a streamed body buffered for a retry. Agents use the same limit. */
 const MAX_REPLAYED_BYTES = 64 * 1024;
@@ -85,14 +85,14 @@ export class ProgramBody {
 
 /** Converts any body that the platform's `fetch` or undici's `request` accepts to one for undici's pools. */
 function sendable(body: unknown): unknown {
-  if (body instanceof Readable) return wholeOf(body);
+  if (body instanceof Readable) return bytesIfFullyBuffered(body);
   if (body instanceof URLSearchParams) return blobOf(body);
   if (isOldStream(body)) return new Readable().wrap(body);
-  return withOwnForm(body, FormData);
+  return convertForeignFormData(body, FormData);
 }
 
 /** Converts a fully buffered stream to bytes, which have a known length and can be replayed. */
-function wholeOf(stream: Readable): unknown {
+function bytesIfFullyBuffered(stream: Readable): unknown {
   // No public property shows that a stream has ended before it is read. undici uses this state too.
   const { _readableState: state } = stream as Partial<WithState>;
   const isWhole = state?.ended === true && !stream.readableObjectMode && !stream.destroyed;

@@ -25,19 +25,24 @@ import type {
 } from "../../../../ports/exchange.ts";
 import { attemptFailure, isNotSent, UNSENT } from "./attempt-error.ts";
 import { ProgramBody } from "./dispatch-body.ts";
-import { cutError, failureOf, faultOf, truncated } from "./dispatch-failure.ts";
 import {
-  addTo,
+  applicationFaultOf,
+  meshClosedAbortError,
+  rejectionToMeshError,
+  truncatedResponseMessage,
+} from "./dispatch-failure.ts";
+import {
+  appendParsedHeader,
+  appendRawHeader,
   changedHeaders,
-  changedRaw,
-  changeParsed,
+  changeParsedHeaders,
+  changeRawHeaders,
   headerValue,
   withHeader,
   withoutHeader,
-  withRawAdded,
 } from "./dispatch-headers.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
-import { deliverOwn } from "./own-response.ts";
+import { deliverRuleResponse } from "./own-response.ts";
 import { SocketMeter } from "./socket-meter.ts";
 import type { UpstreamPools } from "./upstream-pools.ts";
 
@@ -148,7 +153,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     const isWanted = this.header(REPORT_FORMAT_HEADER.name) !== "";
     const shown = isWanted ? headers : withoutHeader<string | Buffer>(headers, REPORT_HEADER);
     if (this.#status === 0) return shown as typeof headers;
-    return withRawAdded(changedRaw(shown, this.#changes?.response), this.#added) as typeof headers;
+    return appendRawHeader(
+      changeRawHeaders(shown, this.#changes?.response),
+      this.#added,
+    ) as typeof headers;
   }
 
   get rawTrailers() {
@@ -182,7 +190,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     timeoutMs: number,
     listener: AttemptListener,
   ): void {
-    if (this.#context.isCut) this.#fail(cutError(this.host, undefined));
+    if (this.#context.isCut) this.#fail(meshClosedAbortError(this.host, undefined));
     if (this.#isOver) {
       listener.attemptEnded("client-gone", 0, "");
       return;
@@ -217,14 +225,14 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 
   reject(_status: number, reason: ReasonFlag, message: string): void {
     this.#body?.discard();
-    this.#fail(failureOf(reason, message, this.#failure));
+    this.#fail(rejectionToMeshError(reason, message, this.#failure));
   }
 
   respond(response: OwnResponse): void {
     this.#body?.discard();
     // Respond asynchronously: handlers do not expect callbacks during `dispatch`.
     setImmediate(() => {
-      if (!this.#isOver) deliverOwn(response, this.#handler, this);
+      if (!this.#isOver) deliverRuleResponse(response, this.#handler, this);
       this.#isOver = true;
     });
   }
@@ -307,8 +315,8 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       )
         this.#context.pools.streamBegan(this.#http1Key);
       this.#readReport(this.#listener, headers);
-      changeParsed(headers, this.#changes?.response);
-      addTo(headers, this.#added);
+      changeParsedHeaders(headers, this.#changes?.response);
+      appendParsedHeader(headers, this.#added);
     }
     this.#handler.onResponseStart?.(this, status, headers, text);
   }
@@ -363,8 +371,8 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     }
     this.#status = status;
     this.#timer.end();
-    changeParsed(headers, this.#changes?.response);
-    addTo(headers, this.#added);
+    changeParsedHeaders(headers, this.#changes?.response);
+    appendParsedHeader(headers, this.#added);
     this.#isOver = true;
     this.#listener.headReceived?.();
     if (socket instanceof Socket) this.#listener.connectionOpened?.(new SocketMeter(socket));
@@ -374,7 +382,9 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 
   onResponseError(_inner: Controller | null, error: Error): void {
     if (this.#listener === undefined) return;
-    const own = this.#context.isCut ? cutError(this.host, error) : faultOf(error, this.#body);
+    const own = this.#context.isCut
+      ? meshClosedAbortError(this.host, error)
+      : applicationFaultOf(error, this.#body);
     if (own !== undefined) {
       this.#end("client-gone", this.#status, own.message);
       this.#fail(own);
@@ -384,7 +394,8 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     const { end, detail } = attemptFailure(error, this.#wasSent, this.#status > 0);
     this.#end(end, this.#status, detail);
     // The response body is truncated, and no other callback reports this to the application.
-    if (this.#status > 0) this.#fail(failureOf("UR", truncated(this.host, detail), error));
+    if (this.#status > 0)
+      this.#fail(rejectionToMeshError("UR", truncatedResponseMessage(this.host, detail), error));
   }
 
   #end(end: AttemptEnd, status: number, detail: string): void {

@@ -27,7 +27,7 @@ const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
  *
  * @param cause the HTTP client's error from the last attempt.
  */
-export function failureOf(
+export function rejectionToMeshError(
   reason: ReasonFlag,
   message: string,
   cause: Error | undefined,
@@ -37,16 +37,16 @@ export function failureOf(
 }
 
 /** Returns the error if the application caused it, by an invalid request or a failing body stream. */
-export function faultOf(error: Error, body: ProgramBody | undefined): Error | undefined {
+export function applicationFaultOf(error: Error, body: ProgramBody | undefined): Error | undefined {
   if (body?.fault !== undefined) return body.fault;
   return isProgramFault(error) ? error : undefined;
 }
 
-export function cutError(host: string, cause: Error | undefined): MeshError {
+export function meshClosedAbortError(host: string, cause: Error | undefined): MeshError {
   const message = `the request to ${host} was cut: the mesh was closed and did not wait longer for it; give close() more time`;
   return new MeshError("CLOSED", message, cause && { cause });
 }
 
-export function truncated(host: string, detail: string): string {
+export function truncatedResponseMessage(host: string, detail: string): string {
   return `the response of ${host} broke off: ${detail}. What came is not the whole; the request may have been carried out.`;
 }

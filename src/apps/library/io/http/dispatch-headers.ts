@@ -42,17 +42,17 @@ export function changedHeaders(headers: Headers, { host, request }: MessageChang
 }
 
 /** Applies a rule's changes to the parsed headers of a response, in place. */
-export function changeParsed(
+export function changeParsedHeaders(
   headers: Record<string, string | string[] | undefined>,
   changes: HeaderChanges | undefined,
 ): void {
   if (changes === undefined) return;
   for (const name of changes.removed) delete headers[name];
-  for (const [name, value] of changes.added) addTo(headers, { name, values: [value] });
+  for (const [name, value] of changes.added) appendParsedHeader(headers, { name, values: [value] });
 }
 
 /** Applies a rule's changes to raw headers, a flat list of alternating names and values. */
-export function changedRaw(
+export function changeRawHeaders(
   headers: readonly (string | Buffer)[],
   changes: HeaderChanges | undefined,
 ): readonly (string | Buffer)[] {
@@ -117,7 +117,7 @@ export function withoutHeader<Part extends string | Buffer>(
 }
 
 /** Appends a header's values to the parsed headers of a response, after the endpoint's own values. */
-export function addTo(
+export function appendParsedHeader(
   headers: Record<string, string | string[] | undefined>,
   added: AddedHeader | undefined,
 ): void {
@@ -127,7 +127,7 @@ export function addTo(
 }
 
 /** Appends a header to raw headers, a flat list of alternating names and values. */
-export function withRawAdded(
+export function appendRawHeader(
   headers: readonly (string | Buffer)[],
   added: AddedHeader | undefined,
 ): readonly (string | Buffer)[] {

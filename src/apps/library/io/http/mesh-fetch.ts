@@ -6,8 +6,8 @@ import type {
 } from "undici";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { meshHost } from "./mesh-host.ts";
-import { withOwnForm } from "./own-form.ts";
-import { alsoUndici } from "./undici-response.ts";
+import { convertForeignFormData } from "./own-form.ts";
+import { makeUndiciCompatible } from "./undici-response.ts";
 
 type Input = Parameters<typeof globalThis.fetch>[0];
 type Init = Parameters<typeof globalThis.fetch>[1];
@@ -36,9 +36,9 @@ export function meshFetch(dispatcher: Dispatcher): MeshFetch {
   return async (input: Input, init?: Init) => {
     const request = await ownRequest(input);
     try {
-      return alsoUndici(await fetch(...withDispatcher(request, init, dispatcher)));
+      return makeUndiciCompatible(await fetch(...withDispatcher(request, init, dispatcher)));
     } catch (error) {
-      throw named(error, request);
+      throw unwrapFetchError(error, request);
     }
   };
 }
@@ -49,7 +49,7 @@ function withDispatcher(input: Input, init: Init, dispatcher: Dispatcher): [Inpu
   // Getters of a class instance, such as another Request, are lost when it is spread.
   if (!isPlain(init)) return [new Request(input, init), through];
   if (init?.body === undefined) return [input, { ...init, ...through }];
-  const body = withOwnForm(init.body, FormData) as FormData;
+  const body = convertForeignFormData(init.body, FormData) as FormData;
   return [input, { ...init, body, ...through }];
 }
 
@@ -74,7 +74,7 @@ function isRequest(input: unknown): input is Request {
 }
 
 /** Unwraps the TypeError of a failed mesh request: returns its MeshError, or adds the cause to its message. */
-function named(error: unknown, input: Input): unknown {
+function unwrapFetchError(error: unknown, input: Input): unknown {
   if (!(error instanceof TypeError) || !(error.cause instanceof Error)) return error;
   const { cause } = error;
   if (cause instanceof MeshError) return cause;

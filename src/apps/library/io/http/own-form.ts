@@ -10,7 +10,10 @@ interface FormDataLike extends Iterable<[string, string | Blob]> {
  * @param body a request body of any type
  * @returns an `OwnFormData` if `body` is a foreign form; otherwise `body` unchanged
  */
-export function withOwnForm<T>(body: T, OwnFormData: new () => FormDataLike): T | FormDataLike {
+export function convertForeignFormData<T>(
+  body: T,
+  OwnFormData: new () => FormDataLike,
+): T | FormDataLike {
   if (body instanceof OwnFormData || !isForm(body)) return body;
   const form = new OwnFormData();
   for (const [name, value] of body) form.append(name, value);

@@ -17,7 +17,7 @@ import type { Clock } from "../../../../ports/clock.ts";
  * Adds a load report to a server's responses when the request asks for one.
  * @param counterAt returns a port's request counter, which is reported to the control plane
  */
-export function reportLoadOf(
+export function enableHttpLoadReports(
   server: Pick<Server, "prependListener">,
   clock: Clock,
   counterAt?: (port: number | undefined) => ServedCounter,

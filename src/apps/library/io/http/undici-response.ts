@@ -19,7 +19,7 @@ function textStream(this: Response): ReadableStream<string> {
  * Makes a platform Response compatible with undici's Response: adds `textStream` if it is missing, and makes
  * `instanceof` true for both classes. Other responses are not affected.
  */
-export function alsoUndici(response: Response): Response {
+export function makeUndiciCompatible(response: Response): Response {
   adopted.add(response);
   if ("textStream" in response) return response;
   return Object.defineProperty(response, "textStream", {

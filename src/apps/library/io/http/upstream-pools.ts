@@ -1,11 +1,11 @@
 import type { Socket } from "node:net";
 import { buildConnector, Pool } from "undici";
 import { joinHostPort } from "../../../../core/model/host-port.ts";
-import { isSamePlace } from "../../../../core/routing/same-place.ts";
-import { hasMoved, lookupHost } from "../../../../io/host-lookup.ts";
+import { isSameConnectionTarget } from "../../../../core/routing/same-place.ts";
+import { hasHostAddressChanged, lookupHost } from "../../../../io/host-lookup.ts";
 import { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { AttemptLimits, AttemptTarget } from "../../../../ports/exchange.ts";
-import { secured } from "../secured.ts";
+import { upgradeSocketToTls } from "../secured.ts";
 import { PoolSockets } from "./pool-sockets.ts";
 
 /**
@@ -95,7 +95,7 @@ export class UpstreamPools {
   #entryFor(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean): PoolEntry {
     const key = isHttp2 ? target.key + HTTP2_SUFFIX : target.key;
     const entry = this.#entries.get(key);
-    if (entry !== undefined && isSamePlace(entry.target, target)) {
+    if (entry !== undefined && isSameConnectionTarget(entry.target, target)) {
       entry.usedSinceSweep = true;
       entry.limits = limits;
       return entry;
@@ -114,10 +114,12 @@ export class UpstreamPools {
         const { tls, address } = target;
         if (tls === undefined) return opened(socket);
         const replace = () => void (this.#entries.get(key)?.pool === pool && this.#retire(key));
-        secured(socket, this.#dialer, { tls, address, replace }, isHttp2 ? "h2" : "http/1.1").then(
-          opened,
-          (error: Error) => done(error, null),
-        );
+        upgradeSocketToTls(
+          socket,
+          this.#dialer,
+          { tls, address, replace },
+          isHttp2 ? "h2" : "http/1.1",
+        ).then(opened, (error: Error) => done(error, null));
       },
     );
     if (target.address.kind === "hostname") {
@@ -200,7 +202,7 @@ export class UpstreamPools {
       const { kind, value } = target.address;
       if (kind !== "hostname") continue;
       const sockets = this.#sockets.of(target.key).get(pool);
-      if (sockets !== undefined && hasMoved(value, sockets)) this.#retire(key);
+      if (sockets !== undefined && hasHostAddressChanged(value, sockets)) this.#retire(key);
     }
   }
 

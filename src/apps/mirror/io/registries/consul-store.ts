@@ -1,15 +1,15 @@
 import { errorParts } from "../../../../io/error-text.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { pause } from "../../../../timing/pause.ts";
-import { consulText } from "../../core/consul-format.ts";
-import { MARK } from "../../core/mirrored-service.ts";
+import { serializeConsulInstance } from "../../core/consul-format.ts";
+import { MIRROR_ENTRY_MARK } from "../../core/mirrored-service.ts";
 import type {
   ServiceRegistry,
   StoreFolder,
   StoreListener,
   StoreSession,
 } from "../../ports/entry-store.ts";
-import { OwnWrites } from "./own-writes.ts";
+import { RecentWriteOverlay } from "./own-writes.ts";
 import { MAX_CONNECTIONS, type RegistryAccess, RegistryClient } from "./registry-client.ts";
 
 /** Entries survive for an hour while no mirror runs, which gives an operator time to restart it. */
@@ -66,7 +66,7 @@ class ConsulSession implements StoreSession {
   readonly #clock: Clock;
   readonly #listener: StoreListener;
   readonly #wait: string;
-  readonly #writes: OwnWrites;
+  readonly #writes: RecentWriteOverlay;
   readonly #answered = new Map<StoreFolder, ReadonlyMap<string, string>>();
   #cancelReport: () => void = () => undefined;
   #isOver = false;
@@ -80,7 +80,7 @@ class ConsulSession implements StoreSession {
     this.#client = new RegistryClient(access);
     this.#clock = clock;
     this.#listener = listener;
-    this.#writes = new OwnWrites(OLD_ANSWERS_MS, clock);
+    this.#writes = new RecentWriteOverlay(OLD_ANSWERS_MS, clock);
     // Long waits are used only if they leave one connection free for writes.
     this.#wait = folders.length < MAX_CONNECTIONS ? WAIT : SHORT_WAIT;
     for (const folder of folders)
@@ -152,7 +152,7 @@ class ConsulSession implements StoreSession {
   /** Renews the TTL checks of the entries that mirrors wrote. */
   async #report(): Promise<void> {
     const names = [...this.#answered.values()].flatMap((entries) => [...entries.keys()]);
-    for (const id of names.filter((name) => name.startsWith(MARK))) {
+    for (const id of names.filter((name) => name.startsWith(MIRROR_ENTRY_MARK))) {
       const path = `/v1/agent/check/pass/${encodeURIComponent(`service:${id}`)}`;
       // Ignore failures: the entry belongs to another agent, or was just removed, which the watch reports.
       await this.#client.send("PUT", path).catch(() => undefined);
@@ -174,13 +174,13 @@ function entryOf({ Node, Service, Checks }: HealthEntry): [name: string, text: s
   };
   const isCritical = Checks.some(({ Status }) => Status === "critical");
   // A mirrored entry whose TTL has expired then differs from the desired entry, so it is rewritten.
-  if (ID.startsWith(MARK))
-    return [ID, consulText({ ...fields, ...(isCritical && { IsCritical: true }) })];
+  if (ID.startsWith(MIRROR_ENTRY_MARK))
+    return [ID, serializeConsulInstance({ ...fields, ...(isCritical && { IsCritical: true }) })];
   const types = Checks.map(({ Type = "" }) => Type).filter(Boolean);
   const foreign = {
     ...{ Name: Service.Service, Kind: Service.Kind ?? "", Checks: [...new Set(types)].sort() },
     IsCritical: isCritical,
   };
   // Service IDs are unique only per Consul agent, so append the node name.
-  return [`${ID}@${Node.Node}`, consulText({ ...fields, ...foreign })];
+  return [`${ID}@${Node.Node}`, serializeConsulInstance({ ...fields, ...foreign })];
 }

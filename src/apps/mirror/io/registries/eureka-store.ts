@@ -1,14 +1,14 @@
 import { errorParts } from "../../../../io/error-text.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { pause } from "../../../../timing/pause.ts";
-import { eurekaText } from "../../core/eureka-format.ts";
+import { serializeEurekaInstance } from "../../core/eureka-format.ts";
 import type {
   ServiceRegistry,
   StoreFolder,
   StoreListener,
   StoreSession,
 } from "../../ports/entry-store.ts";
-import { OwnWrites } from "./own-writes.ts";
+import { RecentWriteOverlay } from "./own-writes.ts";
 import { type RegistryAccess, RegistryClient } from "./registry-client.ts";
 
 /** The polling interval. Eureka servers cache their responses for up to 30 s anyway. */
@@ -44,7 +44,7 @@ class EurekaSession implements StoreSession {
   readonly #clock: Clock;
   readonly #folders: readonly StoreFolder[];
   readonly #listener: StoreListener;
-  readonly #writes: OwnWrites;
+  readonly #writes: RecentWriteOverlay;
   #listed: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map();
   #cancelRenewal: () => void = () => undefined;
   #isOver = false;
@@ -59,7 +59,7 @@ class EurekaSession implements StoreSession {
     this.#clock = clock;
     this.#folders = folders;
     this.#listener = listener;
-    this.#writes = new OwnWrites(OLD_ANSWERS_MS, clock);
+    this.#writes = new RecentWriteOverlay(OLD_ANSWERS_MS, clock);
     this.#follow().catch((error: unknown) => this.#failed(error));
     this.#renewInTime();
   }
@@ -143,7 +143,7 @@ function applicationsIn(json: unknown): Map<string, Map<string, string>> {
   return new Map(
     listOf(answer.applications.application).map(({ name, instance }) => [
       name.toString(),
-      new Map(listOf(instance).map((one) => [idOf(one), eurekaText(one)])),
+      new Map(listOf(instance).map((one) => [idOf(one), serializeEurekaInstance(one)])),
     ]),
   );
 }

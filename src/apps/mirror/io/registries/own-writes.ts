@@ -8,7 +8,7 @@ interface Write {
 }
 
 /** A session's recent writes, which the registry's responses may not reflect yet. */
-export class OwnWrites {
+export class RecentWriteOverlay {
   readonly #holdMs: number;
   readonly #clock: Clock;
   readonly #writes = new Map<StoreFolder, Map<string, Write>>();

@@ -34,7 +34,7 @@ const PERSISTENT = int(0);
 const BEFORE_VERSION = 32;
 
 /** The cached state of a watched folder. */
-interface Followed {
+interface WatchedFolder {
   readonly folder: StoreFolder;
   readonly entries: Map<string, string>;
   hasNews: boolean;
@@ -58,7 +58,7 @@ export function zookeeperStore(servers: readonly string[], clock: Clock): EntryS
 class ZookeeperSession implements StoreSession {
   readonly #connection: ZookeeperConnection;
   readonly #listener: StoreListener;
-  readonly #folders: readonly Followed[];
+  readonly #folders: readonly WatchedFolder[];
   /** The version of each node's content, by path. */
   readonly #versions = new Map<string, number>();
   #isOver = false;
@@ -90,7 +90,10 @@ class ZookeeperSession implements StoreSession {
   async remove({ path }: StoreFolder, name: string): Promise<void> {
     const node = `${path}/${name}`;
     const version = int(this.#versions.get(node) ?? ANY_VERSION);
-    await unless([NO_NODE, BAD_VERSION], this.#connection.call(DELETE, text(node), version));
+    await ignoreZookeeperErrors(
+      [NO_NODE, BAD_VERSION],
+      this.#connection.call(DELETE, text(node), version),
+    );
   }
 
   close(): void {
@@ -99,7 +102,7 @@ class ZookeeperSession implements StoreSession {
   }
 
   async #isNew(created: Promise<unknown>): Promise<boolean> {
-    return (await unless([NODE_EXISTS], created)) !== undefined;
+    return (await ignoreZookeeperErrors([NODE_EXISTS], created)) !== undefined;
   }
 
   /** Handles a watch event for a folder or an entry, by reading the changed data again. */
@@ -112,14 +115,14 @@ class ZookeeperSession implements StoreSession {
     }
   }
 
-  #read(followed: Followed): void {
+  #read(followed: WatchedFolder): void {
     followed.hasNews = true;
     if (followed.isReading) return;
     followed.isReading = true;
     this.#readAll(followed).catch((error: unknown) => this.#failed(error));
   }
 
-  async #readAll(followed: Followed): Promise<void> {
+  async #readAll(followed: WatchedFolder): Promise<void> {
     const { folder, entries } = followed;
     while (followed.hasNews) {
       followed.hasNews = false;
@@ -139,7 +142,7 @@ class ZookeeperSession implements StoreSession {
   /** Lists and watches a folder's children. Creates a missing folder, since only existing nodes allow this watch. */
   async #children(path: string): Promise<string[]> {
     const list = () => this.#connection.call(GET_CHILDREN, text(path), flag(true));
-    const known = await unless([NO_NODE], list());
+    const known = await ignoreZookeeperErrors([NO_NODE], list());
     if (known !== undefined) return known.texts();
     const parts = path.split("/").slice(1);
     for (const [i] of parts.entries()) {
@@ -149,9 +152,12 @@ class ZookeeperSession implements StoreSession {
     return (await list()).texts();
   }
 
-  async #readEntry({ folder, entries }: Followed, name: string): Promise<void> {
+  async #readEntry({ folder, entries }: WatchedFolder, name: string): Promise<void> {
     const node = `${folder.path}/${name}`;
-    const answer = await unless([NO_NODE], this.#connection.call(GET_DATA, text(node), flag(true)));
+    const answer = await ignoreZookeeperErrors(
+      [NO_NODE],
+      this.#connection.call(GET_DATA, text(node), flag(true)),
+    );
     if (answer === undefined) return;
     entries.set(name, answer.text());
     answer.skip(BEFORE_VERSION);
@@ -166,7 +172,7 @@ class ZookeeperSession implements StoreSession {
 }
 
 /** @returns `undefined` when the server refused the call with one of these codes */
-async function unless<Value>(
+async function ignoreZookeeperErrors<Value>(
   codes: readonly number[],
   answer: Promise<Value>,
 ): Promise<Value | undefined> {

@@ -20,7 +20,10 @@ export function hostsOf({ rules = [] }: RouteSpec): string[] {
  * Splits hosts into those for which a certificate can be ordered, and rejected hosts with the reason.
  * @param isHeld selects the hosts that take precedence above `MAX_HOSTS`
  */
-export function orderable(hosts: readonly string[], isHeld: (host: string) => boolean) {
+export function partitionOrderableHosts(
+  hosts: readonly string[],
+  isHeld: (host: string) => boolean,
+) {
   const names = hosts.filter(isDnsName).sort((a, b) => Number(isHeld(b)) - Number(isHeld(a)));
   const wanted = new Set(names.slice(0, MAX_HOSTS));
   const whyNot = (host: string): string => {

@@ -1,13 +1,16 @@
 import { isOverdue } from "../../../../../core/model/gateway-report.ts";
 
 /** A certificate's validity period, in milliseconds since 1970. */
-export interface Life {
+export interface CertificateValidity {
   readonly validFromMs: number;
   readonly expiresAtMs: number;
 }
 
 /** Renewal is due when a third of the lifetime is left. Source: Let's Encrypt's integration guide. */
-export function isDue({ validFromMs, expiresAtMs }: Life, wallMs: number): boolean {
+export function isRenewalDue(
+  { validFromMs, expiresAtMs }: CertificateValidity,
+  wallMs: number,
+): boolean {
   return expiresAtMs - wallMs <= (expiresAtMs - validFromMs) / 3;
 }
 
@@ -28,7 +31,7 @@ export const MAX_WAIT_MS = 48 * HOUR_MS;
  * @param count the number of consecutive failures, including this one
  * @param askedMs the authority's `Retry-After`
  */
-export function waitAfter(kind: FailureKind, count: number, askedMs = 0): number {
+export function orderBackoffMs(kind: FailureKind, count: number, askedMs = 0): number {
   const ownMs =
     kind === "away"
       ? Math.min(10 * MINUTE_MS, 5_000 * 2 ** (count - 1))
@@ -37,7 +40,7 @@ export function waitAfter(kind: FailureKind, count: number, askedMs = 0): number
 }
 
 /** Shortens a rejection's backoff for other gateways, so they retry first in case this gateway is at fault. */
-export function toldToOthers(failure: Failure | undefined): Failure | undefined {
+export function failureForPeers(failure: Failure | undefined): Failure | undefined {
   if (failure?.kind !== "refused") return failure;
   return { ...failure, waitMs: Math.max(0, failure.waitMs - HEAD_START_MS) };
 }
@@ -68,10 +71,10 @@ export interface Failure {
   readonly waitMs: number;
 }
 
-export interface Situation {
+export interface OrderDecisionInput {
   readonly runId: string;
   /** The certificate's validity; `undefined` without a certificate from the current CA. */
-  readonly life: Life | undefined;
+  readonly life: CertificateValidity | undefined;
   readonly wallMs: number;
   readonly failure: Failure | undefined;
   readonly resumes: boolean;
@@ -85,13 +88,13 @@ export interface Situation {
 }
 
 /** Decides whether this gateway waits, claims the host or orders its certificate in this round. */
-export function turnOf(situation: Situation): "wait" | "claim" | "order" {
+export function decideOrderAction(situation: OrderDecisionInput): "wait" | "claim" | "order" {
   const { runId, life, wallMs, isHurried, claimedRounds, others, unsureForMs } = situation;
   const holdsBack = ({ failure }: Pick<HostNote, "failure">): boolean =>
     failure !== undefined && failure.waitMs > 0 && (!isHurried || failure.kind === "limited");
-  if (life !== undefined && !isDue(life, wallMs)) return "wait";
+  if (life !== undefined && !isRenewalDue(life, wallMs)) return "wait";
   if ([situation, ...others].some(holdsBack)) return "wait";
-  const isAhead = (other: Situation["others"][number]): boolean =>
+  const isAhead = (other: OrderDecisionInput["others"][number]): boolean =>
     other.validFromMs > (life?.validFromMs ?? 0) ||
     other.claim === "ordering" ||
     (other.resumes === true && !situation.resumes) ||

@@ -2,9 +2,9 @@ import { z } from "zod";
 import { errorMessage } from "../../../../../core/model/mesh-error.ts";
 import { errorParts } from "../../../../../io/error-text.ts";
 import type {
-  Answer,
   Authority,
   AuthorityFailure,
+  AuthorityResult,
   OpenedOrder,
   OrderState,
 } from "../ports/acme.ts";
@@ -98,7 +98,8 @@ async function validationOf(session: AcmeSession, order: Order): Promise<OrderSt
         problem: "the authority offers no challenge of the type http-01",
       };
     // Boulder responds with 409 if the validation is already running.
-    const validate = (): Answer<unknown> => answerOf(session.post(url, {}).catch(tolerate(409)));
+    const validate = (): AuthorityResult<unknown> =>
+      answerOf(session.post(url, {}).catch(tolerate(409)));
     return {
       status,
       challenge: { token, answer: await session.keyAuthorization(token) },
@@ -153,7 +154,7 @@ function tolerate(...statuses: readonly number[]): (error: unknown) => AcmeError
   };
 }
 
-function answerOf<Value>(work: Promise<Value>): Answer<Value> {
+function answerOf<Value>(work: Promise<Value>): AuthorityResult<Value> {
   return work.then((value) => ({ value }), failureOf);
 }
 

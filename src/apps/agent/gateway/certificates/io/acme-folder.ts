@@ -4,12 +4,16 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { errorMessage } from "../../../../../core/model/mesh-error.ts";
-import { readChecksummed, setAside, writeChecksummed } from "../../../../../io/file/checksummed.ts";
+import {
+  readChecksummed,
+  setAsideCorruptFile,
+  writeChecksummed,
+} from "../../../../../io/file/checksummed.ts";
 import {
   ACME_ACCOUNT_FILE,
   ACME_HOST_FILE,
+  assertSupportedFileVersion,
   type FileFormat,
-  refuseLaterFile,
 } from "../../../../../io/file/formats.ts";
 import { makeFolder } from "../../../../../io/file/make-folder.ts";
 import { storageFailed } from "../../../../../io/file/storage-error.ts";
@@ -89,7 +93,7 @@ export class AcmeFolder implements HostStore, AccountStore {
 
   remove(host: string): Promise<void> {
     return this.#logged(async () => {
-      refuseLaterFile(join(this.#folder, host), ACME_HOST_FILE);
+      assertSupportedFileVersion(join(this.#folder, host), ACME_HOST_FILE);
       await rm(join(this.#folder, host), { force: true });
     });
   }
@@ -126,7 +130,7 @@ export class AcmeFolder implements HostStore, AccountStore {
         file.kind === "ok" ? schema.safeParse(JSON.parse(String(file.body))).data : undefined;
       if (content !== undefined) return content;
       const why = file.kind === "ok" ? "its content is not what its name says" : file.reason;
-      throw new Error(`${why}; it was set aside as ${setAside(path)}`);
+      throw new Error(`${why}; it was set aside as ${setAsideCorruptFile(path)}`);
     } catch (error) {
       this.#log.error(
         { file: path, problem: errorMessage(error) },
@@ -139,7 +143,7 @@ export class AcmeFolder implements HostStore, AccountStore {
   async #write(name: string, format: FileFormat, content: object): Promise<void> {
     const path = join(this.#folder, name);
     makeFolder(this.#folder);
-    refuseLaterFile(path, format);
+    assertSupportedFileVersion(path, format);
     const temporary = join(this.#folder, `.${randomUUID()}.tmp`);
     await writeChecksummed(path, format, [Buffer.from(JSON.stringify(content))], temporary);
   }

@@ -86,11 +86,14 @@ test.each([
   [429, "Tue, 01 Jan 2030 00:01:00 GMT", "limited", 60_000],
   [503, "", "away", undefined],
   [400, "", "refused", undefined],
-])("an ACME response with status %d and Retry-After %j is classified as %s", async (status, after, kind, retryAfterMs) => {
-  const answer = await authorityAt(await aRefusingServer(status, after)).open(HOST);
-  const problem = `the authority answered ${status}: not now`;
-  expect(answer).toEqual({ kind, retryAfterMs, problem });
-});
+])(
+  "an ACME response with status %d and Retry-After %j is classified as %s",
+  async (status, after, kind, retryAfterMs) => {
+    const answer = await authorityAt(await aRefusingServer(status, after)).open(HOST);
+    const problem = `the authority answered ${status}: not now`;
+    expect(answer).toEqual({ kind, retryAfterMs, problem });
+  },
+);
 
 test("the CA's time is read from its directory, and an invalid or unreachable directory is reported", async () => {
   const port = await aRefusingServer(400);

@@ -3,13 +3,16 @@ import { z } from "zod";
 import { errorMessage } from "../../../../../core/model/mesh-error.ts";
 import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
 import { sealText, unsealText } from "../../../../../io/identity/sealed-text.ts";
-import { type CheckedPair, checkPair } from "../../../../../io/tls/certificate-checks.ts";
-import type { Keys, Pair } from "../ports/acme.ts";
+import {
+  type CheckedCertificatePair,
+  checkCertificatePair,
+} from "../../../../../io/tls/certificate-checks.ts";
+import type { CertificateKeyOperations, PemCertificatePair } from "../ports/acme.ts";
 
 const pair = z.object({ cert: z.string(), key: z.string() });
 
 /** Creates the key operations. The private key that decrypts certificates from peers exists only in this process. */
-export function siteKeys(): Keys {
+export function siteKeys(): CertificateKeyOperations {
   const own = newKey();
   return {
     publicKey: publicKeyOf(own),
@@ -30,8 +33,8 @@ export function siteKeys(): Keys {
   };
 }
 
-function checked(given: Pair): CheckedPair {
-  return checkPair(given, "the certificate", "its key", undefined);
+function checked(given: PemCertificatePair): CheckedCertificatePair {
+  return checkCertificatePair(given, "the certificate", "its key", undefined);
 }
 
 function unlessItFails<Value>(work: () => Value): Value | undefined {

@@ -1,7 +1,7 @@
-import type { FailureKind, Life } from "../core/turns.ts";
+import type { CertificateValidity, FailureKind } from "../core/turns.ts";
 
 /** A certificate and its private key, in PEM. */
-export interface Pair {
+export interface PemCertificatePair {
   readonly cert: string;
   readonly key: string;
 }
@@ -15,7 +15,7 @@ export interface AuthorityFailure {
   readonly isPremature?: boolean | undefined;
 }
 
-export type Answer<Value> = Promise<{ readonly value: Value } | AuthorityFailure>;
+export type AuthorityResult<Value> = Promise<{ readonly value: Value } | AuthorityFailure>;
 
 export interface Challenge {
   readonly token: string;
@@ -29,9 +29,9 @@ export type OrderState = { readonly retryAfterMs?: number | undefined } & (
       readonly status: "pending";
       readonly challenge: Challenge;
       /** Requests validation. Absent if the CA reports a validation in progress, which Let's Encrypt never does. */
-      readonly validate?: () => Answer<unknown>;
+      readonly validate?: () => AuthorityResult<unknown>;
     }
-  | { readonly status: "ready"; finalize(host: string, key: string): Answer<unknown> }
+  | { readonly status: "ready"; finalize(host: string, key: string): AuthorityResult<unknown> }
   | { readonly status: "processing" }
   | { readonly status: "valid"; readonly cert: string }
   | { readonly status: "invalid"; readonly problem: string }
@@ -74,15 +74,15 @@ export interface AccountStore {
 /** An ACME server, with this gateway's account. */
 export interface Authority {
   /** Fetches the CA's time, in milliseconds since 1970; `undefined` if the CA does not send it. */
-  wallMs(): Answer<number | undefined>;
-  open(host: string): Answer<OpenedOrder>;
-  stateOf(url: string): Answer<OrderState>;
+  wallMs(): AuthorityResult<number | undefined>;
+  open(host: string): AuthorityResult<OpenedOrder>;
+  stateOf(url: string): AuthorityResult<OrderState>;
 }
 
 /** The persisted certificate, open order and last failure of one host. */
 export interface SavedHost {
   readonly host: string;
-  readonly certificate?: (Pair & { readonly directory: string }) | undefined;
+  readonly certificate?: (PemCertificatePair & { readonly directory: string }) | undefined;
   readonly order?: (SavedOrder & { readonly directory: string }) | undefined;
   readonly failure?:
     | {
@@ -105,16 +105,16 @@ export interface HostStore {
   remove(host: string): Promise<void>;
 }
 
-export interface Keys {
+export interface CertificateKeyOperations {
   /** This process's public key, with which other gateways encrypt certificates for it. */
   readonly publicKey: string;
   newKey(): string;
   /** Puts the chain into the order that TLS needs. An unusable pair is returned unchanged. */
-  normalized(pair: Pair): Pair;
+  normalized(pair: PemCertificatePair): PemCertificatePair;
   /** @returns the validity period, or an error message if the certificate does not match the key or the host */
-  lifeOf(pair: Pair, host: string): Life | string;
+  lifeOf(pair: PemCertificatePair, host: string): CertificateValidity | string;
   /** Encrypts a certificate and key for a peer. @returns `undefined` if `publicKey` is invalid */
-  seal(pair: Pair, publicKey: string): string | undefined;
+  seal(pair: PemCertificatePair, publicKey: string): string | undefined;
   /** Decrypts a certificate and key. @returns `undefined` if they were not encrypted for this process */
-  open(sealed: string): Pair | undefined;
+  open(sealed: string): PemCertificatePair | undefined;
 }

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
 import type { Endpoint, EndpointState } from "../../../../../core/model/endpoint.ts";
-import { answerTo, type DnsRecord } from "./dns-answer.ts";
+import { answerDnsQuestion, type DnsRecord } from "./dns-answer.ts";
 import { dnsEndpoints } from "./dns-endpoint.ts";
 
 interface Given {
@@ -28,7 +28,12 @@ function endpoint({ at = "10.0.0.1", port = 80, state = "healthy", tags, ...give
 function ask(type: string, given: readonly Given[], name = "orders.weir", isComplete = true) {
   const list = () => dnsEndpoints(given.map(endpoint));
   const random = seededRandom(1);
-  return answerTo(name, type, { list, isComplete, isIp: (text) => isIP(text) !== 0, random });
+  return answerDnsQuestion(name, type, {
+    list,
+    isComplete,
+    isIp: (text) => isIP(text) !== 0,
+    random,
+  });
 }
 
 /** Formats a record as `A 10.0.0.1` or `SRV priority weight port target`. */
@@ -117,9 +122,12 @@ test.each([
   ["a.b.c.weir", false, "NXDOMAIN"],
   ["weir", false, "NOERROR"],
   ["example.com", true, "REFUSED"],
-])("a query for %s without instances and with isComplete %s returns %s", (name, isComplete, code) => {
-  expect(ask("A", [], name, isComplete).code).toBe(code);
-});
+])(
+  "a query for %s without instances and with isComplete %s returns %s",
+  (name, isComplete, code) => {
+    expect(ask("A", [], name, isComplete).code).toBe(code);
+  },
+);
 
 test("an AAAA query for an IPv4-only service returns NOERROR without records", () => {
   expect(ask("AAAA", [{ at: one }], "orders.weir", false)).toMatchObject({
@@ -141,7 +149,7 @@ test("an instance is listed first in proportion to its weight", () => {
   const source = { list, isComplete: true, isIp: () => false, random };
   let first = 0;
   for (let i = 0; i < 4_000; i++) {
-    const [record] = answerTo("orders.weir", "A", source).records;
+    const [record] = answerDnsQuestion("orders.weir", "A", source).records;
     if (record !== undefined && text(record) === `A ${one}`) first++;
   }
   expect(first / 4_000).toBeCloseTo(0.75, 1);
@@ -158,7 +166,7 @@ test("a very large service returns 1,000 primary instances per answer, and all o
   };
   const seen = new Set<string>();
   for (let i = 0; i < 20; i++) {
-    const { records } = answerTo("orders.weir", "SRV", source);
+    const { records } = answerDnsQuestion("orders.weir", "SRV", source);
     expect(records).toHaveLength(1_000);
     for (const record of records) seen.add(text(record));
   }

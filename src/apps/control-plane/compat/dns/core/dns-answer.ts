@@ -1,6 +1,6 @@
 import type { ServiceKey } from "../../../../../core/model/names.ts";
 import type { Random } from "../../../../../core/model/random.ts";
-import { chosenEndpoints, type DnsEndpoint } from "./dns-endpoint.ts";
+import { type DnsEndpoint, selectDnsEndpoints } from "./dns-endpoint.ts";
 import { instanceName, readDnsName } from "./dns-name.ts";
 
 /** A DNS response code. Source: RFC 1035, 4.1.1. */
@@ -51,7 +51,7 @@ const MAX_WEIGHT = 65_535;
  * @param text the queried name, case-insensitive and without a trailing dot
  * @param type the record type, such as `A` or `SRV`
  */
-export function answerTo(text: string, type: string, source: DnsSource): DnsAnswer {
+export function answerDnsQuestion(text: string, type: string, source: DnsSource): DnsAnswer {
   const name = readDnsName(text, source.isIp);
   if (name === undefined) return { code: "REFUSED", zone: undefined, records: [] };
   const { zone } = name;
@@ -64,7 +64,7 @@ export function answerTo(text: string, type: string, source: DnsSource): DnsAnsw
       return { code: "NXDOMAIN", zone, records: [] };
     case "service": {
       const hashed = name.hashed === undefined ? [] : source.list(name.hashed);
-      const chosen = chosenEndpoints(
+      const chosen = selectDnsEndpoints(
         hashed.length > 0 ? hashed : source.list(name.service),
         name.tag,
         source.random,

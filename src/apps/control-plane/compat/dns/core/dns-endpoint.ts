@@ -1,5 +1,5 @@
 import { DRAINING, endpointClass } from "../../../../../core/balancing/endpoint-class.ts";
-import { NO_PORT, tagsOf } from "../../../../../core/consul/consul-metadata.ts";
+import { CONSUL_NO_PORT_KEY, tagsOf } from "../../../../../core/consul/consul-metadata.ts";
 import type { Endpoint } from "../../../../../core/model/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../../core/model/instance.ts";
 import type { Random } from "../../../../../core/model/random.ts";
@@ -29,8 +29,8 @@ export function dnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
     .map(({ address, ports, weight, priority, metadata, native }) => ({
       host: address.value,
       isIp: address.kind === "ip",
-      port: metadata.has(NO_PORT) ? 0 : (ports[0]?.port ?? 0),
-      weight: metadata.has(NO_PORT) ? DEFAULT_WEIGHT : weight,
+      port: metadata.has(CONSUL_NO_PORT_KEY) ? 0 : (ports[0]?.port ?? 0),
+      weight: metadata.has(CONSUL_NO_PORT_KEY) ? DEFAULT_WEIGHT : weight,
       priority,
       tags: tagsOf({ metadata, native }).map((tag) => tag.trim().toLowerCase()),
     }))
@@ -43,7 +43,7 @@ export function dnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
  * Source: Efraimidis and Spirakis, "Weighted random sampling with a reservoir", 2006.
  * @param tag `""` for all endpoints
  */
-export function chosenEndpoints(
+export function selectDnsEndpoints(
   endpoints: readonly DnsEndpoint[],
   tag: string,
   random: Random,

@@ -58,8 +58,11 @@ describe("instance DNS names", () => {
     ["::1", "0--1.8080.addr.weir", "0::1"],
     ["2001:db8::", "2001-db8--0.8080.addr.weir", "2001:db8::0"],
     ["::ffff:10.0.0.7", "0--ffff-10.0.0.7.8080.addr.weir", "0::ffff:10.0.0.7"],
-  ])("the instance name for the address %s is %s, and parses back to the address", (ip, name, read_) => {
-    expect(instanceName(ip, 8080, "weir")).toBe(name);
-    expect(read(name)).toEqual({ kind: "address", zone: "weir", ip: read_ });
-  });
+  ])(
+    "the instance name for the address %s is %s, and parses back to the address",
+    (ip, name, read_) => {
+      expect(instanceName(ip, 8080, "weir")).toBe(name);
+      expect(read(name)).toEqual({ kind: "address", zone: "weir", ip: read_ });
+    },
+  );
 });

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { readRollout } from "../../../../../config/route-documents.ts";
 import { SERVER_PORT } from "../../../../../core/consul/names.ts";
 import type { ServiceView } from "../../../../../core/discovery/service-view.ts";
-import { byRollout } from "../../../../../core/discovery/split-shares.ts";
+import { withRolloutWeights } from "../../../../../core/discovery/split-shares.ts";
 import { hostOf } from "../../../../../core/model/host-port.ts";
 import { DEFAULT_WEIGHT } from "../../../../../core/model/instance.ts";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
@@ -11,10 +11,10 @@ import type { ServiceKey } from "../../../../../core/model/names.ts";
 import type { Tally } from "../../../../../core/model/tally.ts";
 import type { ReplicaAddress } from "../../../../../ports/destination.ts";
 import type { RegistryService } from "../../../../../ports/registry-service.ts";
-import { answerTo, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
+import { answerDnsQuestion, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
 import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
 import { type DnsQuery, readQuery } from "./dns-query.ts";
-import { type ResponseRoom, writeResponse } from "./dns-response.ts";
+import { type DnsResponseLimit, writeResponse } from "./dns-response.ts";
 
 /** The maximum UDP message size for a client without EDNS. Source: RFC 1035, 4.2.1. */
 const PLAIN_UDP_BYTES = 512;
@@ -23,7 +23,7 @@ const PLAIN_UDP_BYTES = 512;
 const MAX_UDP_BYTES = 8_192;
 
 /** DNS over TCP has a 16-bit length prefix. */
-const TCP_ROOM: ResponseRoom = { maxBytes: 65_535, asksAgain: false };
+const TCP_ROOM: DnsResponseLimit = { maxBytes: 65_535, asksAgain: false };
 
 /**
  * The EDNS sizes that identify HAProxy, from its manual (default first). 4,096 is omitted because Prometheus uses it.
@@ -33,7 +33,7 @@ const TCP_ROOM: ResponseRoom = { maxBytes: 65_535, asksAgain: false };
 const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
 /** The part of the registry that the DNS server uses. */
-export type ListedServices = Pick<RegistryService, "resolve" | "isComplete" | "awaitsPeers">;
+export type DnsRegistry = Pick<RegistryService, "resolve" | "isComplete" | "awaitsPeers">;
 
 export type Replicas = () => readonly ReplicaAddress[];
 
@@ -47,14 +47,14 @@ interface Listed {
 
 /** Answers DNS queries from the registry, independently of the transport. */
 export class DnsResponder {
-  readonly #registry: ListedServices;
+  readonly #registry: DnsRegistry;
   readonly #answers: Tally<DnsCode>;
   readonly #replicas: Replicas;
   /** Caches each queried service's endpoints, with the version from which they were computed. */
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
   /** @param answers counts the responses by code */
-  constructor(registry: ListedServices, answers: Tally<DnsCode>, replicas: Replicas = () => []) {
+  constructor(registry: DnsRegistry, answers: Tally<DnsCode>, replicas: Replicas = () => []) {
     this.#replicas = replicas;
     this.#registry = registry;
     this.#answers = answers;
@@ -86,7 +86,7 @@ export class DnsResponder {
     return query && this.#write(query, failure("REFUSED"), TCP_ROOM);
   }
 
-  #write(query: DnsQuery, answer: DnsAnswer, room: ResponseRoom): Buffer {
+  #write(query: DnsQuery, answer: DnsAnswer, room: DnsResponseLimit): Buffer {
     const response = writeResponse(query, answer, room);
     this.#answers.add(answer.code);
     return response;
@@ -94,7 +94,7 @@ export class DnsResponder {
 
   #answer({ name, type, refusal }: DnsQuery, peer: string): DnsAnswer {
     if (refusal !== undefined) return failure(refusal);
-    return answerTo(name, type, {
+    return answerDnsQuestion(name, type, {
       list: (service) => this.#endpointsOf(service, peer),
       isComplete: this.#registry.isComplete,
       isIp: (text) => isIP(text) !== 0,
@@ -112,7 +112,7 @@ export class DnsResponder {
       if (known?.version === version) return known.endpoints;
       const rules = readRollout(service, view.resources);
       const endpoints = dnsEndpoints(
-        byRollout(view.endpoints(), typeof rules === "string" ? undefined : rules),
+        withRolloutWeights(view.endpoints(), typeof rules === "string" ? undefined : rules),
       );
       this.#listed.set(view, { version, endpoints });
       return endpoints;
@@ -133,7 +133,7 @@ export class DnsResponder {
   }
 }
 
-function udpRoom({ udpBytes, type }: DnsQuery): ResponseRoom {
+function udpRoom({ udpBytes, type }: DnsQuery): DnsResponseLimit {
   const wanted = Math.max(PLAIN_UDP_BYTES, udpBytes ?? 0);
   return {
     maxBytes: Math.min(MAX_UDP_BYTES, wanted),

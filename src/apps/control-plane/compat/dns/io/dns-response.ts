@@ -34,7 +34,7 @@ const MAX_POINTER = 0x3fff;
 const TARGET_OFFSET = 18;
 
 /** A response's maximum size, and whether the client retries over TCP when the response is marked truncated. */
-export interface ResponseRoom {
+export interface DnsResponseLimit {
   readonly maxBytes: number;
   readonly asksAgain: boolean;
 }
@@ -43,13 +43,13 @@ export interface ResponseRoom {
 export function writeResponse(
   query: DnsQuery,
   { code, zone = "", records }: DnsAnswer,
-  { maxBytes, asksAgain }: ResponseRoom,
+  { maxBytes, asksAgain }: DnsResponseLimit,
 ): Buffer {
   const opt = query.udpBytes === undefined ? [] : [optRecord()];
   const isNegative = zone !== "" && records.length === 0 && code !== "SERVFAIL";
   const authorities = isNegative ? [bytesOf({ name: zone, ...soa(zone) })] : [];
   const start = HEADER_BYTES + query.question.length;
-  const { answers, additionals } = fitting(records, zone, {
+  const { answers, additionals } = encodeRecordsThatFit(records, zone, {
     start,
     end: maxBytes - (opt[0]?.length ?? 0),
   });
@@ -76,7 +76,7 @@ export function writeResponse(
  * which the codec lacks, so that twice as many records fit.
  * @param room the offset at which the answers start, and the offset at which the message must end
  */
-function fitting(
+function encodeRecordsThatFit(
   records: readonly DnsRecord[],
   zone: string,
   room: { readonly start: number; readonly end: number },

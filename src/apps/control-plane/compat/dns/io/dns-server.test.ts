@@ -5,7 +5,7 @@ import { type DecodedPacket, decode, encode, type RecordType } from "dns-packet"
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import {
   aControlPlane,
-  anInput,
+  aRegisterInput,
 } from "../../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
@@ -27,11 +27,11 @@ beforeEach(async () => {
   plane = aControlPlane(clock);
   for (let i = 0; i < INSTANCES; i++) {
     const value = `10.0.${i >> 8}.${i & 255}`;
-    plane.replica.register(anInput({ id: `i${i}`, address: { kind: "ip", value } }));
+    plane.replica.register(aRegisterInput({ id: `i${i}`, address: { kind: "ip", value } }));
   }
-  plane.replica.register(anInput({ service: "small" }));
+  plane.replica.register(aRegisterInput({ service: "small" }));
   const six = { kind: "ip", value: "::2:3:4:5:6:7:8" } as const;
-  plane.replica.register(anInput({ service: "six", address: six }));
+  plane.replica.register(aRegisterInput({ service: "six", address: six }));
   // Lets the batched changes be published.
   clock.advance(100);
   answers = new Tally<DnsCode>([]);
@@ -103,14 +103,17 @@ describe("oversized DNS responses", () => {
     ["at most 8 kB", 65_000, 8_192, true],
     ["what HAProxy takes by default, which ignores addresses that tell of more", 512, 512, false],
     ["what HAProxy takes at most", 65_535, 8_192, false],
-  ])("an oversized UDP response is limited to the client's size: %s", async (_what, udpBytes, maxBytes, isCut) => {
-    for (const type of ["A", "SRV"] as const) {
-      const answer = await askUdp(query("orders.weir", type, udpBytes));
-      expect(answer.length).toBeLessThanOrEqual(maxBytes);
-      expect(answer.length).toBeGreaterThan(maxBytes - 50);
-      expect(decode(answer).flag_tc).toBe(isCut || type === "SRV");
-    }
-  });
+  ])(
+    "an oversized UDP response is limited to the client's size: %s",
+    async (_what, udpBytes, maxBytes, isCut) => {
+      for (const type of ["A", "SRV"] as const) {
+        const answer = await askUdp(query("orders.weir", type, udpBytes));
+        expect(answer.length).toBeLessThanOrEqual(maxBytes);
+        expect(answer.length).toBeGreaterThan(maxBytes - 50);
+        expect(decode(answer).flag_tc).toBe(isCut || type === "SRV");
+      }
+    },
+  );
 });
 
 test("a TCP client receives all records, and can send several queries on one connection", async () => {
@@ -213,6 +216,6 @@ test("a replica that awaits its peers returns SERVFAIL instead of a possibly inc
     rcode: "SERVFAIL",
     answers: [],
   });
-  plane.discovery.metPeers();
+  plane.discovery.stopAwaitingPeers();
   expect(decode(await askUdp(query("small.weir"))).answers).toHaveLength(1);
 });

@@ -9,7 +9,7 @@ import { peerOf } from "../../../../../io/listener/credentials.ts";
 import { listen, listenError } from "../../../../../io/listener/listen.ts";
 import type { DnsCode } from "../core/dns-answer.ts";
 import { HEADER_BYTES } from "./dns-query.ts";
-import { DnsResponder, type ListedServices, type Replicas } from "./dns-responder.ts";
+import { type DnsRegistry, DnsResponder, type Replicas } from "./dns-responder.ts";
 
 /** Few TCP connections are needed, because clients use TCP only briefly, for oversized responses. */
 const PORT = { name: "DNS", flag: "--dns", maxConnections: 256 };
@@ -31,7 +31,7 @@ export interface RunningDns {
  */
 export async function startDns(
   address: string,
-  registry: ListedServices,
+  registry: DnsRegistry,
   answers: Tally<DnsCode>,
   replicas?: Replicas,
 ): Promise<RunningDns> {

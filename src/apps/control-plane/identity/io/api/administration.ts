@@ -9,13 +9,13 @@ import { digestOf } from "../../../../../io/identity/keys.ts";
 import type { Principal } from "../../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../../ports/clock.ts";
 import { type Authority, activeRoot, type Token, trustOf } from "../../core/authority.ts";
-import { makersAfter } from "../../core/holders.ts";
+import { creatorChainFor } from "../../core/holders.ts";
 import { checkNatsMembersLeft } from "../../core/nats-members.ts";
-import { withDeleted } from "../../core/refusals.ts";
+import { withTokensDeleted } from "../../core/refusals.ts";
 import { type Revocation, revocationOf, withRevocation } from "../../core/revocation.ts";
 import { newToken, type TokenOptions, withToken } from "../../core/tokens.ts";
 import type { Signer } from "../../ports/signer.ts";
-import { afterRotation, notesOn, type Rotation } from "../certificates/rotation-steps.ts";
+import { applyRotationStep, type Rotation, rotationNotes } from "../certificates/rotation-steps.ts";
 import { newTokenId } from "../enrolment/names.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 
@@ -65,7 +65,7 @@ export class Administration {
     if (given.length > 16 || !given.every((one) => parseHostPort(one)?.port))
       throw wrong("addresses", "must be at most 16 of HOST:PORT");
     const { authority } = this.#options.shared.current;
-    const makers = holder === undefined ? [] : makersAfter(authority, holder);
+    const makers = holder === undefined ? [] : creatorChainFor(authority, holder);
     const { token, secret } = mintToken(
       params,
       { createdBy, makers },
@@ -81,7 +81,7 @@ export class Administration {
   async deleteToken(id: string): Promise<void> {
     await this.#change((authority) => {
       const token = authority.tokens.find((one) => one.id === id);
-      if (token) return withDeleted(authority, [{ name: id, untilMs: token.expiresAtMs }]);
+      if (token) return withTokensDeleted(authority, [{ name: id, untilMs: token.expiresAtMs }]);
       throw new MeshError(
         "RESOURCE_NOT_FOUND",
         "no token has that id; `weir token list` shows them",
@@ -119,9 +119,9 @@ export class Administration {
     const { shared, sign, clock } = this.#options;
     const nextKey = () => shared.nextKey();
     const { authority } = await shared.update((open) =>
-      afterRotation(open, rotation, { sign, nowMs: clock.wallMs(), nextKey }),
+      applyRotationStep(open, rotation, { sign, nowMs: clock.wallMs(), nextKey }),
     );
-    return notesOn(rotation.step, authority, clock.wallMs());
+    return rotationNotes(rotation.step, authority, clock.wallMs());
   }
 
   async setMode(text: string): Promise<void> {

@@ -10,7 +10,7 @@ import type {
 import type { Holder, Token } from "../../core/authority.ts";
 import { holdersOf } from "../../core/holders.ts";
 import type { Revocation } from "../../core/revocation.ts";
-import { idsOf } from "../../core/tokens.ts";
+import { spiffeIdsOfGrant } from "../../core/tokens.ts";
 import type { ClusterCa } from "../cluster-ca.ts";
 
 export function trustToWire(trust: MemberTrust, receipt = ""): MeshTrust {
@@ -76,5 +76,5 @@ export function revocationToWire(
 function holderToWire(trustDomain: string, record: Holder): HolderView {
   const { holder, machine, createdBy, joinedAtMs } = record;
   const joinTime = joinedAtMs === 0 ? undefined : new Date(joinedAtMs);
-  return { holder, ids: idsOf(trustDomain, record), machine, createdBy, joinTime };
+  return { holder, ids: spiffeIdsOfGrant(trustDomain, record), machine, createdBy, joinTime };
 }

@@ -8,7 +8,7 @@ import type { SigningPair } from "../../ports/signer.ts";
  * @param roots the root certificates that both sides trust
  * @returns OpenSSL's error, or `""` if both sides accept each other
  */
-export async function whyRejected(
+export async function whyHandshakeFails(
   server: SigningPair,
   client: SigningPair,
   roots: string,

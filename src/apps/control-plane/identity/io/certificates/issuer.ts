@@ -5,8 +5,8 @@ import {
   type Authority,
   activeRoot,
   chainOf,
+  issuerNameSuffix,
   issuingRoot,
-  markOf,
   type Root,
   trustedRoots,
 } from "../../core/authority.ts";
@@ -27,7 +27,7 @@ const MEMBER_NAME = "member.weir";
 const NAME_CONSTRAINTS = Buffer.from("0603551d1e", "hex");
 
 /** Whether any trusted user-supplied CA chain has name constraints. */
-export function isConstrained(authority: Authority): boolean {
+export function hasNameConstraints(authority: Authority): boolean {
   return trustedRoots(authority)
     .flatMap(({ isOwn, chain, anchor }) =>
       isOwn ? (chain + anchor).split(/-----[A-Z ]+-----/) : [],
@@ -75,7 +75,7 @@ export class Issuer {
     const pair = this.#sign({
       ...{ type: "issuer", trustDomain, publicKey: publicKeyOf(key) },
       by: { cert: root.cert, key: rootKey },
-      commonName: `issuer ${newTokenId()}${markOf(root)}`,
+      commonName: `issuer ${newTokenId()}${issuerNameSuffix(root)}`,
       notBeforeMs: nowMs - BACKDATE_MS,
       notAfterMs: Math.min(root.expiresAtMs, nowMs + ISSUER_LIVES * leafLifeMs),
     }).then((cert) => ({ cert, key }));

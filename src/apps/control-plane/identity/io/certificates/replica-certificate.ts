@@ -8,8 +8,8 @@ import type { Clock } from "../../../../../ports/clock.ts";
 import { activeRoot, chainOf, trustOf } from "../../core/authority.ts";
 import { natsReplicas } from "../../core/nats-members.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
-import { whyRejected } from "./handshake-trial.ts";
-import { type Issuer, isConstrained, type Leaf } from "./issuer.ts";
+import { whyHandshakeFails } from "./handshake-trial.ts";
+import { hasNameConstraints, type Issuer, type Leaf } from "./issuer.ts";
 
 export interface ReplicaName {
   readonly replicaId: string;
@@ -64,7 +64,9 @@ export class ReplicaCertificate implements ServerCertificates {
       hosts: names,
       ...{ holder: "replica", services: [], publicKey: publicKeyOf(key) },
     };
-    const hosts = isConstrained(authority) ? await this.#permitted(open, leaf, key) : leaf.hosts;
+    const hosts = hasNameConstraints(authority)
+      ? await this.#permitted(open, leaf, key)
+      : leaf.hosts;
     const cert = await this.#issuer.issue(open, { ...leaf, hosts }, nowMs);
     const expiresAtMs = Date.parse(new X509Certificate(cert).validTo);
     this.#current = { cert, key, clientCa: roots, expiresAtMs };
@@ -78,7 +80,7 @@ export class ReplicaCertificate implements ServerCertificates {
     for (const host of leaf.hosts.slice(1)) {
       const tried = { ...leaf, hosts: [CONTROL_PLANE_NAME, host] };
       const pair = { key, cert: await this.#issuer.issue(open, tried, this.#clock.wallMs()) };
-      if ((await whyRejected(pair, pair, activeRoot(open.authority).anchor)) === "")
+      if ((await whyHandshakeFails(pair, pair, activeRoot(open.authority).anchor)) === "")
         hosts.push(host);
     }
     return hosts;

@@ -3,13 +3,13 @@ import { spiffeId } from "../../../../../core/identity/spiffe-id.ts";
 import { CONTROL_PLANE_NAME, type SecurityMode } from "../../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { certificatesIn, newKey, publicKeyOf, signText } from "../../../../../io/identity/keys.ts";
-import { pinOf, SUCCESSION } from "../../../../../io/identity/root-succession.ts";
+import { pinOf, SUCCESSION_SIGNATURE_PURPOSE } from "../../../../../io/identity/root-succession.ts";
 import { activeRoot, DAY_MS, type Root } from "../../core/authority.ts";
 import { withNewGeneration, withRoot, withRootAnnounced } from "../../core/rotation.ts";
 import type { Signer, SigningPair } from "../../ports/signer.ts";
 import { holderOf, newTokenId } from "../enrolment/names.ts";
 import { type OpenAuthority, seal } from "../state/sealed-secrets.ts";
-import { whyRejected } from "./handshake-trial.ts";
+import { whyHandshakeFails } from "./handshake-trial.ts";
 import { Issuer } from "./issuer.ts";
 
 const ROOT_LIFE_MS = 3_650 * DAY_MS;
@@ -30,7 +30,7 @@ export interface RootOptions {
   readonly nowMs: number;
 }
 
-export interface Founding extends RootOptions {
+export interface NewAuthorityOptions extends RootOptions {
   readonly trustDomain: string;
   readonly mode: SecurityMode;
   readonly leafLifeMs: number;
@@ -38,7 +38,7 @@ export interface Founding extends RootOptions {
 }
 
 /** Creates the CA state and secrets of a new cluster. @throws MeshError INVALID_ARGUMENT for an unusable CA */
-export async function founded(params: Founding): Promise<OpenAuthority> {
+export async function createAuthority(params: NewAuthorityOptions): Promise<OpenAuthority> {
   const { trustDomain, mode, leafLifeMs } = params;
   const { root, key } = await newRoot(trustDomain, params);
   const secrets = { rootKey: key, storeKey: newMacKey(), busKeys: { [root.pin]: newMacKey() } };
@@ -61,7 +61,7 @@ export async function founded(params: Founding): Promise<OpenAuthority> {
 }
 
 /** Rotates to a new root, whose key only the current replicas can decrypt. @throws MeshError INVALID_ARGUMENT */
-export async function rotated(
+export async function rotateAuthorityRoot(
   { authority, secrets: former }: OpenAuthority,
   params: RootOptions & {
     readonly isCompromised: boolean;
@@ -77,7 +77,7 @@ export async function rotated(
   const by = { cert: old.cert, key: former.rootKey };
   const needsCross = !isCompromised && root.anchor !== old.anchor;
   const cross = needsCross ? (await sign({ type: "cross", by, of: root.cert })) + old.chain : "";
-  const succession = signText(former.rootKey, SUCCESSION, root.pin);
+  const succession = signText(former.rootKey, SUCCESSION_SIGNATURE_PURPOSE, root.pin);
   const next = withRoot(authority, { ...root, cross, succession }, nowMs, isCompromised);
   const busKeys = { [old.pin]: former.busKeys[old.pin] ?? "", [root.pin]: newMacKey() };
   const open = {
@@ -122,7 +122,9 @@ async function whyNotTrusted(
   };
   const replica = await issue("replica", [CONTROL_PLANE_NAME]);
   const member = await issue("operator", []);
-  return (await whyRejected(replica, member, roots)) || whyRejected(member, replica, roots);
+  return (
+    (await whyHandshakeFails(replica, member, roots)) || whyHandshakeFails(member, replica, roots)
+  );
 }
 
 function newMacKey(): string {

@@ -12,7 +12,7 @@ import {
 import { withNewGeneration, withRotationFinished } from "../../core/rotation.ts";
 import type { Signer, SigningPair } from "../../ports/signer.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
-import { rotated } from "./roots.ts";
+import { rotateAuthorityRoot } from "./roots.ts";
 
 export interface Rotation {
   /** `root`, `compromised`, `finish` or `issuers`. */
@@ -21,7 +21,7 @@ export interface Rotation {
   readonly leafLifeMs: number | undefined;
 }
 
-export interface Rotating {
+export interface RotationContext {
   readonly sign: Signer;
   readonly nowMs: number;
   /** Generates a replacement for this replica's key. @returns the new public key */
@@ -29,10 +29,10 @@ export interface Rotating {
 }
 
 /** Applies one step of `weir ca rotate`. @throws MeshError INVALID_ARGUMENT */
-export async function afterRotation(
+export async function applyRotationStep(
   open: OpenAuthority,
   { step, own, leafLifeMs }: Rotation,
-  { sign, nowMs: wallMs, nextKey }: Rotating,
+  { sign, nowMs: wallMs, nextKey }: RotationContext,
 ): Promise<OpenAuthority> {
   const nowMs = changeTimeMs(open.authority, wallMs);
   checkLeafLife(leafLifeMs);
@@ -50,7 +50,8 @@ export async function afterRotation(
   // A sole replica cannot be revoked, so replace its key, which may have been stolen.
   const isAlone = isCompromised && open.authority.replicas.length === 1;
   const replicaKey = isAlone ? await nextKey() : undefined;
-  if (isRoot) next = await rotated(open, { own, sign, nowMs, isCompromised, replicaKey });
+  if (isRoot)
+    next = await rotateAuthorityRoot(open, { own, sign, nowMs, isCompromised, replicaKey });
   if (step === "finish") next = { ...open, authority: withRotationFinished(open.authority, nowMs) };
   if (step !== "issuers" && leafLifeMs === undefined) return next;
   return { ...next, authority: withNewGeneration(next.authority, nowMs, leafLifeMs) };
@@ -63,7 +64,7 @@ export function checkLeafLife(ms: number = LEAF_LIFE.defaultMs): void {
 }
 
 /** Returns the notes to show the operator after a rotation step. */
-export function notesOn(step: string, authority: Authority, nowMs: number): string[] {
+export function rotationNotes(step: string, authority: Authority, nowMs: number): string[] {
   const at = (ms = 0): string => new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
   const [former, active] = [trustedRoots(authority)[0], activeRoot(authority)];
   const ids = authority.replicas.map(({ replicaId }) => replicaId);

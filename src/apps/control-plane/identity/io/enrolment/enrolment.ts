@@ -1,6 +1,6 @@
 import { parseSpiffeId } from "../../../../../core/identity/spiffe-id.ts";
 import {
-  forAnotherIdentity,
+  identityMismatchError,
   isAccountHolder,
   readJoinToken,
 } from "../../../../../core/identity/token-text.ts";
@@ -28,13 +28,18 @@ import {
   type NatsMemberRequest,
   withNatsMember,
 } from "../../core/nats-members.ts";
-import { idsOf, type Shown, validToken, withTokenUsed } from "../../core/tokens.ts";
+import {
+  type PresentedToken,
+  spiffeIdsOfGrant,
+  validToken,
+  withTokenUsed,
+} from "../../core/tokens.ts";
 import type { Accounts } from "../../ports/accounts.ts";
 import { newNatsMemberName } from "../bus/nats-keys.ts";
 import type { Issuer } from "../certificates/issuer.ts";
 import { isPublicKey, type OpenAuthority, seal } from "../state/sealed-secrets.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
-import type { Issued, Members } from "./members.ts";
+import type { IssuedLeaf, Members } from "./members.ts";
 import { holderOf, holderOfPod } from "./names.ts";
 
 /** The renewal rate limit per holder, so that no holder can monopolise the signer. */
@@ -49,7 +54,7 @@ const MAX_CHAIN_CHARACTERS = 32 * 1024;
 /** Source: HOST_NAME_MAX of Linux. */
 const MAX_MACHINE_CHARACTERS = 64;
 
-export interface Certified {
+export interface IssuedCertificates {
   readonly holder: string;
   readonly ids: readonly string[];
   readonly certificates: string[];
@@ -64,17 +69,17 @@ export async function certify(
   open: OpenAuthority,
   { publicKey, ...grant }: Grant & { readonly publicKey: string },
   nowMs: number,
-): Promise<Certified> {
+): Promise<IssuedCertificates> {
   const { holder, role, names } = grant;
   const leaf = { holder, publicKey, services: role === "service" ? names : [], hosts: [] };
-  const ids = idsOf(open.authority.trustDomain, grant);
+  const ids = spiffeIdsOfGrant(open.authority.trustDomain, grant);
   const certificates = await Promise.all(
     ids.map((id) => issuer.issue(open, { ...leaf, id }, nowMs)),
   );
   return { holder, ids, certificates, trust: trustOf(open.authority) };
 }
 
-export interface Joining {
+export interface TokenJoinParams {
   readonly token: string;
   readonly publicKey: string;
   /** The id of the joining replica, or `""` for other callers. */
@@ -117,7 +122,7 @@ export class Enrolment {
     machine,
     natsAddress,
     natsPin,
-  }: Joining): Promise<Certified> {
+  }: TokenJoinParams): Promise<IssuedCertificates> {
     const { shared, issuer, clock } = this.#options;
     const { id, secret } = readJoinToken(text);
     checkKey(publicKey);
@@ -150,7 +155,11 @@ export class Enrolment {
    * Joins with a Kubernetes token. Only replica joins write state, so pods can start without a quorum. @throws
    * MeshError
    */
-  async joinAccount(token: string, publicKey: string, replicaId: string): Promise<Certified> {
+  async joinAccount(
+    token: string,
+    publicKey: string,
+    replicaId: string,
+  ): Promise<IssuedCertificates> {
     const { shared, issuer, clock, accounts, members } = this.#options;
     if (accounts === undefined) {
       const message =
@@ -187,7 +196,7 @@ export class Enrolment {
   }
 
   /** @param signature the signature of `publicKey`, made with the key of `chain` @throws MeshError */
-  async renew(chain: string, publicKey: string, signature: string): Promise<Certified> {
+  async renew(chain: string, publicKey: string, signature: string): Promise<IssuedCertificates> {
     const { shared, issuer, clock } = this.#options;
     if (shared.problem !== "") throw new MeshError("STORAGE_FAILED", shared.problem);
     checkKey(publicKey);
@@ -200,7 +209,7 @@ export class Enrolment {
     return certify(issuer, shared.current, grant, clock.wallMs());
   }
 
-  #token(authority: Authority, shown: Shown, replicaId: string): Token {
+  #token(authority: Authority, shown: PresentedToken, replicaId: string): Token {
     const token = validToken(authority, shown, this.#options.members.nowMs);
     if (typeof token === "string") throw new MeshError("UNAUTHENTICATED", token);
     if (token.role === "replica" && !isInstanceId(replicaId))
@@ -212,8 +221,8 @@ export class Enrolment {
     return token;
   }
 
-  #proven(chain: string, publicKey: string, signature: string): Issued {
-    let former: Issued | undefined;
+  #proven(chain: string, publicKey: string, signature: string): IssuedLeaf {
+    let former: IssuedLeaf | undefined;
     try {
       const path = chain.length > MAX_CHAIN_CHARACTERS ? [] : certificatesIn(chain);
       const isProven = isSignedBy(String(path[0]), "renewal", publicKey, signature);
@@ -227,7 +236,7 @@ export class Enrolment {
     );
   }
 
-  #checkRenewable(former: Issued, role: string): void {
+  #checkRenewable(former: IssuedLeaf, role: string): void {
     const { members } = this.#options;
     const notRenewed = (why: string, condition?: ErrorCondition): MeshError =>
       refused(`the certificate of ${former.id} is not renewed: ${why}`, condition);
@@ -275,12 +284,12 @@ function withJoined(
  */
 function checkSameIdentity(
   { tokens, trustDomain }: Authority,
-  shown: Shown,
+  shown: PresentedToken,
   present: string,
 ): void {
   const token = tokens.find((one) => one.id === shown.id && one.secretHash === shown.secretHash);
-  const [id = present] = token === undefined ? [] : idsOf(trustDomain, token);
-  if (present !== "" && id !== present) throw forAnotherIdentity(id, shortened(present, 400));
+  const [id = present] = token === undefined ? [] : spiffeIdsOfGrant(trustDomain, token);
+  if (present !== "" && id !== present) throw identityMismatchError(id, shortened(present, 400));
 }
 
 function checkKey(publicKey: string): void {

@@ -8,20 +8,26 @@ import {
   type PeerIdentity,
   whyDistrusted,
 } from "../../../../../io/identity/peer-identity.ts";
-import { JOIN } from "../../../../../io/listener/credentials.ts";
+import { HOW_TO_JOIN_HINT } from "../../../../../io/listener/credentials.ts";
 import type { Clock } from "../../../../../ports/clock.ts";
 import type { Member } from "../../../../../ports/mesh-callers.ts";
-import { type Authority, leastNowMs, markOf, type Root, trustOf } from "../../core/authority.ts";
-import { idsOf, validToken } from "../../core/tokens.ts";
+import {
+  type Authority,
+  issuerNameSuffix,
+  leastNowMs,
+  type Root,
+  trustOf,
+} from "../../core/authority.ts";
+import { spiffeIdsOfGrant, validToken } from "../../core/tokens.ts";
 
 /** The size of the issuer cache. Each replica creates one issuer a day. */
 const MAX_KNOWN_ISSUERS = 1_000;
 
-const NOT_ISSUED = `this cluster did not issue that certificate; ${JOIN}`;
+const NOT_ISSUED = `this cluster did not issue that certificate; ${HOW_TO_JOIN_HINT}`;
 const NOT_VERIFIED = `that certificate cannot be verified: send it with its chain, ask for the server name ${CONTROL_PLANE_NAME}, and compare the clocks`;
 
 /** A leaf that this cluster issued, whether or not it is still valid. */
-export interface Issued extends PeerIdentity {
+export interface IssuedLeaf extends PeerIdentity {
   /** The pin of the root that the leaf chains to. */
   readonly pin: string;
 }
@@ -54,12 +60,12 @@ export class Members {
     return leastNowMs(this.#authority(), this.#clock.wallMs());
   }
 
-  rootOf({ pin }: Issued): Root | undefined {
+  rootOf({ pin }: IssuedLeaf): Root | undefined {
     return this.#authority().roots.find((root) => root.pin === pin);
   }
 
   /** Returns the leaf's identity if this cluster signed the chain. Does not check expiry. */
-  issued([leaf, issuer]: readonly X509Certificate[]): Issued | undefined {
+  issued([leaf, issuer]: readonly X509Certificate[]): IssuedLeaf | undefined {
     if (leaf === undefined || issuer?.ca !== true) return undefined;
     const pin = this.#pinAbove(issuer);
     const identity = pin !== undefined && leaf.verify(issuer.publicKey) && identityIn(leaf);
@@ -70,7 +76,9 @@ export class Members {
     const leaf = new X509Certificate(der);
     const identity = identityIn(leaf);
     // Node does not expose the client's chain to a server, so the issuer's name identifies the root.
-    const pin = this.#authority().roots.find((root) => leaf.issuer?.endsWith(markOf(root)))?.pin;
+    const pin = this.#authority().roots.find((root) =>
+      leaf.issuer?.endsWith(issuerNameSuffix(root)),
+    )?.pin;
     if (identity === undefined || pin === undefined) return NOT_ISSUED;
     const issued = { ...identity, pin };
     const { id: name, holder, services, expiresAtMs } = issued;
@@ -92,7 +100,7 @@ export class Members {
     const token = judged();
     if (typeof token === "string") return token;
     return {
-      name: idsOf(this.trust.trustDomain, token)[0] ?? "",
+      name: spiffeIdsOfGrant(this.trust.trustDomain, token)[0] ?? "",
       holder: token.id,
       services: token.role === "service" ? (token.names as ServiceKey[]) : [],
       expiresAtMs: token.expiresAtMs,

@@ -14,7 +14,11 @@ const FILE = "receipt";
  * partition. The file is a signed receipt, so a damaged or outdated file has no effect.
  * @returns a function that stops saving
  */
-export function keepRecalled(shared: SharedAuthority, stateDir: string, log: Log): () => void {
+export function persistRecoveredRevocations(
+  shared: SharedAuthority,
+  stateDir: string,
+  log: Log,
+): () => void {
   const path = join(stateDir, FILE);
   shared.recall(textOf(path));
   let receipt = "";

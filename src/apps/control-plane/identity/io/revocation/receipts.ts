@@ -15,7 +15,7 @@ export function receiptOf({ authority, secrets }: OpenAuthority): string {
 }
 
 /** Parses a receipt. @returns `undefined` unless it is signed by a root that has not been withdrawn */
-export function refusalsIn(receipt: string, { roots }: Authority): Refusals | undefined {
+export function parseVerifiedReceipt(receipt: string, { roots }: Authority): Refusals | undefined {
   const at = receipt.indexOf(" ");
   if (at < 0 || receipt.length > MAX_CHARACTERS) return undefined;
   const [signature, body] = [receipt.slice(0, at), receipt.slice(at + 1)];

@@ -8,8 +8,8 @@ import {
   type Authority,
   activeRoot,
   LEAF_LIFE,
-  numbered,
   type Replica,
+  withNextVersion,
   withRevoked,
 } from "../../core/authority.ts";
 import { natsReplicas, withNatsMember } from "../../core/nats-members.ts";
@@ -18,15 +18,15 @@ import type { SigningPair } from "../../ports/signer.ts";
 import { mintToken } from "../api/administration.ts";
 import { natsPinOf, newNatsMemberName } from "../bus/nats-keys.ts";
 import { Issuer } from "../certificates/issuer.ts";
-import { founded } from "../certificates/roots.ts";
+import { createAuthority } from "../certificates/roots.ts";
 import {
-  afterRotation,
+  applyRotationStep,
   checkLeafLife,
-  notesOn,
   type Rotation,
+  rotationNotes,
 } from "../certificates/rotation-steps.ts";
 import { signCertificate as sign } from "../certificates/x509-signer.ts";
-import { type Certified, certify } from "../enrolment/enrolment.ts";
+import { certify, type IssuedCertificates } from "../enrolment/enrolment.ts";
 import { holderOf, newTokenId } from "../enrolment/names.ts";
 import type { OpenAuthority } from "./sealed-secrets.ts";
 import {
@@ -36,7 +36,7 @@ import {
   readReplicaFiles,
   saveAuthority,
   secretsFor,
-  signed,
+  signAuthorityState,
 } from "./signed-authority.ts";
 
 /** A version increment larger than the number of changes that other replicas can make while this replica is stopped. */
@@ -85,19 +85,19 @@ export class LocalAuthority {
     checkLeafLife(leafLifeMs);
     const replicaKey = await newReplicaKey(this.#stateDir);
     const nowMs = Date.now();
-    const { authority, secrets } = await founded({
+    const { authority, secrets } = await createAuthority({
       ...params,
       leafLifeMs,
       replicaKey,
       sign,
       nowMs,
     });
-    await saveAuthority(this.#stateDir, signed(authority, secrets));
+    await saveAuthority(this.#stateDir, signAuthorityState(authority, secrets));
     return authority;
   }
 
   /** Issues an operator identity. It needs only access to the state directory, so locked-out operators can use it. */
-  async certifyOperator(name: string, folder: string): Promise<Certified> {
+  async certifyOperator(name: string, folder: string): Promise<IssuedCertificates> {
     prepareFolder(folder);
     const key = newKey();
     const publicKey = publicKeyOf(key);
@@ -148,7 +148,10 @@ export class LocalAuthority {
         nowMs,
       );
       const least = Math.max(nowMs, former.version + (isAlone ? OVERTAKE : 0));
-      await saveAuthority(this.#stateDir, signed(numbered(next, former, least), secrets));
+      await saveAuthority(
+        this.#stateDir,
+        signAuthorityState(withNextVersion(next, former, least), secrets),
+      );
       const { pin } = activeRoot(next);
       return joinTokenText({ id: token.id, secret, pin, addresses: [address] });
     } finally {
@@ -166,7 +169,7 @@ export class LocalAuthority {
     try {
       const nowMs = Date.now();
       const nextKey = async () => publicKeyOf(await nextReplicaKey(this.#stateDir));
-      const { authority, secrets } = await afterRotation(former, rotation, {
+      const { authority, secrets } = await applyRotationStep(former, rotation, {
         sign,
         nowMs,
         nextKey,
@@ -174,9 +177,9 @@ export class LocalAuthority {
       const least = Math.max(nowMs, former.authority.version + OVERTAKE);
       await saveAuthority(
         this.#stateDir,
-        signed(numbered(authority, former.authority, least), secrets),
+        signAuthorityState(withNextVersion(authority, former.authority, least), secrets),
       );
-      return notesOn(rotation.step, authority, nowMs);
+      return rotationNotes(rotation.step, authority, nowMs);
     } finally {
       unlock();
     }

@@ -1,4 +1,8 @@
-import { keyFrom, sealText, unsealText } from "../../../../../io/identity/sealed-text.ts";
+import {
+  parseSpkiPublicKey,
+  sealText,
+  unsealText,
+} from "../../../../../io/identity/sealed-text.ts";
 import type { Authority } from "../../core/authority.ts";
 
 /** The CA secrets, which only replicas know. */
@@ -32,7 +36,7 @@ export function unseal(sealed: string, key: string): Secrets {
 /** Whether the text is exactly one canonically encoded P-256 public key. */
 export function isPublicKey(text: string): boolean {
   try {
-    const key = keyFrom(text);
+    const key = parseSpkiPublicKey(text);
     const again = key.export({ type: "spki", format: "der" }).toString("base64");
     return key.asymmetricKeyDetails?.namedCurve === "prime256v1" && again === text;
   } catch {

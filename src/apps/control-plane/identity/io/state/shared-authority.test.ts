@@ -9,17 +9,17 @@ import { systemClock } from "../../../../../io/system-clock.ts";
 import { SAVE_RETRY_MS } from "../../../../../timing/retried-save.ts";
 import { activeRoot, DAY_MS, trustedRoots, withRevoked } from "../../core/authority.ts";
 import type { AuthorityStore } from "../../ports/authority-store.ts";
-import { founded } from "../certificates/roots.ts";
-import { afterRotation } from "../certificates/rotation-steps.ts";
+import { createAuthority } from "../certificates/roots.ts";
+import { applyRotationStep } from "../certificates/rotation-steps.ts";
 import { signCertificate as sign } from "../certificates/x509-signer.ts";
-import { receiptOf, refusalsIn } from "../revocation/receipts.ts";
+import { parseVerifiedReceipt, receiptOf } from "../revocation/receipts.ts";
 import type { OpenAuthority } from "./sealed-secrets.ts";
 import { SharedAuthority } from "./shared-authority.ts";
-import { signed } from "./signed-authority.ts";
+import { signAuthorityState } from "./signed-authority.ts";
 
 const MONTHS_MS = 60 * DAY_MS;
 const [key, nowMs] = [newKey(), Date.now()];
-const FIRST = await founded({
+const FIRST = await createAuthority({
   ...{ trustDomain: "weir", mode: "strict", leafLifeMs: DAY_MS },
   ...{ replicaKey: key, sign, nowMs },
 });
@@ -28,7 +28,7 @@ const LOST = withRevoked(FIRST.authority, "thief", nowMs);
 
 function replicaWith(open: OpenAuthority, offsetMs = 0): SharedAuthority {
   return new SharedAuthority({
-    files: { key, state: signed(open.authority, open.secrets) },
+    files: { key, state: signAuthorityState(open.authority, open.secrets) },
     clock: { ...systemClock, wallMs: () => nowMs + offsetMs },
     log: quietLog,
     save: async () => undefined,
@@ -49,16 +49,16 @@ test("a restored replica recovers revocations from a member's receipt, even with
 
 test("a replica's receipt includes revocations recovered from a member before they are stored", () => {
   const restored = replicaWith(FIRST);
-  expect(refusalsIn(restored.receipt, LOST)?.revoked).toEqual([]);
+  expect(parseVerifiedReceipt(restored.receipt, LOST)?.revoked).toEqual([]);
   restored.recall(receiptOf({ authority: LOST, secrets }));
-  expect(refusalsIn(restored.receipt, LOST)?.revoked).toEqual(LOST.revoked);
+  expect(parseVerifiedReceipt(restored.receipt, LOST)?.revoked).toEqual(LOST.revoked);
 });
 
 test.each([
   ["a later state in a store that it does not trust", 2, true],
   ["a state with a lower version, which it is going to overwrite", 0, false],
 ])("a replica applies the revocations in %s", (_, version, isUntrusted) => {
-  const json = JSON.stringify(signed({ ...LOST, version }, secrets).stored);
+  const json = JSON.stringify(signAuthorityState({ ...LOST, version }, secrets).stored);
   const replica = replicaWith(FIRST);
   replica.follow({
     ...storeWith(isUntrusted ? "" : json),
@@ -74,13 +74,13 @@ test.each([
   "after the rotation `%s`, revocations signed by the previous root are merged unless that root was withdrawn",
   async (step, revoked) => {
     const rotation = { step, own: undefined, leafLifeMs: undefined };
-    const next = await afterRotation(FIRST, rotation, {
+    const next = await applyRotationStep(FIRST, rotation, {
       sign,
       nowMs,
       nextKey: async () => publicKeyOf(key),
     });
     const replica = replicaWith(next);
-    replica.follow(storeWith(JSON.stringify(signed(LOST, secrets).stored)));
+    replica.follow(storeWith(JSON.stringify(signAuthorityState(LOST, secrets).stored)));
     expect(replica.current.authority).toEqual({ ...next.authority, revoked });
   },
 );
@@ -90,7 +90,7 @@ test.each([MONTHS_MS, -MONTHS_MS])(
   async (offsetMs) => {
     const rotation = { step: "root", own: undefined, leafLifeMs: undefined };
     const rotating = { sign, nowMs: nowMs + offsetMs, nextKey: async () => "" };
-    const { authority } = await afterRotation(FIRST, rotation, rotating);
+    const { authority } = await applyRotationStep(FIRST, rotation, rotating);
     expect(Date.parse(new X509Certificate(activeRoot(authority).cert).validFrom)).toBeLessThan(
       nowMs,
     );
@@ -113,7 +113,7 @@ test("CA changes queued behind a failing write fail with its error, without anot
 test("a revocation that arrives while the disk is full is saved on retry", async () => {
   const clock = new FakeClock();
   const save = vi.fn().mockRejectedValueOnce(new Error("full")).mockResolvedValue(undefined);
-  const files = { key, state: signed(FIRST.authority, secrets) };
+  const files = { key, state: signAuthorityState(FIRST.authority, secrets) };
   const replica = new SharedAuthority({
     files,
     clock,
@@ -121,7 +121,9 @@ test("a revocation that arrives while the disk is full is saved on retry", async
     log: quietLog,
     newKey: async () => "",
   });
-  replica.follow(storeWith(JSON.stringify(signed({ ...LOST, version: 2 }, secrets).stored)));
+  replica.follow(
+    storeWith(JSON.stringify(signAuthorityState({ ...LOST, version: 2 }, secrets).stored)),
+  );
   await nextTurn();
   clock.advance(SAVE_RETRY_MS);
   await nextTurn();

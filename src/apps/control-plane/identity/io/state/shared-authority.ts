@@ -4,20 +4,20 @@ import type { Clock } from "../../../../../ports/clock.ts";
 import type { Log } from "../../../../../ports/log.ts";
 import { pause } from "../../../../../timing/pause.ts";
 import { RetriedSave } from "../../../../../timing/retried-save.ts";
-import { type Authority, activeRoot, numbered, type Replica } from "../../core/authority.ts";
-import { fitted } from "../../core/holders.ts";
+import { type Authority, activeRoot, type Replica, withNextVersion } from "../../core/authority.ts";
+import { trimHolders } from "../../core/holders.ts";
 import { compareHistories, lineageOf, supersedes } from "../../core/lineage.ts";
 import { type Refusals, refusalsOf, withRefusals } from "../../core/refusals.ts";
 import { RunningTime } from "../../core/running-time.ts";
 import type { AuthorityStore } from "../../ports/authority-store.ts";
-import { receiptOf, refusalsIn } from "../revocation/receipts.ts";
+import { parseVerifiedReceipt, receiptOf } from "../revocation/receipts.ts";
 import type { OpenAuthority, Secrets } from "./sealed-secrets.ts";
 import {
+  parseVerifiedAuthority,
   type ReplicaFiles,
   type SignedAuthority,
   secretsFor,
-  signed,
-  verified,
+  signAuthorityState,
 } from "./signed-authority.ts";
 
 /** The attempt limit for write conflicts. When a fleet starts, all replicas write the same resource. */
@@ -119,7 +119,8 @@ export class SharedAuthority {
   /** Merges the revocations from a member's receipt, to recover any that a restore lost. */
   recall(receipt: string): void {
     const { authority } = this.#open;
-    const refusals = receipt === this.receipt ? undefined : refusalsIn(receipt, authority);
+    const refusals =
+      receipt === this.receipt ? undefined : parseVerifiedReceipt(receipt, authority);
     if (refusals?.id === authority.id) this.#add(refusals);
   }
 
@@ -154,7 +155,7 @@ export class SharedAuthority {
   /** Accepts a state that a peer has sent directly, if the state is authentic and newer, and still lists this replica. */
   adopt(json: string): void {
     const { authority } = this.#state;
-    const state = verified(json, activeRoot(authority).pin);
+    const state = parseVerifiedAuthority(json, activeRoot(authority).pin);
     if (!state?.authority.replicas.some((one) => this.isOwn(one))) return;
     if (supersedes(lineageOf(state.authority), lineageOf(authority))) this.#take(state);
   }
@@ -271,9 +272,12 @@ export class SharedAuthority {
 
   #signed({ authority, secrets }: OpenAuthority, former: SignedAuthority): SignedAuthority {
     const passedMs = Math.max(authority.passedMs ?? 0, this.passedMs);
-    const next = fitted({ ...authority, passedMs });
+    const next = trimHolders({ ...authority, passedMs });
     const wallMs = this.#options.clock.wallMs();
-    return signed(numbered(next, former.authority, wallMs, this.#knownTrust), secrets);
+    return signAuthorityState(
+      withNextVersion(next, former.authority, wallMs, this.#knownTrust),
+      secrets,
+    );
   }
 
   /** Reads and merges the stored state. @returns its etag */
@@ -282,7 +286,7 @@ export class SharedAuthority {
     const { authority } = this.#state;
     if (json === JSON.stringify(this.#state.stored)) this.#stored = "same";
     else {
-      const state = verified(json, activeRoot(authority).pin);
+      const state = parseVerifiedAuthority(json, activeRoot(authority).pin);
       const isForeign = state === undefined && json !== "" && !json.includes(authority.id);
       this.#stored = isForeign ? "foreign" : "stale";
       if (state !== undefined) this.#take(state);
@@ -296,7 +300,7 @@ export class SharedAuthority {
    * signature.
    */
   #readUntrusted(json: string): void {
-    const state = verified(json, activeRoot(this.#state.authority).pin);
+    const state = parseVerifiedAuthority(json, activeRoot(this.#state.authority).pin);
     if (state === undefined) this.#readFormerRoot(json);
     else this.#take(state);
     this.#read();
@@ -305,7 +309,7 @@ export class SharedAuthority {
   /** Merges revocations from a state signed by an earlier root, as written by a replica restored to before a rotation. */
   #readFormerRoot(json: string): void {
     const { pin } = this.#state.authority.roots.find(({ state }) => state !== "dead") ?? {};
-    const state = pin === undefined ? undefined : verified(json, pin);
+    const state = pin === undefined ? undefined : parseVerifiedAuthority(json, pin);
     if (state !== undefined) this.#add(refusalsOf(state.authority));
   }
 

@@ -25,7 +25,7 @@ const KEY_FILE = "replica-key.pem";
 const NEXT_KEY_FILE = "replica-key.next.pem";
 const FILE = "authority";
 
-export function signed(authority: Authority, { rootKey }: Secrets): SignedAuthority {
+export function signAuthorityState(authority: Authority, { rootKey }: Secrets): SignedAuthority {
   const body = JSON.stringify(authority);
   return { authority, stored: { body, signature: signText(rootKey, PURPOSE, body) } };
 }
@@ -35,7 +35,7 @@ export function signed(authority: Authority, { rootKey }: Secrets): SignedAuthor
  * @param pin the trusted root's pin; omit it for a replica's own file, which is verified by its own root
  * @returns `undefined` unless the pinned root, or a successor of it, has signed the state
  */
-export function verified(json: string, pin?: string): SignedAuthority | undefined {
+export function parseVerifiedAuthority(json: string, pin?: string): SignedAuthority | undefined {
   try {
     const { body, signature } = JSON.parse(json) as SignedAuthority["stored"];
     const authority = JSON.parse(body) as Authority;
@@ -71,7 +71,7 @@ export function isInitialised(stateDir: string): boolean {
 export function readAuthority(stateDir: string): Authority {
   const path = join(stateDir, FILE);
   const file = readChecksummed(path, AUTHORITY_FILE);
-  const state = file.kind === "ok" ? verified(file.body.toString()) : undefined;
+  const state = file.kind === "ok" ? parseVerifiedAuthority(file.body.toString()) : undefined;
   if (state === undefined) throw unusable(`${path} is missing or damaged`);
   return state.authority;
 }
@@ -120,7 +120,7 @@ export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
   const file = readChecksummed(path, AUTHORITY_FILE);
   if (file.kind === "missing") return undefined;
   const rejoin = `or move ${path} away and start with --join and a token of \`weir token create --role replica\``;
-  const state = file.kind === "ok" ? verified(file.body.toString()) : undefined;
+  const state = file.kind === "ok" ? parseVerifiedAuthority(file.body.toString()) : undefined;
   if (state === undefined) {
     const why = file.kind === "corrupt" ? file.reason : "its signature is wrong";
     throw unusable(

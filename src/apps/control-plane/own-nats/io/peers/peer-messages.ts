@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isSignedBy, signText } from "../../../../../io/identity/keys.ts";
-import { keyFrom } from "../../../../../io/identity/sealed-text.ts";
+import { parseSpkiPublicKey } from "../../../../../io/identity/sealed-text.ts";
 
 const sender = z.object({
   clusterId: z.string(),
@@ -104,7 +104,7 @@ function codecOf<Message extends { sender: Sender }>(
       try {
         const message = schema.parse(JSON.parse(body));
         const signer = String(
-          keyFrom(message.sender.publicKey).export({ type: "spki", format: "pem" }),
+          parseSpkiPublicKey(message.sender.publicKey).export({ type: "spki", format: "pem" }),
         );
         return isSignedBy(signer, purpose, body, signature) ? message : undefined;
       } catch {

@@ -4,18 +4,18 @@ import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
 import { systemClock as clock } from "../../../../../io/system-clock.ts";
 import { type Authority, DAY_MS } from "../../../identity/core/authority.ts";
 import { natsReplicas } from "../../../identity/core/nats-members.ts";
-import { founded } from "../../../identity/io/certificates/roots.ts";
+import { createAuthority } from "../../../identity/io/certificates/roots.ts";
 import { signCertificate as sign } from "../../../identity/io/certificates/x509-signer.ts";
 import { seal } from "../../../identity/io/state/sealed-secrets.ts";
 import { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
-import { signed } from "../../../identity/io/state/signed-authority.ts";
+import { signAuthorityState } from "../../../identity/io/state/signed-authority.ts";
 import { ConnectError } from "../../core/peer-report.ts";
 import { PeerChecks } from "./peer-checks.ts";
 import { PeerProtocol, type PeerTransport } from "./peer-protocol.ts";
 
 const KEYS: Record<string, string> = { a: newKey(), b: newKey(), c: newKey() };
 const newCa = () =>
-  founded({
+  createAuthority({
     trustDomain: "weir",
     mode: "strict",
     leafLifeMs: DAY_MS,
@@ -43,7 +43,7 @@ function aNetwork() {
         nats: { name: one, pin: "", address: `${one}:7400` },
       };
     });
-    const state = signed(
+    const state = signAuthorityState(
       { ...ca.authority, nats: NATS, version: 10, replicas, ...change },
       ca.secrets,
     );

@@ -6,7 +6,11 @@ import { sealText, unsealText } from "../../../../../io/identity/sealed-text.ts"
 import { lineageOf, supersedes } from "../../../identity/core/lineage.ts";
 import { whyNotAdvertised } from "../../../identity/core/nats-members.ts";
 import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
-import { type Unlisted, unlistedIn, whyExcluded } from "../../core/exclusion.ts";
+import {
+  describeUnlistedCaller,
+  type UnlistedCallerInfo,
+  whyExcluded,
+} from "../../core/exclusion.ts";
 import type { PeerReport } from "../../core/peer-report.ts";
 import {
   type PeerRequest,
@@ -168,7 +172,7 @@ export class PeerProtocol {
   #unlisted(caller: Sender, requestDigest: string): PeerResponse["unlisted"] {
     if (this.#keyOf(caller.holder) !== undefined) return undefined;
     const { authority, secrets } = this.#options.shared.current;
-    const unlisted = unlistedIn(authority, caller);
+    const unlisted = describeUnlistedCaller(authority, caller);
     return {
       ...unlisted,
       roots: authority.roots.map(({ cert, anchor, succession }) => ({ cert, anchor, succession })),
@@ -194,6 +198,9 @@ export class PeerProtocol {
   }
 }
 
-function statementOf({ recoveredAtMs, wasRemoved }: Unlisted, requestDigest: string): string {
+function statementOf(
+  { recoveredAtMs, wasRemoved }: UnlistedCallerInfo,
+  requestDigest: string,
+): string {
   return JSON.stringify([requestDigest, recoveredAtMs, wasRemoved]);
 }
