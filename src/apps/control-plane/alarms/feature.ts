@@ -9,18 +9,18 @@ import { Alarms, type AlarmsOptions, type ReloadableAlarmOptions } from "./alarm
 import { alarmChannels } from "./io/alarm-channels.ts";
 import { parseAlarmSettings } from "./settings.ts";
 
-interface AlarmsConfig {
+export interface AlarmsConfig {
   /** The path of the alarms file. Without a file, alarms appear only in pages and metrics. */
   readonly alarms?: string | undefined;
   readonly cluster: string;
 }
 
-interface AlarmsFile {
+export interface AlarmsFile {
   readonly text: string;
   readonly watch: ReloadableAlarmOptions;
 }
 
-interface AlarmsContext extends Pick<AlarmsOptions, "plane" | "peers"> {
+export interface AlarmsContext extends Pick<AlarmsOptions, "plane" | "peers"> {
   readonly config: AlarmsConfig;
   readonly alarmsFile: AlarmsFile;
   readonly stateFiles: StateFiles | undefined;

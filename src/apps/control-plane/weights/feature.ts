@@ -10,7 +10,7 @@ import { weightAccess } from "./weight-access.ts";
 import { Weights, type WeightsOptions } from "./weights.ts";
 import { WEIGHTS } from "./weights-kind.ts";
 
-interface WeightsParts extends Pick<WeightsOptions, "replicaId" | "discovery" | "traffic"> {
+export interface WeightsParts extends Pick<WeightsOptions, "replicaId" | "discovery" | "traffic"> {
   readonly sharedClock: Clock;
   readonly registry: JournaledRegistry;
   readonly delivery: ResourceDelivery;
