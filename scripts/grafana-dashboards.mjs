@@ -45,7 +45,12 @@ function panelOf(panel, id, gridPos) {
   const url = `/d/weir-service?var-service=${reference("__field.labels.service")}&${reference("datasource:queryparam")}&$__url_time_range`;
   const links = isByService ? [{ title: "Show the service", url }] : [];
   return {
-    ...{ id, type, title, description, datasource: DATASOURCE, gridPos },
+    id,
+    type,
+    title,
+    description,
+    datasource: DATASOURCE,
+    gridPos,
     fieldConfig: { defaults: { unit, min: 0, links, noValue, ...coloured(panel) }, overrides: [] },
     targets: queries.map(([expr, legendFormat], i) => ({
       refId: String.fromCharCode("A".charCodeAt(0) + i),
@@ -98,8 +103,15 @@ function variables(hasService) {
 
 function dashboardOf({ uid, title, description, hasService = false, panels }) {
   return {
-    ...{ id: null, uid, title, description, tags: ["weir"], schemaVersion: SCHEMA_VERSION },
-    ...{ editable: false, refresh: "30s", time: { from: "now-1h", to: "now" } },
+    id: null,
+    uid,
+    title,
+    description,
+    tags: ["weir"],
+    schemaVersion: SCHEMA_VERSION,
+    editable: false,
+    refresh: "30s",
+    time: { from: "now-1h", to: "now" },
     links: [{ type: "dashboards", title: "Weir", tags: ["weir"], keepTime: true }],
     templating: { list: variables(hasService) },
     panels: placed(panels),

@@ -61,8 +61,12 @@ function addWeir(home) {
 function recipeOf(architecture) {
   const units = readdirSync(join(root, "packaging/systemd"));
   return {
-    ...{ name: "weir", version: manifest.version, arch: ARCHITECTURES[architecture] },
-    ...{ description: manifest.description, license: manifest.license, maintainer: "Weir" },
+    name: "weir",
+    version: manifest.version,
+    arch: ARCHITECTURES[architecture],
+    description: manifest.description,
+    license: manifest.license,
+    maintainer: "Weir",
     contents: [
       { type: "tree", src: "weir", dst: "/opt/weir" },
       { type: "symlink", src: "../../opt/weir/bin/weir", dst: "/usr/bin/weir" },

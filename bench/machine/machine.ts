@@ -41,8 +41,10 @@ export async function machine({ rounds, say }: MachineOptions): Promise<BenchRes
     const [pss = 0, envoyPss = 0] = rings.map((ring) => round(sum(ring, proportionalBytes) / 1e6));
     return {
       figures: {
-        ...{ cpu_us: cpu, cpu_ratio_envoy: round(envoyCpu / cpu) },
-        ...{ pss_mb: pss, pss_ratio_envoy: round(pss / envoyPss) },
+        cpu_us: cpu,
+        cpu_ratio_envoy: round(envoyCpu / cpu),
+        pss_mb: pss,
+        pss_ratio_envoy: round(pss / envoyPss),
       },
       peers: { envoy_cpu_us: envoyCpu, envoy_pss_mb: envoyPss },
     };

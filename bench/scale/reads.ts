@@ -246,24 +246,24 @@ export async function readsAt(
   const zipped = { accept: "application/xml", "accept-encoding": "gzip" };
   return {
     fixed: {
-      ...{ ...grpc.fixed, ...nacos.fixed, ...pages("admin", "/", ADMIN), ...about("small") },
-      ...{ ...pages("consul", "/v1/", CONSUL), ...pages("eureka", "/eureka/", EUREKA) },
+      ...grpc.fixed,
+      ...nacos.fixed,
+      ...pages("admin", "/", ADMIN),
+      ...about("small"),
+      ...pages("consul", "/v1/", CONSUL),
+      ...pages("eureka", "/eureka/", EUREKA),
       dns_a_small: dns(ports.dns, "A", "small.weir"),
       dns_srv_small: dns(ports.dns, "SRV", "small.weir"),
       // At most 1,000 instances.
       dns_srv_sample_of_large: dns(ports.dns, "SRV", "large.weir"),
     },
     growing: {
-      ...{
-        ...grpc.growing,
-        ...nacos.growing,
-        ...about("large"),
-        ...pages("admin", "/", ["findings"]),
-      },
-      ...{
-        ...pages("consul", "/v1/", CONSUL_GROWING),
-        ...pages("eureka", "/eureka/", EUREKA_GROWING),
-      },
+      ...grpc.growing,
+      ...nacos.growing,
+      ...about("large"),
+      ...pages("admin", "/", ["findings"]),
+      ...pages("consul", "/v1/", CONSUL_GROWING),
+      ...pages("eureka", "/eureka/", EUREKA_GROWING),
       eureka_apps_xml_gzip: http(ports.eureka, "/eureka/apps", zipped),
       dns_srv_large: dns(ports.dns, "SRV", "large.weir"),
     },

@@ -61,18 +61,22 @@ async function measure(
   );
   return {
     figures: {
-      ...{
-        cpu_us: cpu,
-        cpu_ratio_envoy: round(envoyCpu / cpu),
-        cpu_ratio_haproxy: round(haproxyCpu / cpu),
-        cpu_ratio_floor: round(floorCpu / cpu),
-      },
-      ...{ rss_mb: rss, rss_ratio_envoy: round(rss / envoyRss), idle_cpu_percent: idle },
+      cpu_us: cpu,
+      cpu_ratio_envoy: round(envoyCpu / cpu),
+      cpu_ratio_haproxy: round(haproxyCpu / cpu),
+      cpu_ratio_floor: round(floorCpu / cpu),
+      rss_mb: rss,
+      rss_ratio_envoy: round(rss / envoyRss),
+      idle_cpu_percent: idle,
     },
     peers: {
-      ...{ envoy_cpu_us: envoyCpu, envoy_rss_mb: envoyRss, envoy_idle_cpu_percent: envoyIdle },
-      ...{ haproxy_cpu_us: haproxyCpu, haproxy_rss_mb: haproxyRss },
-      ...{ floor_cpu_us: floorCpu, floor_cpu_ratio_envoy: round(envoyCpu / floorCpu) },
+      envoy_cpu_us: envoyCpu,
+      envoy_rss_mb: envoyRss,
+      envoy_idle_cpu_percent: envoyIdle,
+      haproxy_cpu_us: haproxyCpu,
+      haproxy_rss_mb: haproxyRss,
+      floor_cpu_us: floorCpu,
+      floor_cpu_ratio_envoy: round(envoyCpu / floorCpu),
     },
   };
 }

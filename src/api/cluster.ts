@@ -71,7 +71,16 @@ export type ClusterSummary = ValueOf<typeof CLUSTER>;
 
 /** The response of a server without a cluster. */
 export const STANDALONE_CLUSTER_SUMMARY: ClusterSummary = {
-  ...{ name: "", members: [], bus: undefined, isSynced: true, garbageCount: 0, identity: "sole" },
-  ...{ orphanCount: 0, unownedCount: 0, leader: "", waiting: [], strays: [] },
+  name: "",
+  members: [],
+  bus: undefined,
+  isSynced: true,
+  garbageCount: 0,
+  identity: "sole",
+  orphanCount: 0,
+  unownedCount: 0,
+  leader: "",
+  waiting: [],
+  strays: [],
   redundancy: undefined,
 };

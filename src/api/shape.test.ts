@@ -16,9 +16,19 @@ const cluster: ClusterSummary = {
   identity: "fenced",
   members: [
     {
-      ...{ id: "one", address: "cp:7400", softwareVersion: "1", capabilities: ["a"] },
-      ...{ state: "suspect", digest: "behind", epoch: 2 ** 50, sequence: 2, lag: 3 },
-      ...{ clockOffsetMs: -1_500.5, silentMs: 8, ...flags, ...counts },
+      id: "one",
+      address: "cp:7400",
+      softwareVersion: "1",
+      capabilities: ["a"],
+      state: "suspect",
+      digest: "behind",
+      epoch: 2 ** 50,
+      sequence: 2,
+      lag: 3,
+      clockOffsetMs: -1_500.5,
+      silentMs: 8,
+      ...flags,
+      ...counts,
     },
   ],
 };

@@ -51,7 +51,9 @@ export class PendingDeregistrations {
     return new Promise((resolve) => {
       const cancel = this.#clock.after(DEREGISTER_WAIT_MS, resolve);
       const deregistration: PendingDeregistration = {
-        ...{ leases, requestId: undefined, attempts: 0 },
+        leases,
+        requestId: undefined,
+        attempts: 0,
         resolve: () => {
           cancel();
           resolve();

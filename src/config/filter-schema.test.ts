@@ -52,8 +52,12 @@ function decided(documents: Record<string, object>, path: string, appliesFilters
     { method: "GET", host: "", header: () => "" },
     { path, strippedPrefix: "" },
     {
-      ...{ random: () => 0, caller: () => "", rulesOf: () => undefined, canServe: () => true },
-      ...{ stickyKey: () => "", appliesFilters: () => appliesFilters },
+      random: () => 0,
+      caller: () => "",
+      rulesOf: () => undefined,
+      canServe: () => true,
+      stickyKey: () => "",
+      appliesFilters: () => appliesFilters,
     },
   );
 }

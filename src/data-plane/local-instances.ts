@@ -115,7 +115,9 @@ export function probePlan(probe: ProbeSettings, host: string, port: number): Pro
   let target: ProbeTarget = { kind: "tcp", ...at };
   if (http !== undefined)
     target = {
-      ...{ kind: "http", ...named, path: http },
+      kind: "http",
+      ...named,
+      path: http,
       ...(lists.length > 0 && { headers: Object.fromEntries(lists) }),
       ...(probe.statuses !== undefined && { statuses: readStatusRanges(probe.statuses) }),
       ...(probe.tls && { tls: { serverName: withoutPort(probe.host ?? host), isTrusted: true } }),

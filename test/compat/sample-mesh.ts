@@ -130,7 +130,10 @@ function writeFiles(folder: string, at: SampleMesh["at"]): void {
   };
   const files = {
     "agent.yaml": {
-      ...{ id: "web", controlPlane: [at.grpc], listen: at.listen, admin: at.agent },
+      id: "web",
+      controlPlane: [at.grpc],
+      listen: at.listen,
+      admin: at.agent,
       locality: { region: "eu", zone: "a" },
       subscribe: ["orders", "broken"],
       routes: [{ pathPrefix: "/orders", service: "orders" }],

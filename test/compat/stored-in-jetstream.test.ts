@@ -61,8 +61,12 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
     const old = (await kv.get("shop.orders"))?.json<object>();
     await write("orders", "new");
     expect((await kv.get("shop.orders"))?.json()).toEqual({
-      ...{ ...old, version: 1, policy: { balancing: "random" } },
-      ...{ changedAtMs: expect.any(Number), changedBy: "ann", changeId: "new" },
+      ...old,
+      version: 1,
+      policy: { balancing: "random" },
+      changedAtMs: expect.any(Number),
+      changedBy: "ann",
+      changeId: "new",
     });
   });
 

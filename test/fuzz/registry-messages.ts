@@ -9,15 +9,16 @@ const CHECK = {
 };
 
 export const CONSUL_SERVICE = {
-  ...{
-    ID: "a",
-    Name: "orders",
-    Address: "127.0.0.1",
-    Port: 80,
-    Tags: ["v1", "a,b"],
-    Meta: { team: "shop" },
-  },
-  ...{ Weights: { Passing: 2 }, Locality: { Region: "eu", Zone: "a" }, Kind: "", Connect: {} },
+  ID: "a",
+  Name: "orders",
+  Address: "127.0.0.1",
+  Port: 80,
+  Tags: ["v1", "a,b"],
+  Meta: { team: "shop" },
+  Weights: { Passing: 2 },
+  Locality: { Region: "eu", Zone: "a" },
+  Kind: "",
+  Connect: {},
   Check: { TTL: "10s", DeregisterCriticalServiceAfter: "1m" },
   Checks: [
     CHECK,
@@ -37,13 +38,15 @@ export const CONSUL_HEALTH = [
 ];
 
 export const EUREKA_INSTANCE = {
-  ...{ instanceId: "a", app: "ORDERS", hostName: "localhost", ipAddr: "127.0.0.1", status: "UP" },
-  ...{
-    vipAddress: "orders",
-    secureVipAddress: "orders",
-    homePageUrl: "http://localhost/",
-    countryId: 1,
-  },
+  instanceId: "a",
+  app: "ORDERS",
+  hostName: "localhost",
+  ipAddr: "127.0.0.1",
+  status: "UP",
+  vipAddress: "orders",
+  secureVipAddress: "orders",
+  homePageUrl: "http://localhost/",
+  countryId: 1,
   port: { $: 80, "@enabled": "true" },
   securePort: { $: 443, "@enabled": "false" },
   dataCenterInfo: { name: "Amazon", metadata: { "instance-id": "i-1" } },

@@ -238,7 +238,10 @@ test.each([
   {
     probe: ", probe: { http: /up, host: shop.example.com }",
     target: {
-      ...{ kind: "http", host: "127.0.0.1", port: 8081, path: "/up" },
+      kind: "http",
+      host: "127.0.0.1",
+      port: 8081,
+      path: "/up",
       authority: "shop.example.com",
     },
   },

@@ -58,8 +58,13 @@ test("`weir members` lists replica and NATS problems", async () => {
     quarantinedCount: 2,
   });
   cli.api.cluster = aCluster({
-    ...{ members: [sick], bus, isSynced: false, garbageCount: 1, identity: "duplicate" },
-    ...{ orphanCount: 3, unownedCount: 1 },
+    members: [sick],
+    bus,
+    isSynced: false,
+    garbageCount: 1,
+    identity: "duplicate",
+    orphanCount: 3,
+    unownedCount: 1,
   });
   await cli.run("members");
   expect(cli.out).toContain("not settled, isolated, pulling, 2 refused: its clock is ahead");

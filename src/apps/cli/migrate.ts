@@ -110,7 +110,10 @@ function configOf(
     servers: serversOf(context, options),
     access: accessOf(context, options),
     from: {
-      ...{ kind, ca, cert, key },
+      kind,
+      ca,
+      cert,
+      key,
       url: `${from.origin}${path.replace(/\/+$/, "")}`,
       user: user === "" ? undefined : user,
       secretFile: kind === "consul" ? options.fromTokenFile : options.fromPasswordFile,

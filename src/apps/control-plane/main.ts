@@ -128,7 +128,9 @@ function storageOf(
   log: Log,
 ): Pick<ControlPlaneOptions, "resourceStore" | "fileProblems" | "copyState"> {
   const resourceStore = openResourceStore({
-    ...{ stateDir, clock: systemClock, log },
+    stateDir,
+    clock: systemClock,
+    log,
     ...(cluster && { cluster: cluster.policies }),
     onDamage: (reason) => stateFiles?.reportDamage(reason),
   });
@@ -168,7 +170,10 @@ function startPlane(
   };
   const plane = startControlPlane({
     ...started,
-    ...{ ...baseDeps, softwareVersion, store, host },
+    ...baseDeps,
+    softwareVersion,
+    store,
+    host,
     ...storageOf(config, cluster, stateFiles, log),
     encoder: updateEncoder,
     resolver: systemNameResolver,

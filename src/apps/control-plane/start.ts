@@ -84,7 +84,12 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   let isDraining = false;
   const refusals = newRefusalTally();
   const admin = new AdminViews({
-    ...{ ...options, ...parts, preservation, reaper, refusals, startedAtMs },
+    ...options,
+    ...parts,
+    preservation,
+    reaper,
+    refusals,
+    startedAtMs,
     cluster: cluster?.view,
     isDraining: () => isDraining,
     resourceStore: storeHealth,

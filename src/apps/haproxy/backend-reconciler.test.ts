@@ -54,7 +54,11 @@ async function aReconciler() {
   const haproxy = new FakeHaproxy();
   const desired = { servers: [A, B] as readonly HaproxyServer[] };
   const reconciler = new BackendReconciler({
-    ...{ haproxy, backend: "orders", clock, log: quietLog, onPoll: () => undefined },
+    haproxy,
+    backend: "orders",
+    clock,
+    log: quietLog,
+    onPoll: () => undefined,
     wanted: async () => ({ servers: desired.servers, mayRemove: () => true }),
   });
   void reconciler.run();

@@ -179,7 +179,11 @@ async function instancesOf(
 function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorTask {
   const { servers, namespace, from, isRemoval } = config;
   return {
-    ...{ servers, isRemoval, direction: "both", registry: from.kind, mesh: "" },
+    servers,
+    isRemoval,
+    direction: "both",
+    registry: from.kind,
+    mesh: "",
     pairs: pairs.map((pair) => ({ ...pair, namespace })),
     format: ENTRY_FORMATS[from.kind],
   };

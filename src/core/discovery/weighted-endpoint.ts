@@ -17,8 +17,19 @@ export function withWeight(registered: Endpoint, weight: number): Endpoint {
   const { id, registrationId, address, ports, priority, locality, state, metadata } = registered;
   const { operatorRevision, firstRegistered = 0 } = registered;
   const endpoint: Reweighted = {
-    ...{ id, registrationId, address, ports, priority, locality, state, metadata },
-    ...{ operatorRevision, firstRegistered, weight, registered, native: registered.native },
+    id,
+    registrationId,
+    address,
+    ports,
+    priority,
+    locality,
+    state,
+    metadata,
+    operatorRevision,
+    firstRegistered,
+    weight,
+    registered,
+    native: registered.native,
     contentVersion: registered.contentVersion,
     hash: hash64(`${registered.hash} ${weight}`),
   };

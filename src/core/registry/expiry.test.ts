@@ -222,7 +222,9 @@ describe("a silent instance", () => {
     run(1_000, 20_000, 1);
     expect(stateOf(0)).toBe("suspect");
     const instance = anInstance({
-      ...{ id: "other", service: "other", registrationId: "r-other" as RegistrationId },
+      id: "other",
+      service: "other",
+      registrationId: "r-other" as RegistrationId,
       address: { kind: "ip", value: "10.0.0.0" },
     });
     const time = { nowMs: 20_000, wallMs: 1_700_000_020_000 };

@@ -6,7 +6,9 @@ import { ChangeLog, LOG_ENTRIES } from "./change-log.ts";
 import type { StateEntry } from "./messages.ts";
 
 const entry = (id: string): StateEntry => ({
-  ...{ service: aLease("").service, id: id as InstanceId, state: [aProcess({ id })] },
+  service: aLease("").service,
+  id: id as InstanceId,
+  state: [aProcess({ id })],
 });
 const ids = (entries: readonly StateEntry[] | undefined) => entries?.map(({ id }) => id).join(" ");
 

@@ -107,7 +107,14 @@ export class Member {
       this.#heartbeat;
     const { state } = this;
     return {
-      ...{ origin, state, seq, received, address, softwareVersion, capabilities, flags },
+      origin,
+      state,
+      seq,
+      received,
+      address,
+      softwareVersion,
+      capabilities,
+      flags,
       streams: this.#heartbeat.streams,
       silentMs: this.silentMs(nowMs),
       clockOffsetMs: this.#clockOffsetMs,

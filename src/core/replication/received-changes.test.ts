@@ -3,7 +3,11 @@ import type { ChangeBatch } from "./messages.ts";
 import { ReceivedChanges } from "./received-changes.ts";
 
 const batch = (prevSeq: number, seq: number, epoch = 1): ChangeBatch => ({
-  ...{ type: "changes", origin: { replicaId: "a", epoch }, prevSeq, seq, entries: [] },
+  type: "changes",
+  origin: { replicaId: "a", epoch },
+  prevSeq,
+  seq,
+  entries: [],
 });
 
 function loaded(sequence: number): ReceivedChanges {

@@ -155,7 +155,12 @@ export function compileRules(
   const fallback = ruleOf(DEFAULT_RULE, {});
   const rules = (route.rules ?? []).map((spec, i) => ruleOf(ruleName(spec, i), spec));
   return {
-    ...{ service, spec: route, rollout, rules, fallback, whole },
+    service,
+    spec: route,
+    rollout,
+    rules,
+    fallback,
+    whole,
     ...indexesOf(service, rules, readers),
     ...servicesOf(service, rules, route),
     guards: (route.guards ?? []).map((spec, i) =>

@@ -63,7 +63,9 @@ export function averageOverSeconds(
     .slice(0, -1)
     .flat()
     .map((service) => ({
-      ...{ ...service, inFlight: 0, ejections: 0 },
+      ...service,
+      inFlight: 0,
+      ejections: 0,
       endpoints: service.endpoints.map((one) => ({ ...one, inFlight: 0, ejected: "" })),
     }));
   return addToKnownCounters(seconds.at(-1) ?? [], earlier).map((service) => ({

@@ -40,7 +40,8 @@ test("failing operations are listed first, and fast failures do not lower the la
       .map(({ name }) => name),
   ).toEqual(["Put", "Get"]);
   expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 6_000)).toEqual({
-    ...{ count: 13, ended: 20 },
+    count: 13,
+    ended: 20,
     worst: { operation: "Put", ...INTERNAL },
   });
   expect(statsStore.of(KEY, 0)?.badRequests(["refused"], 6_000)).toBeUndefined();

@@ -24,8 +24,14 @@ interface ReceivedTrafficReport {
 type Unreported = OutboundTraffic & { readonly isOwn: boolean };
 
 const NOTHING = {
-  ...{ succeeded: 0, clientErrors: 0, failed: 0, cancelled: 0, inFlight: 0, ejectedBy: 0 },
-  ...{ latency: [], latencySumMs: 0 },
+  succeeded: 0,
+  clientErrors: 0,
+  failed: 0,
+  cancelled: 0,
+  inFlight: 0,
+  ejectedBy: 0,
+  latency: [],
+  latencySumMs: 0,
 };
 
 /** Requests that callers reported, and that are not matched with an instance's report yet. */
@@ -112,7 +118,12 @@ export class UnreportedTraffic {
     const failed = Math.round((served.failed * others) / Math.max(1, all.others));
     const share = (succeeded + failed) / Math.max(1, served.succeeded + served.failed);
     return {
-      ...{ id: served.id, succeeded, failed, cancelled: others - failed, inFlight, ejectedBy: 0 },
+      id: served.id,
+      succeeded,
+      failed,
+      cancelled: others - failed,
+      inFlight,
+      ejectedBy: 0,
       latency: scaleCounts(served.latency, share),
       clientErrors: Math.round((served.clientErrors * succeeded) / Math.max(1, served.succeeded)),
       latencySumMs: served.latencySumMs * share,

@@ -4,7 +4,9 @@ import { EMPTY_TAP, withBatch } from "./tapped.ts";
 
 const poll = (...paths: string[]) => ({
   requests: paths.map((path) => aTappedRequest({ path })),
-  ...{ leftOut: 2, agentIds: ["a"], gaps: [] },
+  leftOut: 2,
+  agentIds: ["a"],
+  gaps: [],
 });
 
 test("a tap keeps the latest 200 requests, newest first", () => {

@@ -48,7 +48,9 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }: Instanc
   }
   const stats = new Map(endpoints.map((one) => [one.id, instanceStats(one)]));
   return sortableTable({
-    ...{ label: "Instances", columns: COLUMNS, kind: "instances" },
+    label: "Instances",
+    columns: COLUMNS,
+    kind: "instances",
     rows: instances.map((instance) => ({ instance, stats: stats.get(instance.id) ?? {} })),
     row: (row) => h(InstanceRow, { key: row.instance.id, ...row, ask }),
   });

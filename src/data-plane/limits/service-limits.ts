@@ -112,7 +112,9 @@ export class ServiceLimits {
     const seconds = Math.ceil(waitMs / 1_000);
     const hint = traffic === "grpc" ? [["grpc-retry-pushback-ms", String(waitMs)] as const] : [];
     return {
-      ...{ status: 429, reason: "RL", headers: [["retry-after", String(seconds)], ...hint] },
+      status: 429,
+      reason: "RL",
+      headers: [["retry-after", String(seconds)], ...hint],
       by: `limit:${name}`,
       message: `429: too many requests to ${this.#service}: ${why}. Retry in ${seconds} s, or change the service's Limits.`,
     };

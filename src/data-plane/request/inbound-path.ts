@@ -245,7 +245,12 @@ export class InboundPath implements ExchangeHandler {
     const { namespace, service, id } = program.instance;
     accessLog.record({
       ...accessRecordFields(exchange, result),
-      ...{ isInbound: true, endpoint: id, status, durationMs, attempts: 1, reason },
+      isInbound: true,
+      endpoint: id,
+      status,
+      durationMs,
+      attempts: 1,
+      reason,
       service: serviceKey(namespace, service),
       clientAddress: exchange.clientAddress || undefined,
       caller: exchange.caller?.id || undefined,

@@ -58,7 +58,11 @@ export function recordSentRequest(
   const forwardedFor = exchange.header("x-forwarded-for");
   context.accessLog.record({
     ...accessRecordFields(exchange, result),
-    ...{ isInbound: false, status, durationMs, reason, attempts: sent.attempts },
+    isInbound: false,
+    status,
+    durationMs,
+    reason,
+    attempts: sent.attempts,
     service: route && serviceKey(route.namespace, route.service),
     endpoint: sent.endpointId,
     clientAddress:

@@ -12,7 +12,10 @@ function namesOf(
 ) {
   const [clock, warnings] = [new FakeClock(), [] as string[]];
   const names = new UndeclaredNames({
-    ...{ clock, isInPod, known, namespace: "shop" },
+    clock,
+    isInPod,
+    known,
+    namespace: "shop",
     log: { ...quietLog, warn: (_, text) => void warnings.push(text) },
     resolver: {
       addresses: async (name) =>

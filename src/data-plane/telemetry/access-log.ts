@@ -46,15 +46,18 @@ export class AccessLog {
     this.rejectedCount += 1;
     if (!this.#logs(status, reason)) return;
     this.#write({
-      ...{
-        method: "",
-        host: "",
-        path: "",
-        traceparent: "",
-        service: undefined,
-        endpoint: undefined,
-      },
-      ...{ isInbound, status, reason, bytes: 0, durationMs: 0, attempts: 0 },
+      method: "",
+      host: "",
+      path: "",
+      traceparent: "",
+      service: undefined,
+      endpoint: undefined,
+      isInbound,
+      status,
+      reason,
+      bytes: 0,
+      durationMs: 0,
+      attempts: 0,
       outcome: "client_error",
       clientAddress: clientAddress || undefined,
       caller: caller?.id || undefined,
@@ -78,8 +81,17 @@ export class AccessLog {
     const fields: RequestFields = {
       ...about,
       direction: entry.isInbound ? "inbound" : "outbound",
-      ...{ outcome, refusedBy, grpcCode, operation, rule },
-      ...{ client, caller, userAgent, requestId, traceId, spanId },
+      outcome,
+      refusedBy,
+      grpcCode,
+      operation,
+      rule,
+      client,
+      caller,
+      userAgent,
+      requestId,
+      traceId,
+      spanId,
     };
     if (this.#log.request === undefined) this.#log.info(fields, "request");
     else this.#log.request(fields, "request");

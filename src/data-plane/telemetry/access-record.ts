@@ -50,7 +50,11 @@ export function accessRecordFields(exchange: Exchange, { outcome, cause }: Reque
   const header = (name: string) => exchange.header(name).slice(0, MAX_HEADER_LENGTH) || undefined;
   const isCall = traffic === "grpc" && grpcStatus !== undefined && outcome !== "abandoned";
   return {
-    ...{ method, host, path, bytes, outcome },
+    method,
+    host,
+    path,
+    bytes,
+    outcome,
     traceparent: exchange.header("traceparent"),
     grpcCode: isCall ? grpcStatusName(grpcStatus) : undefined,
     refusedBy: outcome === "refused" ? cause : undefined,

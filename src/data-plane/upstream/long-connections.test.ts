@@ -28,8 +28,14 @@ function database(closeConnectionsOn: readonly CloseOccasion[], endpoints: Endpo
   const cutPool = (key: string) => void cut.push(key.split("/")[2] ?? "");
   const limits = { connectTimeoutMs: 1, requestTimeoutMs: 1, idleTimeoutMs: 1, retryAttempts: 0 };
   const table = new ServiceTable({
-    ...{ clock, log, wantsAll: true, isPolicyFixed: () => true },
-    ...{ onSubscribe() {}, onForget() {}, onIdle() {}, onChange() {} },
+    clock,
+    log,
+    wantsAll: true,
+    isPolicyFixed: () => true,
+    onSubscribe() {},
+    onForget() {},
+    onIdle() {},
+    onChange() {},
     settingsOf: () => ({
       policy: "round_robin",
       ...limits,

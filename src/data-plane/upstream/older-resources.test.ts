@@ -9,7 +9,11 @@ const OTHER = EPOCH + 1;
 
 function record(revision: number, { store = 1, isDeleted = false } = {}): ServiceUpdate {
   return {
-    ...{ type: "service", namespace: "default", service: "orders", version: 1, settled: true },
+    type: "service",
+    namespace: "default",
+    service: "orders",
+    version: 1,
+    settled: true,
     defaults: undefined,
     ...(!isDeleted && { resources: [{ kind: "Access", spec: "{}", revision }] }),
     resourcesPosition: { store, revision },

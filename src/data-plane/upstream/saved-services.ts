@@ -12,7 +12,9 @@ export function savedService(
   const isEmpty = set.endpoints().length === 0 && upstream.rules === undefined;
   if (resume === undefined || isEmpty) return undefined;
   return {
-    ...{ ...splitServiceKey(key), endpoints: set.endpoints(), resume },
+    ...splitServiceKey(key),
+    endpoints: set.endpoints(),
+    resume,
     ...(defaults && { defaults }),
     ...(resources && { resources }),
     ...(resourcesPosition && { resourcesPosition }),

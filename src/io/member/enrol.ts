@@ -72,8 +72,13 @@ export async function redeemJoinCredential(
   const untilMs = clock.nowMs() + patienceMs;
   for (;;) {
     const request = {
-      ...{ ...token.shown(), publicKey, replicaId, presentId, machine: hostname() },
-      ...{ natsAddress: nats?.address ?? "", natsPin: nats?.pin ?? "" },
+      ...token.shown(),
+      publicKey,
+      replicaId,
+      presentId,
+      machine: hostname(),
+      natsAddress: nats?.address ?? "",
+      natsPin: nats?.pin ?? "",
     };
     const join = (api: IdentityApi) => api.join(request, ISSUE_TIMEOUT_MS);
     try {

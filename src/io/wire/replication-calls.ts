@@ -119,7 +119,9 @@ function questionFromWire(message: PendingCall): PendingQuestion {
   const { service, instanceId, registrationId } = leaseFromWire(message.lease);
   if (registrationId === "") throw malformedReplicationError("a drain names no registration");
   return {
-    ...{ service, instanceId, registrationId },
+    service,
+    instanceId,
+    registrationId,
     operatorRevision: safeIntegerFromWire(message.operatorRevision, "operator_revision"),
     lostAgentIds: message.lostAgentIds,
   };

@@ -18,7 +18,10 @@ import { entryFromWire, entryToWire, originFromWire, originToWire } from "./stat
 export function requestToWire(request: PullRequest): RequestMessage {
   const { origin, requester, session, chunk, want } = request;
   return {
-    ...{ origin: originToWire(origin), requester, session: BigInt(session), chunk },
+    origin: originToWire(origin),
+    requester,
+    session: BigInt(session),
+    chunk,
     // The server reads `want` only from the request for the first chunk.
     want: chunk === 0 ? wantToWire(want) : undefined,
   };
@@ -30,7 +33,9 @@ export function requestFromWire(message: RequestMessage): PullRequest {
   return {
     type: "pull-request",
     origin: originFromWire(message.origin),
-    ...{ requester, chunk, session: safeIntegerFromWire(message.session, "session") },
+    requester,
+    chunk,
+    session: safeIntegerFromWire(message.session, "session"),
     want: chunk === 0 ? wantFromWire(want) : { kind: "changes", afterSeq: 0 },
   };
 }

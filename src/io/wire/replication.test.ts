@@ -67,7 +67,9 @@ const rich = aProcess(
     firstHlc: 2 ** 52 + 1,
     decision: { revision: 5, isDraining: true },
     end: { generation: 3, adoption: 0, reason: "expired", hlc: 8 },
-    ...{ isSuspect: true, adoption: 2, revision: 11 },
+    isSuspect: true,
+    adoption: 2,
+    revision: 11,
   },
 );
 

@@ -146,7 +146,9 @@ function fromWire(message: NonNullable<Envelope["message"]>): ReplicationMessage
 
 function changesToWire({ origin, prevSeq, seq, entries }: ChangeBatch): ChangesMessage {
   return {
-    ...{ origin: originToWire(origin), prevSeq: BigInt(prevSeq), seq: BigInt(seq) },
+    origin: originToWire(origin),
+    prevSeq: BigInt(prevSeq),
+    seq: BigInt(seq),
     entries: entries.map(entryToWire),
   };
 }
@@ -187,7 +189,9 @@ function heartbeatFromWire(message: HeartbeatMessage): Heartbeat {
     seq: safeIntegerFromWire(message.seq, "seq"),
     wallMs: safeIntegerFromWire(message.wallMs, "wall_ms"),
     received: message.received.map(receivedFromWire),
-    ...{ address, softwareVersion, capabilities: sanitizeCapabilities(message.capabilities) },
+    address,
+    softwareVersion,
+    capabilities: sanitizeCapabilities(message.capabilities),
     flags: { isLeaving: leaving, isIsolated: isolated, isSettled: settled },
     ...(message.streams && { streams: message.streams }),
     ...(message.sentMs !== undefined && { sentMs: safeIntegerFromWire(message.sentMs, "sent_ms") }),
@@ -202,7 +206,9 @@ function receivedToWire({
   ...origin
 }: ReceivedPosition): ReceivedMessage {
   return {
-    ...{ origin: originToWire(origin), seq: BigInt(seq), heardEpoch: BigInt(heardEpoch) },
+    origin: originToWire(origin),
+    seq: BigInt(seq),
+    heardEpoch: BigInt(heardEpoch),
     silentMs: BigInt(Math.max(0, Math.floor(silentMs))),
     echoMs: wholeMs(echoMs),
   };

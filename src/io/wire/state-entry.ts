@@ -105,8 +105,11 @@ function attachmentToWire(attachment: Attachment): AttachmentMessage {
   return {
     instance: instanceToWire(instance),
     defaults: defaults && defaultsToWire(defaults),
-    ...{ adoption: BigInt(adoption), owner: originToWire(owner) },
-    ...{ revision: BigInt(revision), suspect, native: instance.native ?? "" },
+    adoption: BigInt(adoption),
+    owner: originToWire(owner),
+    revision: BigInt(revision),
+    suspect,
+    native: instance.native ?? "",
     provisional: attachment.isProvisional === true,
   };
 }
@@ -131,7 +134,9 @@ function attachmentFromWire(message: AttachmentMessage): Attachment {
 function endToWire({ generation, adoption, reason, hlc }: ProcessEnd): EndMessage {
   return {
     generation: generation === FINAL_GENERATION ? undefined : BigInt(generation),
-    ...{ adoption: BigInt(adoption), reason: removalReasonToWire(reason), hlc: BigInt(hlc) },
+    adoption: BigInt(adoption),
+    reason: removalReasonToWire(reason),
+    hlc: BigInt(hlc),
   };
 }
 

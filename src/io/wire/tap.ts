@@ -73,7 +73,10 @@ function requestToWire(request: TappedRequest): wire.TappedRequest {
 function requestFromWire(message: wire.TappedRequest): TappedRequest {
   const { status, attempts, isFailed, agent } = message;
   return {
-    ...{ status, attempts, isFailed, agent },
+    status,
+    attempts,
+    isFailed,
+    agent,
     ...detailsOf(message),
     atMs: finite(message.atMs),
     direction: message.direction === "in" ? "in" : "out",
@@ -91,7 +94,10 @@ function serviceFromWire(message: wire.TappedService): ServiceCounters {
     ejections: message.ejections,
     ...attemptsFromWire(message.attempts),
     endpoints: message.endpoints.map(({ id, registrationId, weight, ejected, attempts }) => ({
-      ...{ id: text(id), registrationId: text(registrationId), weight, ejected: text(ejected) },
+      id: text(id),
+      registrationId: text(registrationId),
+      weight,
+      ejected: text(ejected),
       ...attemptsFromWire(attempts),
     })),
   };
@@ -113,7 +119,10 @@ function attemptsFromWire(message: wire.TappedAttempts | undefined): AttemptCoun
   const buckets = (counts: number[] = []): number[] =>
     counts.slice(0, LATENCY_BOUNDS_MS.length + 1);
   return {
-    ...{ inFlight, begun: finite(begun), succeeded, failed },
+    inFlight,
+    begun: finite(begun),
+    succeeded,
+    failed,
     latencyCounts: buckets(message?.latencyCounts),
     latencyLowerCounts: buckets(message?.latencyLowerCounts),
   };

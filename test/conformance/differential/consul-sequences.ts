@@ -39,8 +39,12 @@ function changes(random: () => number): () => readonly [string, object?] {
     const id = oneOf("a", "b", "c");
     const checkId = oneOf(`service:${id}`, `service:${id}:2`, `extra-${id}`);
     const service = {
-      ...{ ID: id, Name: id === "c" ? "db" : "web", Address: "127.0.0.1", Port: oneOf(81, 81, 82) },
-      ...{ Tags: oneOf([], ["x"], ["x", "y"]), Checks: oneOf([], [check()], [check(), check()]) },
+      ID: id,
+      Name: id === "c" ? "db" : "web",
+      Address: "127.0.0.1",
+      Port: oneOf(81, 81, 82),
+      Tags: oneOf([], ["x"], ["x", "y"]),
+      Checks: oneOf([], [check()], [check(), check()]),
     };
     return oneOf<readonly [string, object?]>(
       ["service/register", service],

@@ -22,24 +22,18 @@ const AMAZON = {
 
 /** A typical instance registration, as Spring clients send it. */
 const USUAL = {
-  ...{
-    instanceId: "a",
-    hostName: "host.example",
-    ipAddr: "10.0.0.1",
-    status: "UP",
-    vipAddress: "vip",
-    secureVipAddress: "svip",
-  },
-  ...{
-    port: { $: 8080, "@enabled": "true" },
-    securePort: { $: 443, "@enabled": "false" },
-    dataCenterInfo: OWN,
-  },
-  ...{
-    leaseInfo: { renewalIntervalInSecs: 30, durationInSecs: 90 },
-    lastDirtyTimestamp: String(DIRTY_MS),
-    metadata: { k: "v" },
-  },
+  instanceId: "a",
+  hostName: "host.example",
+  ipAddr: "10.0.0.1",
+  status: "UP",
+  vipAddress: "vip",
+  secureVipAddress: "svip",
+  port: { $: 8080, "@enabled": "true" },
+  securePort: { $: 443, "@enabled": "false" },
+  dataCenterInfo: OWN,
+  leaseInfo: { renewalIntervalInSecs: 30, durationInSecs: 90 },
+  lastDirtyTimestamp: String(DIRTY_MS),
+  metadata: { k: "v" },
 };
 
 /** The test instances. Each is registered, read, renewed and removed. */

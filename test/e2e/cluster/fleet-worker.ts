@@ -90,7 +90,10 @@ class Fleet {
     });
     const random = seededRandom(client + 1);
     return new RegistrationClient({
-      ...{ source, random, clock: systemClock, log: quietLog },
+      source,
+      random,
+      clock: systemClock,
+      log: quietLog,
       replicas: new ReplicaList(replicas, random),
       clientId: `client-${client}`,
       softwareVersion: "e2e",
@@ -113,10 +116,16 @@ class Fleet {
     return {
       key: keyOf({ service, id }),
       instance: {
-        ...{ service, namespace: "default", id: id as InstanceId, leaseMs: this.#leaseMs },
+        service,
+        namespace: "default",
+        id: id as InstanceId,
+        leaseMs: this.#leaseMs,
         address: { kind: "ip", value: this.#host },
         ports: [{ name: "http", port, protocol: "http1" }],
-        ...{ weight: 100, priority: 0, locality: NO_LOCALITY, metadata: NO_METADATA },
+        weight: 100,
+        priority: 0,
+        locality: NO_LOCALITY,
+        metadata: NO_METADATA,
       },
       defaults: undefined,
       probe: undefined,

@@ -109,7 +109,9 @@ async function startNats(stage: Stage, machines: readonly Machine[]): Promise<Na
   const routes = machines.map(({ ip }) => `"nats://${ip}:${routePort}"`).join(", ");
   const starting = machines.map(({ ip, within }, i) =>
     NatsServerProcess.start({
-      ...{ port, within, host: ip },
+      port,
+      within,
+      host: ip,
       config: `server_name: "nats-${i + 1}"\n${NATS_PINGS}\ncluster { name: "weir", listen: "${ip}:${routePort}", routes: [${routes}], no_advertise: true }`,
     }),
   );
@@ -124,7 +126,10 @@ async function startOn(
   { id, nats, settleAfter }: { id: string; nats: string; settleAfter: string | undefined },
 ): Promise<Replica> {
   return startReplica(stage, {
-    ...{ id, nats, settleAfter, within },
+    id,
+    nats,
+    settleAfter,
+    within,
     address: `${ip}:${await freePort()}`,
     adminAddress: `${ip}:${await freePort()}`,
     args: ["--insecure"],
@@ -146,7 +151,8 @@ async function claimOnAllSides(
   for (const one of contested) spared.add(keyOf(one));
   for (let side = 0; side < sides.length; side++) {
     const claims = contested.map(({ service, id, registrationId }) => ({
-      ...{ service, id },
+      service,
+      id,
       registrationId: `${registrationId}.${side + 1}`,
     }));
     for (const claim of claims) fleet.register(side, [claim]);

@@ -45,7 +45,8 @@ export async function populate(
   const sideOf = (i: number) => sides[i % sides.length]?.replicas ?? [];
   const addresses = (i: number) => sideOf(i).map(({ address }) => address);
   const fleet = new Fleet(stage, truth, {
-    ...{ host, leaseMs },
+    host,
+    leaseMs,
     clients: Array.from({ length: clients }, (_, i) => addresses(i)),
   });
   const all = services.flatMap((service) =>

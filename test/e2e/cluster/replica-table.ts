@@ -84,7 +84,8 @@ function rowOf(view: InstanceView): Row {
   return {
     registrationId: instance?.registrationId ?? "",
     state: endpointStateFromWire(state),
-    ...{ draining, operatorRevision },
+    draining,
+    operatorRevision,
     weight: effectiveWeight,
     address: `${target?.value}:${instance?.ports.map(({ port }) => port)}`,
   };

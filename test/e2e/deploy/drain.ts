@@ -143,8 +143,12 @@ async function populate(stage: Stage, cluster: Cluster, scale: Scale): Promise<S
   });
   stage.onClose(() => load.stop() as undefined);
   const tally: Tally = {
-    ...{ drains: 0, named: 0, held: 0, calmMsMax: 0 },
-    ...{ agentCountMin: Number.POSITIVE_INFINITY, shortfalls: [] },
+    drains: 0,
+    named: 0,
+    held: 0,
+    calmMsMax: 0,
+    agentCountMin: Number.POSITIVE_INFINITY,
+    shortfalls: [],
   };
   return { stage, cluster, live, random, registrar, load, relayed, sleeper, tally };
 }

@@ -24,8 +24,13 @@ export async function startPebble(
   const { cert: certificate, key: privateKey } = ca.issue();
   const [listenAddress, managementListenAddress] = [await anyAddress(), await anyAddress()];
   const settings = {
-    ...{ listenAddress, managementListenAddress, certificate, privateKey, httpPort },
-    ...{ tlsPort: await freePort(), certificateValidityPeriod: lifeSeconds },
+    listenAddress,
+    managementListenAddress,
+    certificate,
+    privateKey,
+    httpPort,
+    tlsPort: await freePort(),
+    certificateValidityPeriod: lifeSeconds,
   };
   await writeFile(join(stage.directory, `${name}.json`), JSON.stringify({ pebble: settings }));
   // Disables authorization reuse, so that every renewal is validated again.

@@ -32,8 +32,14 @@ export async function startMesh(stage: Stage) {
   const weir = (...args: string[]) => run(...args, "--server", addresses.join(","));
   const replica = async (id: string, address: string, args: string[]) =>
     startReplica(stage, {
-      ...{ id, address, args, adminAddress: await anyAddress(), settleAfter: "3s" },
-      ...{ nats: `nats://127.0.0.1:${nats.port}`, cut: () => undefined, heal: () => undefined },
+      id,
+      address,
+      args,
+      adminAddress: await anyAddress(),
+      settleAfter: "3s",
+      nats: `nats://127.0.0.1:${nats.port}`,
+      cut: () => undefined,
+      heal: () => undefined,
     });
   const token = (...flags: string[]) =>
     waitUntil("a token", () => weir("token", "create", ...flags), { timeoutMs: STEP_MS });
@@ -52,7 +58,8 @@ export async function startMesh(stage: Stage) {
   ]);
   await weir("endpoints", "shop", "--wait", "1");
   return {
-    ...{ addresses, first },
+    addresses,
+    first,
     edgeToken: await token("--service", "edge", "--uses", "10"),
     async findings(): Promise<string> {
       const access = ["--identity", "operator", "--server", addresses[1]];
@@ -100,7 +107,9 @@ export async function startGateway(stage: Stage, name: string, more: object) {
   };
   await start();
   return {
-    ...{ name, ...ports, start },
+    name,
+    ...ports,
+    start,
     logPath: join(stage.directory, `${name}.log`),
     stop: (signal: NodeJS.Signals = "SIGTERM") => end(program, signal),
     loseDisk: () => rm(join(stage.directory, name), { recursive: true }),

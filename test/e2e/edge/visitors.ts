@@ -38,7 +38,11 @@ export class Visitors {
 
   async #visit({ host, ...to }: { port: number; ca: string; host: string; agent: Agent | false }) {
     const request = get({
-      ...{ ...to, host: "127.0.0.1", localAddress: VISITOR, servername: host, headers: { host } },
+      ...to,
+      host: "127.0.0.1",
+      localAddress: VISITOR,
+      servername: host,
+      headers: { host },
       signal: AbortSignal.timeout(PATIENCE_MS),
     });
     const [response] = (await once(request, "response")) as [IncomingMessage];

@@ -58,7 +58,10 @@ async function plainWays(
     .map(async ({ spec, port }) => {
       const { service, name: id, protocol, role = "primary" } = spec;
       const instance = anInstance({
-        ...{ id, service, priority: Number(role === "backup"), leaseMs: 300_000 },
+        id,
+        service,
+        priority: Number(role === "backup"),
+        leaseMs: 300_000,
         metadata: new Map([["role", role]]),
         ports: [{ name: "main", port, protocol }],
         registrationId: `${service}-${id}` as RegistrationId,
@@ -106,7 +109,10 @@ async function secureWays(
     const served = instances
       .filter(({ spec }) => own.includes(spec.service))
       .map(({ spec: { service, name: id, protocol, role = "primary" }, port }) => ({
-        ...{ service, id, priority: Number(role === "backup"), metadata: { role } },
+        service,
+        id,
+        priority: Number(role === "backup"),
+        metadata: { role },
         ports: [{ name: "main", port, protocol }],
       }));
     const settings = { ...(await joining(own)), instances: served, drainDeadline: "0s" };

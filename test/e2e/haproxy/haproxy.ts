@@ -105,7 +105,9 @@ async function startPlanes(stage: Stage, scale: Scale): Promise<Planes> {
   const { replicas } = await startCluster(stage, { settleAfter });
   const [watched, plane] = replicas as [Replica, Replica];
   return {
-    ...{ plane, watched, settled: () => waitUntilAllSettled(replicas) },
+    plane,
+    watched,
+    settled: () => waitUntilAllSettled(replicas),
     async loseWatched() {
       await watched.kill();
       stage.note("the replica of `weir haproxy` is killed");

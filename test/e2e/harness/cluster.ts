@@ -120,7 +120,9 @@ async function startRelayed(
   const relay = await TcpRelay.start(nats.port);
   stage.onClose(() => relay.stop());
   return startReplica(stage, {
-    ...{ id, settleAfter, args },
+    id,
+    settleAfter,
+    args,
     address: `127.0.0.1:${await freePort()}`,
     adminAddress: `127.0.0.1:${await freePort()}`,
     nats: `nats://127.0.0.1:${relay.port}`,
@@ -160,7 +162,14 @@ export async function startReplica(stage: Stage, options: ReplicaOptions): Promi
   await start();
   const { registry, admin } = clientsOf(stage, address);
   return {
-    ...{ id, address, adminAddress, registry, admin, cut, heal, program: () => program },
+    id,
+    address,
+    adminAddress,
+    registry,
+    admin,
+    cut,
+    heal,
+    program: () => program,
     restart: (more) => start(more).then(() => waitUntilClientsReady(registry, admin)),
     kill: async () => {
       program.signal("SIGKILL");

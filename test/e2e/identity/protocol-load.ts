@@ -22,9 +22,13 @@ const TUNNEL_LIFE_MS = 1_000;
 
 const same = (bytes: Buffer) => bytes;
 export const ECHO_GRPC_METHOD = {
-  ...{ path: "/test.Echo/Say", requestStream: false, responseStream: false },
-  ...{ requestSerialize: same, requestDeserialize: same },
-  ...{ responseSerialize: same, responseDeserialize: same },
+  path: "/test.Echo/Say",
+  requestStream: false,
+  responseStream: false,
+  requestSerialize: same,
+  requestDeserialize: same,
+  responseSerialize: same,
+  responseDeserialize: same,
 };
 
 /** Starts an echo server per service. @param seen called with each received text @returns the servers' ports */

@@ -118,7 +118,10 @@ class Mesh {
       if (word.includes(FORBIDDEN)) this.wronglySeen++;
     });
     const instances = Object.entries(SERVICES).map(([service, protocol]) => ({
-      ...{ service, id, defaults: { protocol }, probe: { tcp: true, interval: "500ms", rise: 1 } },
+      service,
+      id,
+      defaults: { protocol },
+      probe: { tcp: true, interval: "500ms", rise: 1 },
       ports: [{ name: "main", port: ports[service as keyof typeof ports], protocol }],
     }));
     const plain = await this.#agent(id, { instances });

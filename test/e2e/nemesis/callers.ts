@@ -93,8 +93,12 @@ async function start(
 ): Promise<Caller> {
   const { name, machine } = caller;
   const config = await mesh.file(name, {
-    ...{ id: name, controlPlane: mesh.addresses(zone), join: mesh.tokens.callers },
-    ...{ stateDir: join(mesh.stage.directory, name), insecure: true, accessLog: "errors" },
+    id: name,
+    controlPlane: mesh.addresses(zone),
+    join: mesh.tokens.callers,
+    stateDir: join(mesh.stage.directory, name),
+    insecure: true,
+    accessLog: "errors",
     ...settings,
   });
   const adminOrigin = `http://${settings.admin}`;

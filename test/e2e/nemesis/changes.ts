@@ -34,7 +34,10 @@ export async function readStamps(mesh: Mesh): Promise<StampRecord[]> {
       mesh.command(["get", "Route", "-o", "json"], [replica.address("grpc")]),
     );
     return CHANGED.map((service) => ({
-      ...{ viewer: replica.name, service, startMs, endMs },
+      viewer: replica.name,
+      service,
+      startMs,
+      endMs,
       ...(exit === 0 && { stamp: stampIn(stdout, service) }),
     }));
   });

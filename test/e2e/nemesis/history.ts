@@ -173,8 +173,18 @@ export interface History {
 
 export function emptyHistory(): History {
   return {
-    ...{ faults: [], processes: [], views: [], denials: [], requests: [], changes: [], exits: [] },
-    ...{ trustChanges: [], probes: [], trusts: [], stalls: [], recoveries: [] },
+    faults: [],
+    processes: [],
+    views: [],
+    denials: [],
+    requests: [],
+    changes: [],
+    exits: [],
+    trustChanges: [],
+    probes: [],
+    trusts: [],
+    stalls: [],
+    recoveries: [],
     lastTrust: { attempts: [], roots: [], members: [] },
     last: { views: [], stamps: [] },
   };

@@ -47,7 +47,12 @@ export async function startInstance(
   const way = SERVICES[service] ?? "agent";
   const hasLease = way !== "agent" && way !== "consul-http";
   const record: ProcessRecord = {
-    ...{ service, id, way, port: mesh.newPort(), startedMs: recorder.nowMs(), reports: [] },
+    service,
+    id,
+    way,
+    port: mesh.newPort(),
+    startedMs: recorder.nowMs(),
+    reports: [],
     ...(hasLease && { leaseMs: LEASE_MS }),
   };
   recorder.history.processes.push(record);

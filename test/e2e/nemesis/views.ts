@@ -39,7 +39,8 @@ export function viewsOf(mesh: Mesh, callers: readonly Caller[]): View[] {
   const agents = callers
     .filter(({ name }) => name !== "gateway")
     .map(({ name, adminOrigin }) => ({
-      ...{ viewer: name, registry: "agent" },
+      viewer: name,
+      registry: "agent",
       read: (service: string) =>
         readJson(
           httpCall(`${adminOrigin}/endpoints?service=default/${service}`, {

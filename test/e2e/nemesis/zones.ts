@@ -12,8 +12,17 @@ import { SupervisedTestProgram } from "./supervised.ts";
 
 /** The standard ports, which cannot conflict because each program has its own machine. */
 export const PORTS = {
-  ...{ grpc: 7400, admin: 7401, consul: 8500, eureka: 8761, nacos: 9848 },
-  ...{ nats: 4222, routes: 6222, proxy: 15001, agentAdmin: 15000, inbound: 18080, program: 8000 },
+  grpc: 7400,
+  admin: 7401,
+  consul: 8500,
+  eureka: 8761,
+  nacos: 9848,
+  nats: 4222,
+  routes: 6222,
+  proxy: 15001,
+  agentAdmin: 15000,
+  inbound: 18080,
+  program: 8000,
 };
 
 /** One machine each for the replica, the NATS server and the caller. */
@@ -68,9 +77,12 @@ export class ZoneReplica {
   #flags(): string[] {
     const flags = {
       "state-dir": this.stateDir,
-      ...{ listen: this.address("grpc"), advertise: this.address("grpc") },
-      ...{ admin: this.address("admin"), consul: this.address("consul") },
-      ...{ eureka: this.address("eureka"), nacos: this.address("nacos") },
+      listen: this.address("grpc"),
+      advertise: this.address("grpc"),
+      admin: this.address("admin"),
+      consul: this.address("consul"),
+      eureka: this.address("eureka"),
+      nacos: this.address("nacos"),
       ...(this.#joinToken !== undefined && { join: this.#joinToken }),
     };
     return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
@@ -147,7 +159,10 @@ export function startZones(
     const { ip, within } = natsMachine;
     const name = `nats-${zone + 1}`;
     const nats = await NatsServerProcess.start({
-      ...{ port: PORTS.nats, host: ip, within, hasJetStream: true },
+      port: PORTS.nats,
+      host: ip,
+      within,
+      hasJetStream: true,
       config: `server_name: "${name}"\n${NATS_PINGS}\ncluster { name: "weir", listen: "${ip}:${PORTS.routes}", routes: ${JSON.stringify(urls(PORTS.routes))} }`,
       logPath: join(stage.directory, `${name}.log`),
     });

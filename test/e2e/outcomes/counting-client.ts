@@ -12,8 +12,14 @@ function patienceFor(behaviour: Behaviour): number {
 
 /** Maps each HTTP status to an outcome. In this run, a status comes from either the mesh or the instances. */
 const BY_STATUS: Readonly<Record<number, string>> = {
-  ...{ 200: "success", 404: "client_error", 500: "server_error", 403: "refused", 429: "refused" },
-  ...{ 502: "no_response", 503: "no_response", 504: "no_response" },
+  200: "success",
+  404: "client_error",
+  500: "server_error",
+  403: "refused",
+  429: "refused",
+  502: "no_response",
+  503: "no_response",
+  504: "no_response",
 };
 const BY_CODE: Readonly<Record<number, string>> = {
   [status.OK]: "success",

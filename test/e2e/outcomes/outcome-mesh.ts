@@ -56,7 +56,9 @@ export async function startMesh(
   const ports = await startInstances(stage);
   const provide = async (id: string, own: readonly OutcomeTestCase[]): Promise<Agent> => {
     const instances = own.map(({ service, protocol }) => ({
-      ...{ service, id, probe: { none: true } },
+      service,
+      id,
+      probe: { none: true },
       ports: [{ name: "main", port: ports[protocol], protocol }],
     }));
     const join = await tokenOf(...own.map(({ service }) => service));
@@ -85,8 +87,11 @@ export async function startMesh(
     { timeoutMs: PATIENCE_MS },
   );
   const library = await Mesh.connect({
-    ...{ ...caller, controlPlane: [controlPlane], subscribe: servicesBy("library") },
-    ...{ join: await tokenOf("shop"), stateDir: join(stage.directory, "library") },
+    ...caller,
+    controlPlane: [controlPlane],
+    subscribe: servicesBy("library"),
+    join: await tokenOf("shop"),
+    stateDir: join(stage.directory, "library"),
     timeoutMs: PATIENCE_MS,
   });
   stage.onClose(() => library.close());
@@ -94,7 +99,8 @@ export async function startMesh(
     listeners: { agent: new URL(agent.origin).host, gateway: edge, dispatcher: library.dispatcher },
     token: await weir("token", "create", "--role", "reader", "--name", "monitor", "--bearer"),
     leaving: providers.get("leaving") as Agent,
-    ...{ admin, weir },
+    admin,
+    weir,
   };
 }
 

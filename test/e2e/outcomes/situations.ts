@@ -56,7 +56,9 @@ export function outcomeTestCasesOf(ways: readonly OutcomeTestCase["way"][]): Out
     SITUATIONS.flatMap((situation) =>
       (["http1", "grpc"] as const).map((protocol) => ({
         service: `${situation.name}-${protocol}-${way}`,
-        ...{ situation, protocol, way },
+        situation,
+        protocol,
+        way,
       })),
     ),
   );

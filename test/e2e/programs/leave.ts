@@ -84,8 +84,12 @@ export function runSigtermDeploy(scale: Scale, say: (line: string) => void): Pro
     const retries = await retriesOf([front]);
     const report = await load.finish();
     const figures = {
-      ...{ requests: report.requests, failed: report.failed, posts: report.posts, retries },
-      ...{ replaced: deploys * webs.length, left_behind: leftBehind.length },
+      requests: report.requests,
+      failed: report.failed,
+      posts: report.posts,
+      retries,
+      replaced: deploys * webs.length,
+      left_behind: leftBehind.length,
       latency_ms_p99: report.latencyMs.p99,
     };
     return buildRunOutcome("leave", figures, [

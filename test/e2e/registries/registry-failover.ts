@@ -125,18 +125,14 @@ async function startReplicas(stage: Stage, { settleAfter }: Scale) {
   const ports = [await freePort(), await freePort(), await freePort()] as const;
   const starts = ports.map(async (port, at) =>
     startReplica(stage, {
-      ...{
-        id: `replica-${at + 1}`,
-        nats: nats.url,
-        settleAfter,
-        args: ["--consul", `127.0.0.1:${port}`],
-        cut() {},
-        heal() {},
-      },
-      ...{
-        address: `127.0.0.1:${await freePort()}`,
-        adminAddress: `127.0.0.1:${await freePort()}`,
-      },
+      id: `replica-${at + 1}`,
+      nats: nats.url,
+      settleAfter,
+      args: ["--consul", `127.0.0.1:${port}`],
+      cut() {},
+      heal() {},
+      address: `127.0.0.1:${await freePort()}`,
+      adminAddress: `127.0.0.1:${await freePort()}`,
     }),
   );
   const replicas = await Promise.all(starts);

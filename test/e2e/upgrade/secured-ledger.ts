@@ -114,7 +114,8 @@ export class SecuredLedger {
   async atCaller({ origin }: UpgradedAgent): Promise<string[]> {
     const send = (path: string, method = "GET") =>
       httpCall(origin + path, {
-        ...{ method, timeoutMs: ANSWER_LIMIT_MS },
+        method,
+        timeoutMs: ANSWER_LIMIT_MS,
         headers: { host: HOST, connection: "close" },
       });
     const { headers, text } = await send("/");

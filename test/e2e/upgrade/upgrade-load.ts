@@ -31,8 +31,11 @@ export function startLoad(
   const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_REQUESTS_PER_SECOND);
   const load = new Load({
     targets: agents.map(({ id, origin }) => ({ name: id, origin })),
-    ...{ requestsPerSecond, postShare: POST_SHARE, slowShare: SLOW_SHARE },
-    ...{ bodyBytes: BODY_BYTES, host: HOST },
+    requestsPerSecond,
+    postShare: POST_SHARE,
+    slowShare: SLOW_SHARE,
+    bodyBytes: BODY_BYTES,
+    host: HOST,
   });
   stage.onClose(() => void load.stop());
   return async ({ lost, size }, shortfalls) => {

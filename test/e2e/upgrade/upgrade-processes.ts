@@ -108,7 +108,11 @@ export async function newReplica(
   if (secured?.joinToken !== undefined) args.push("--join", secured.joinToken);
   let program: Program | undefined;
   return {
-    ...{ id, grpc, admin, consul, stateDir },
+    id,
+    grpc,
+    admin,
+    consul,
+    stateDir,
     async run({ main, version }) {
       await stop(program);
       program = stage.script(id, main, args);
@@ -156,7 +160,8 @@ export async function newAgent(stage: Stage, id: string, settings: object): Prom
   let program: Program | undefined;
   let admin = "";
   return {
-    ...{ id, origin: `http://${listen}` },
+    id,
+    origin: `http://${listen}`,
     get admin() {
       return admin;
     },

@@ -75,7 +75,8 @@ export async function setWeights(
   const isOff = !(figures.share_error_max <= MAX_SHARE_ERROR);
   return {
     requests: report.requests + [...calls.counts.values()].reduce((a, b) => a + b, 0),
-    ...{ failures, figures },
+    failures,
+    figures,
     shortfalls: [
       ...failureLines(report),
       ...(isOff ? ["a share is off by more than a fifth"] : []),

@@ -52,7 +52,11 @@ export function runXdsScenario(scale: Scale, say: (line: string) => void): Promi
     const python = await pythonPrograms();
     const clients = await startXdsClients(stage, plane, SERVICE, scale.xds.clients);
     const setting: Setting = {
-      ...{ stage, plane, registrar, python, clients },
+      stage,
+      plane,
+      registrar,
+      python,
+      clients,
       shortfalls: [],
       situations: 0,
     };

@@ -35,7 +35,9 @@ async function aGateway(settings: object, stateDir = scratchFolder()) {
   onTestFinished(() => gateway.stop());
   const [https = 0, http = 0] = gateway.publicUrls.map((url) => Number(new URL(url).port));
   return {
-    ...{ mesh, https, http },
+    mesh,
+    https,
+    http,
     reload: (more: object) => gateway.reload(config({ ...settings, ...more })),
     metrics: async () => (await fetch(`http://${gateway.adminAddress}/metrics`)).text(),
     /** Returns the common name of the certificate that the gateway presents for `servername`. */

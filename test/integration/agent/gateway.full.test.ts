@@ -59,7 +59,13 @@ async function aGateway(more: object = {}) {
       connectTls({ host: "127.0.0.1", port: https, servername, ca: ca.pem, ALPNProtocols }),
     );
   return {
-    ...{ plane, identity, ca, certificates, http, https, secure },
+    plane,
+    identity,
+    ca,
+    certificates,
+    http,
+    https,
+    secure,
     admin: gateway.adminAddress,
     plain: (asked: TestRequestOptions) =>
       ask({ port: http }, { ...asked, headers: { host: HOST, ...asked.headers } }),

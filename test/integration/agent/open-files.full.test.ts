@@ -24,7 +24,8 @@ test.runIf(process.platform === "linux")(
         if (url !== "/hang") response.end();
       });
     const instances = [await serve(), await serve()].map(({ port }) => ({
-      ...{ service: "web", port },
+      service: "web",
+      port,
       probe: { http: "/up", interval: "200ms", timeout: "2s" },
     }));
     const [cwd, port, admin] = [scratchFolder(), await freePort(), `127.0.0.1:${await freePort()}`];

@@ -25,7 +25,11 @@ beforeEach(() => {
 
 async function aReplica(replicaId: string, nats: string, more: Record<string, string> = {}) {
   const flags = {
-    ...{ replicaId, nats, listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s" },
+    replicaId,
+    nats,
+    listen: "127.0.0.1:0",
+    admin: "127.0.0.1:0",
+    settleAfter: "0s",
     stateDir: scratchFolder(),
     ...more,
   };

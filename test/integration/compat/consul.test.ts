@@ -17,7 +17,7 @@ async function aConsul(folder: string) {
   onTestFinished(() => server.stop());
   const ask = (path: string, init: RequestInit = {}) =>
     fetch(`http://${server.compatListeners.consul}/v1/${path}`, {
-      ...{ headers: { "x-consul-token": TOKEN, "content-type": "text/plain" } },
+      headers: { "x-consul-token": TOKEN, "content-type": "text/plain" },
       ...init,
     });
   return { ask, admin: server.adminAddress, stop: () => server.stop() };

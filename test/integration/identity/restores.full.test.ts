@@ -131,8 +131,12 @@ test("a replica whose clock is months ahead shares a state that still has all to
   await cluster.token("reader", ["prometheus"], { bearer: true });
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
   const ca = new ClusterCa({
-    ...{ files: readReplicaFiles(cluster.stateDir) as ReplicaFiles, log: SILENT_LOG },
-    ...{ replicaId: "ahead", hosts: [], allowsStrangers: false, signer: new ThreadSigner() },
+    files: readReplicaFiles(cluster.stateDir) as ReplicaFiles,
+    log: SILENT_LOG,
+    replicaId: "ahead",
+    hosts: [],
+    allowsStrangers: false,
+    signer: new ThreadSigner(),
     clock: { ...systemClock, wallMs: () => Date.now() + 60 * 86_400_000 },
     save: async () => undefined,
     newKey: async () => "",

@@ -172,8 +172,13 @@ test("an expired root can be replaced on the replica's machine, and members reco
   const key = newKey();
   const notAfterMs = Date.now() + 8_000;
   const cert = await signCertificate({
-    ...{ type: "root", trustDomain: "weir", commonName: "short", publicKey: publicKeyOf(key) },
-    ...{ by: { cert: "", key }, notBeforeMs: Date.now() - 60_000, notAfterMs },
+    type: "root",
+    trustDomain: "weir",
+    commonName: "short",
+    publicKey: publicKeyOf(key),
+    by: { cert: "", key },
+    notBeforeMs: Date.now() - 60_000,
+    notAfterMs,
   });
   const cluster = await secureCluster({ own: { cert, key } });
   await cluster.stop();

@@ -78,8 +78,13 @@ class RunbookRunner {
 async function writeCa(folder: string): Promise<void> {
   const key = newKey();
   const cert = await signCertificate({
-    ...{ type: "root", trustDomain: "weir", commonName: "company", publicKey: publicKeyOf(key) },
-    ...{ by: { cert: "", key }, notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 1e10 },
+    type: "root",
+    trustDomain: "weir",
+    commonName: "company",
+    publicKey: publicKeyOf(key),
+    by: { cert: "", key },
+    notBeforeMs: Date.now() - 60_000,
+    notAfterMs: Date.now() + 1e10,
   });
   writeFileSync(join(folder, "mesh-ca.pem"), cert);
   writeFileSync(join(folder, "mesh-ca.key"), key);

@@ -18,8 +18,13 @@ test("replicas that start together create one CA, which the founder recovers aft
   const start = (n: number) => {
     const { folder, tokenFile } = pod("weir/server", `server-${n}`);
     return startReplicaIn(join(folder, "state"), {
-      ...{ ...flags, nats: nats.url, replicaId: `server-${n}`, joinTokenFile: tokenFile },
-      ...{ listen: peers[n], advertise: peers[n], kubernetesPeers: peers.join(",") },
+      ...flags,
+      nats: nats.url,
+      replicaId: `server-${n}`,
+      joinTokenFile: tokenFile,
+      listen: peers[n],
+      advertise: peers[n],
+      kubernetesPeers: peers.join(","),
       kubernetesRoles: "weir/server=replica",
       kubernetesPinMap: "weir/ca",
       kubernetesFounder: "server-0",

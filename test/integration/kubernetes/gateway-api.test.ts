@@ -69,11 +69,9 @@ async function aCluster() {
       const required: string[][] = [];
       const fixture = {
         ...clientDependencies({ program: "agent" }, "test", quietLog),
-        ...{
-          clock: acceleratedClock,
-          kubernetes: server.client(),
-          checkCertificate: certificateCheck(systemClock),
-        },
+        clock: acceleratedClock,
+        kubernetes: server.client(),
+        checkCertificate: certificateCheck(systemClock),
         ofPods: () => ({ controlPlane: [address], pin: undefined }),
       };
       const part = startGateways(controllerConfigFrom({ flags, env: {} }), fixture, (keys) =>

@@ -12,7 +12,9 @@ test("a pod with weir.mesh/while-selected is out of rotation while its Service d
   const putPod = (name: string, color: string, annotations: Record<string, string>) =>
     server.put(POD, {
       metadata: {
-        ...{ namespace: "shop", name, labels: { "weir.mesh/agent": "true", color } },
+        namespace: "shop",
+        name,
+        labels: { "weir.mesh/agent": "true", color },
         annotations: { "weir.mesh/service": "site", ...annotations },
       },
       spec: { containers: [] },

@@ -76,7 +76,9 @@ async function aFixture() {
     const addresses = async (host: string) => hosts.get(host) ?? Promise.reject(new Error("no"));
     const fixture = {
       ...clientDependencies({}, "test", log),
-      ...{ clock, kubernetes: kubernetes.client(clock), nameResolver: { addresses } },
+      clock,
+      kubernetes: kubernetes.client(clock),
+      nameResolver: { addresses },
       ofPods: () => ({ controlPlane: [], pin: undefined }),
       checkCertificate: () => undefined,
     };
@@ -115,8 +117,10 @@ async function aFixture() {
   }
 
   const lease = (instanceId: string) => ({
-    ...{ namespace: "default", service: "shop" },
-    ...{ instanceId, registrationId: "" },
+    namespace: "default",
+    service: "shop",
+    instanceId,
+    registrationId: "",
   });
   const parts = { kubernetes, plane, api, clock, warnings, hosts };
   return { ...parts, aController, inWeir, inKubernetes, register, lease };

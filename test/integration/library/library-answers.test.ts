@@ -18,15 +18,21 @@ test("mesh.fetch sends the caller's headers along with fetch's default headers",
   const seen = await ask(mesh, { headers });
   expect(seen).toMatchObject({ method: "GET", url: "/a%20b?c=%2F", body: "" });
   expect(seen.headers).toMatchObject({
-    ...{ host: "echo.weir", "x-one": "a", "x-many": "1, 2", "x-latin": "é" },
-    ...{ accept: "text/*", "user-agent": "mine/1" },
+    host: "echo.weir",
+    "x-one": "a",
+    "x-many": "1, 2",
+    "x-latin": "é",
+    accept: "text/*",
+    "user-agent": "mine/1",
   });
   const pairs: [string, string][] = [
     ["x-many", "1"],
     ["X-Many", "2"],
   ];
   expect((await ask(mesh, { headers: pairs })).headers).toMatchObject({
-    ...{ "x-many": "1, 2", accept: "*/*", "user-agent": "node" },
+    "x-many": "1, 2",
+    accept: "*/*",
+    "user-agent": "node",
     "accept-encoding": expect.stringContaining("gzip"),
   });
 });
@@ -75,7 +81,8 @@ test("a request with invalid framing or Expect headers fails with a TypeError, n
   for (const [headers, message] of cases) {
     const sent = mesh.fetch("http://silent.weir/", { method: "POST", headers, body: "a" });
     await expect(sent).rejects.toMatchObject({
-      ...{ name: "TypeError", message: expect.stringMatching(`^fetch failed: ${message}$`) },
+      name: "TypeError",
+      message: expect.stringMatching(`^fetch failed: ${message}$`),
     });
   }
   expect(mesh.inFlight).toBe(0);
@@ -181,7 +188,8 @@ test("a transport failure rejects with a MeshError, which is the cause of the er
     },
   });
   await expect(mesh.fetch("http://reset.weir/")).rejects.toMatchObject({
-    ...{ name: "MeshError", code: "ENDPOINT_FAILED" },
+    name: "MeshError",
+    code: "ENDPOINT_FAILED",
     message: expect.stringContaining("reset-1 at 127.0.0.1"),
   });
   const answer = await mesh.fetch("http://broken.weir/");

@@ -41,11 +41,21 @@ test("mesh.fetch follows each redirect status to another service, with the metho
     }
   }
   expect(arrived).toEqual({
-    ...{ "301 GET": "GET", "301 POST": "GET", "301 PUT": "PUT item" },
-    ...{ "302 GET": "GET", "302 POST": "GET", "302 PUT": "PUT item" },
-    ...{ "303 GET": "GET", "303 POST": "GET", "303 PUT": "GET" },
-    ...{ "307 GET": "GET", "307 POST": "POST item", "307 PUT": "PUT item" },
-    ...{ "308 GET": "GET", "308 POST": "POST item", "308 PUT": "PUT item" },
+    "301 GET": "GET",
+    "301 POST": "GET",
+    "301 PUT": "PUT item",
+    "302 GET": "GET",
+    "302 POST": "GET",
+    "302 PUT": "PUT item",
+    "303 GET": "GET",
+    "303 POST": "GET",
+    "303 PUT": "GET",
+    "307 GET": "GET",
+    "307 POST": "POST item",
+    "307 PUT": "PUT item",
+    "308 GET": "GET",
+    "308 POST": "POST item",
+    "308 PUT": "PUT item",
   });
 });
 

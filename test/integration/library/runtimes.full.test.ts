@@ -38,7 +38,10 @@ test.each([
     const { node, undici } = await installRuntime(...of);
     const { PATH, HOME, TMPDIR } = process.env;
     const env = {
-      ...{ PATH: dirname(node) + delimiter + PATH, HOME, TMPDIR, WEIR_TEST_UNDICI: undici },
+      PATH: dirname(node) + delimiter + PATH,
+      HOME,
+      TMPDIR,
+      WEIR_TEST_UNDICI: undici,
       // This test already occupies one of the suite's workers, and each extra worker would load all modules again.
       VITEST_MAX_WORKERS: "1",
     };

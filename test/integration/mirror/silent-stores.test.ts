@@ -58,9 +58,13 @@ test.skipIf(!hasEtcd)(
     const cluster = members.map(({ name, peer }) => `${name}=${peer}`).join(",");
     const running = members.map(({ name, client, peer }) => {
       const flags = {
-        ...{ name, "data-dir": scratchFolder(), "initial-cluster": cluster },
-        ...{ "listen-client-urls": client, "advertise-client-urls": client },
-        ...{ "listen-peer-urls": peer, "initial-advertise-peer-urls": peer },
+        name,
+        "data-dir": scratchFolder(),
+        "initial-cluster": cluster,
+        "listen-client-urls": client,
+        "advertise-client-urls": client,
+        "listen-peer-urls": peer,
+        "initial-advertise-peer-urls": peer,
       };
       const etcd = new RunningProcess(
         "etcd",

@@ -64,7 +64,10 @@ async function aReplica(
 ): Promise<RunningServer> {
   const all = {
     ...flags,
-    ...{ listen: "127.0.0.1:0", admin: "127.0.0.1:0", replicaId, settleAfter: "0s" },
+    listen: "127.0.0.1:0",
+    admin: "127.0.0.1:0",
+    replicaId,
+    settleAfter: "0s",
   };
   const server = await runServer(serverConfigFrom({ flags: all, env: {} }).settings, "test");
   onTestFinished(() => server.stop());

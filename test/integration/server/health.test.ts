@@ -86,7 +86,9 @@ test("a health Watch of an unknown service stays open and reports SERVICE_UNKNOW
 
 test("a replica that has not caught up with its peers is not serving yet", async () => {
   const flags = {
-    ...{ listen: "127.0.0.1:0", admin: "127.0.0.1:0", replicaId: "r1" },
+    listen: "127.0.0.1:0",
+    admin: "127.0.0.1:0",
+    replicaId: "r1",
     // No NATS server listens on this port, so the replica waits ten seconds for its peers.
     nats: "nats://127.0.0.1:1",
   };

@@ -9,23 +9,23 @@ const WIDE = "wmwmwmwmwmwmwmwmwmwm";
 /** Traffic data in which every caller calls every service, so that edges cross at their label positions. */
 const TRAFFIC = {
   services: [WIDE, "cart", "orders", "stock"].map((name, i) => ({
-    ...{ namespace: "default", name, balancing: "", perSecond: 9, failedShare: i === 0 ? 1 : 0 },
-    ...{
-      instances: 30,
-      healthy: 10,
-      unhealthy: i === 0 ? 10 : 0,
-      suspect: i === 0 ? 10 : 0,
-      draining: 0,
-    },
+    namespace: "default",
+    name,
+    balancing: "",
+    perSecond: 9,
+    failedShare: i === 0 ? 1 : 0,
+    instances: 30,
+    healthy: 10,
+    unhealthy: i === 0 ? 10 : 0,
+    suspect: i === 0 ? 10 : 0,
+    draining: 0,
     callers: ["", "default/edge", "default/job", ...(i > 0 ? [`default/${WIDE}`] : [])].map(
       (source) => ({
-        ...{
-          source,
-          perSecond: 12_345,
-          failedShare: i === 0 ? 1 : 0,
-          p99Ms: 1,
-          isEncrypted: source !== "",
-        },
+        source,
+        perSecond: 12_345,
+        failedShare: i === 0 ? 1 : 0,
+        p99Ms: 1,
+        isEncrypted: source !== "",
       }),
     ),
   })),

@@ -64,7 +64,11 @@ class Replica {
       { self: { replicaId: name, epoch: 1 } },
     );
     this.replicator = new Replicator({
-      ...{ clock, clusterClock: clock, registry: this.registry, log: quietLog, address: "" },
+      clock,
+      clusterClock: clock,
+      registry: this.registry,
+      log: quietLog,
+      address: "",
       bus: network.join(name),
       codec: new ReplicationWire("test"),
       random: world.random,

@@ -67,7 +67,8 @@ export class RegistryProgram {
       id: last !== undefined && reuse !== "nothing" ? last.id : `${this.name}-${length}`,
       host: this.host,
       port: last !== undefined && reuse === "place" ? last.port : 9_000 + length,
-      ...{ state: "starting", confirmedAtMs: this.#world.timeline.nowMs },
+      state: "starting",
+      confirmedAtMs: this.#world.timeline.nowMs,
       isSteady: !this.isCutOff,
     };
     this.lives.push(life);

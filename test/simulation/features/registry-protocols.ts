@@ -59,14 +59,17 @@ export function openRegistrationApis(
   const { registry } = plane.access;
   const tcp = simProber(world.network, world.listeners, process);
   const { api: consul } = openConsulListener({
-    ...{ registry, clock, contact, linearRegExp, random: world.random, log: quietLog },
+    registry,
+    clock,
+    contact,
+    linearRegExp,
+    random: world.random,
+    log: quietLog,
     prober: { probe: ({ host, port }, ...rest) => tcp.probe({ kind: "tcp", host, port }, ...rest) },
-    ...{
-      records: plane.registry,
-      peers: cluster,
-      softwareVersion: "simulated",
-      replicas: () => [],
-    },
+    records: plane.registry,
+    peers: cluster,
+    softwareVersion: "simulated",
+    replicas: () => [],
   });
   return { plane, consul, eureka: eurekaApi(registry), nacos: nacosHttpApi(registry, clock) };
 }
@@ -84,8 +87,13 @@ async function send(
   const [method = "", target = ""] = line.split(" ");
   const [path = "", query = ""] = target.split("?");
   const request = {
-    ...{ method, path: path.split("/"), query: new URLSearchParams(query) },
-    ...{ accept: "", acceptsGzip: false, caller: callerAt(place), signal: NEVER },
+    method,
+    path: path.split("/"),
+    query: new URLSearchParams(query),
+    accept: "",
+    acceptsGzip: false,
+    caller: callerAt(place),
+    signal: NEVER,
     body: body === undefined ? "" : JSON.stringify(body),
   };
   const answer = await Promise.resolve(request).then(api).catch(errorToHttpAnswer);
@@ -101,7 +109,10 @@ function consul(service: string, check: (place: ProgramInstance) => object): Pro
     service,
     register: (ports, place) =>
       send(ports.consul, place, "PUT v1/agent/service/register", {
-        ...{ ID: place.id, Name: service, Address: place.host, Port: place.port },
+        ID: place.id,
+        Name: service,
+        Address: place.host,
+        Port: place.port,
         Check: { Status: "passing", DeregisterCriticalServiceAfter: "1m", ...check(place) },
       }),
     deregister: (ports, place) =>
@@ -114,7 +125,10 @@ const EUREKA: Protocol = {
   register: ({ eureka }, place) =>
     send(eureka, place, "POST eureka/apps/by-eureka", {
       instance: {
-        ...{ instanceId: place.id, hostName: place.host, ipAddr: place.host, app: "by-eureka" },
+        instanceId: place.id,
+        hostName: place.host,
+        ipAddr: place.host,
+        app: "by-eureka",
         port: { $: place.port, "@enabled": "true" },
         leaseInfo: { durationInSecs: 15 },
       },

@@ -43,8 +43,16 @@ export function withJetStream(
   const disk = world.replicas.find(({ name }) => name === replicaId)?.disk;
   if (disk === undefined) throw new Error(`${replicaId} has no disk`);
   const store = new NatsStore({
-    ...{ clock, log, random: world.random, link: way.link, lastGood: lastGoodOn(disk, process) },
-    ...{ servers: [], name: replicaId, inboxPrefix: "", bucket: "simulated", replicas: 1 },
+    clock,
+    log,
+    random: world.random,
+    link: way.link,
+    lastGood: lastGoodOn(disk, process),
+    servers: [],
+    name: replicaId,
+    inboxPrefix: "",
+    bucket: "simulated",
+    replicas: 1,
     signer: SIGNERS.get(process),
     leaseTrouble: () => way.leaseTrouble,
   });

@@ -136,9 +136,13 @@ export class FakeCli {
       },
       client: async (addresses) =>
         new ControlPlaneClient(addresses, {
-          ...{ clock: this.clock, random: () => 0.5, log: new FakeLog() },
-          ...{ softwareVersion: "1.2.3", newId: () => "process-1" },
-          ...{ watchSource: this.watches, attachSource: this.attachments },
+          clock: this.clock,
+          random: () => 0.5,
+          log: new FakeLog(),
+          softwareVersion: "1.2.3",
+          newId: () => "process-1",
+          watchSource: this.watches,
+          attachSource: this.attachments,
         }),
       openMethods: async (_address, _access, { namespace, service }) => ({
         call: async (call, onAnswer) => {

@@ -61,8 +61,11 @@ export class TestConsul {
   ): Promise<ConsulAnswer> {
     const url = new URL(target, "http://consul");
     const request = {
-      ...{ method, signal: new AbortController().signal, caller: this.caller },
-      ...{ accept: "", acceptsGzip: false },
+      method,
+      signal: new AbortController().signal,
+      caller: this.caller,
+      accept: "",
+      acceptsGzip: false,
       path: url.pathname.split("/").filter(Boolean).map(decodeURIComponent),
       query: url.searchParams,
       body: typeof body === "string" ? body : JSON.stringify(body),

@@ -92,7 +92,11 @@ export function translateObjects({ services = [], foreign = [], ...objects }: Cl
   const byKey = <T extends Secret | Service>(all: T[]) =>
     new Map(all.map((one) => [keyOf(one), one]));
   const cluster: Cluster = {
-    ...{ classes: [CLASS], gateways: [aGateway()], routes: [], grants: [], ...objects },
+    classes: [CLASS],
+    gateways: [aGateway()],
+    routes: [],
+    grants: [],
+    ...objects,
     services: byKey([...["a", "b", "other/a"].map((key) => aService(key)), ...services]),
     secrets: byKey(["good", "bad", "other/good"].map((key) => aSecret(key))),
     namespaces: new Map([["other", { metadata: { name: "other", labels: { team: "blue" } } }]]),

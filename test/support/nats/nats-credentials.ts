@@ -33,8 +33,11 @@ export function natsCredentials(may: {
     limits: { ...unlimited.limits, ...storage },
   });
   const userJwt = jwt(account, user, "user", {
-    ...{ pub: { allow: may.publish }, sub: { allow: may.subscribe } },
-    ...{ subs: NO_LIMIT, data: NO_LIMIT, payload: NO_LIMIT },
+    pub: { allow: may.publish },
+    sub: { allow: may.subscribe },
+    subs: NO_LIMIT,
+    data: NO_LIMIT,
+    payload: NO_LIMIT,
   });
   return {
     config: `operator: "${operatorJwt}"
@@ -60,8 +63,11 @@ function jwt(issuer: Key, subject: Key, type: string, claims: object): string {
   const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
   const head = part({ typ: "JWT", alg: "ed25519-nkey" });
   const body = part({
-    ...{ jti: "test", iat: Math.floor(Date.now() / 1_000), name: type },
-    ...{ iss: issuer.getPublicKey(), sub: subject.getPublicKey() },
+    jti: "test",
+    iat: Math.floor(Date.now() / 1_000),
+    name: type,
+    iss: issuer.getPublicKey(),
+    sub: subject.getPublicKey(),
     nats: { ...claims, type, version: 2 },
   });
   const signature = issuer.sign(Buffer.from(`${head}.${body}`));

@@ -51,7 +51,11 @@ export function aProcess(
     registrationId: instance.registrationId,
     firstHlc: 1_000,
     attachment: {
-      ...{ instance, defaults, adoption, revision, isSuspect },
+      instance,
+      defaults,
+      adoption,
+      revision,
+      isSuspect,
       owner: { replicaId: owner, epoch: 1 },
     },
     decision: UNDECIDED,

@@ -65,7 +65,8 @@ export class AcmeFixture {
   onIssued = ignore;
   readonly #running = new Set<CertificateManager>();
   readonly #reports = new GatewayReports({
-    ...{ replicaId: "a", clock: this.clock },
+    replicaId: "a",
+    clock: this.clock,
     isComplete: () => true,
   });
   #count = 0;
@@ -108,7 +109,10 @@ export class AcmeFixture {
       serve: ignore,
     });
     const stop = startCertificateReports({
-      ...{ manager, clock, log, states: () => manager.states() },
+      manager,
+      clock,
+      log,
+      states: () => manager.states(),
       report: async (certificates, note) => {
         const report = { runId, namespace: "default", route: "edge", certificates, note };
         return this.isControlPlaneAway
@@ -122,7 +126,9 @@ export class AcmeFixture {
       this.#running.delete(manager);
     };
     return {
-      ...{ manager, disk, kill },
+      manager,
+      disk,
+      kill,
       stop: () => Promise.all([stop(), manager.stop()]).then(kill),
       certs: () => manager.issued.certificates.map(({ cert }) => cert).sort(),
     };

@@ -10,8 +10,16 @@ import {
 
 /** Builds an active root that uses `name` as its certificate, anchor and pin. */
 export const anActiveRoot = (name: string): Root => ({
-  ...{ cert: name, anchor: name, pin: name, chain: "", cross: `${name}-cross`, succession: "" },
-  ...{ isOwn: false, expiresAtMs: Infinity, state: "active", untilMs: 0 },
+  cert: name,
+  anchor: name,
+  pin: name,
+  chain: "",
+  cross: `${name}-cross`,
+  succession: "",
+  isOwn: false,
+  expiresAtMs: Infinity,
+  state: "active",
+  untilMs: 0,
 });
 
 /** Builds a replica entry with the holder `ID.k`. */
@@ -24,8 +32,16 @@ export const anAuthorityReplica = (id: string) => ({
 
 /** The CA state of a strict cluster with one replica. */
 export const BASE_AUTHORITY: Authority = {
-  ...{ id: "a", trustDomain: "weir", version: 1, trustVersion: 1, generation: 1, mode: "strict" },
-  ...{ leafLifeMs: DAY_MS, longLeavesUntilMs: 0, tokens: [], revoked: [] },
+  id: "a",
+  trustDomain: "weir",
+  version: 1,
+  trustVersion: 1,
+  generation: 1,
+  mode: "strict",
+  leafLifeMs: DAY_MS,
+  longLeavesUntilMs: 0,
+  tokens: [],
+  revoked: [],
   roots: [anActiveRoot("A")],
   replicas: [anAuthorityReplica("one")],
 };

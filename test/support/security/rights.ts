@@ -27,7 +27,9 @@ export function aSecuredPlane(mode: SecurityMode, more: Partial<ControlPlaneOpti
   const plane = aControlPlane(clock, { trust: () => trust, log, ...more });
   clock.advance(10);
   return {
-    ...{ plane, clock, audit },
+    plane,
+    clock,
+    audit,
     setMode(next: SecurityMode) {
       trust = { ...trust, mode: next };
       clock.advance(600);

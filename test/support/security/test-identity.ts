@@ -50,7 +50,10 @@ export async function testAuthority(trustDomain = "weir") {
   const ca = async (type: "root" | "issuer", by?: { cert: string; key: string }) => {
     const key = newKey();
     const cert = await signCertificate({
-      ...{ type, trustDomain, by: by ?? { cert: "", key }, publicKey: publicKeyOf(key) },
+      type,
+      trustDomain,
+      by: by ?? { cert: "", key },
+      publicKey: publicKeyOf(key),
       commonName: `${type} ${crypto.randomUUID()}`,
       notBeforeMs: Date.now() - 48 * HOUR_MS,
       notAfterMs: Date.now() + 48 * HOUR_MS,
@@ -65,8 +68,15 @@ export async function testAuthority(trustDomain = "weir") {
     const key = newKey();
     const expiresAtMs = Math.floor((Date.now() + lifeMs) / 1_000) * 1_000;
     const leaf = await signCertificate({
-      ...{ type: "leaf", by: issuer, id, holder, services, hosts, publicKey: publicKeyOf(key) },
-      ...{ notBeforeMs: Date.now() - 24 * HOUR_MS, notAfterMs: expiresAtMs },
+      type: "leaf",
+      by: issuer,
+      id,
+      holder,
+      services,
+      hosts,
+      publicKey: publicKeyOf(key),
+      notBeforeMs: Date.now() - 24 * HOUR_MS,
+      notAfterMs: expiresAtMs,
     });
     return { id, cert: leaf + issuer.cert, key, expiresAtMs };
   };

@@ -23,11 +23,17 @@ export function aTappedRequest(more: Partial<TappedRequest> = {}): TappedRequest
  */
 export function aTappedService(attempts: Readonly<Record<string, number>>): ServiceCounters {
   const counters = (count: number): AttemptCounters => ({
-    ...{ inFlight: 0, begun: count, succeeded: count, failed: 0 },
+    inFlight: 0,
+    begun: count,
+    succeeded: count,
+    failed: 0,
     latencyCounts: [count],
   });
   const endpoints = Object.entries(attempts).map(([id, count]) => ({
-    ...{ id, registrationId: "1", weight: 100, ejected: "" },
+    id,
+    registrationId: "1",
+    weight: 100,
+    ejected: "",
     ...counters(count),
   }));
   const sum = Object.values(attempts).reduce((a, b) => a + b, 0);

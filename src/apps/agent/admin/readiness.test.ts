@@ -3,8 +3,14 @@ import type { RegistrationView } from "../../../client/local-registration.ts";
 import { whyNotServing } from "./readiness.ts";
 
 const SERVING: RegistrationView = {
-  ...{ key: "default/orders/o-1", registrationId: "p1", generation: 1, detail: "", reason: "" },
-  ...{ health: "healthy", status: "registered", isAnnounced: true },
+  key: "default/orders/o-1",
+  registrationId: "p1",
+  generation: 1,
+  detail: "",
+  reason: "",
+  health: "healthy",
+  status: "registered",
+  isAnnounced: true,
 };
 
 test.each<[Partial<RegistrationView>, string[]]>([

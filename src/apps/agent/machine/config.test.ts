@@ -19,7 +19,9 @@ test("a programs entry inherits the machine's settings, and has its own namespac
   );
   expect(programs).toMatchObject([
     {
-      ...{ program: "default/web", id: "m1:web.default", stateDir: "/s/programs/web.default" },
+      program: "default/web",
+      id: "m1:web.default",
+      stateDir: "/s/programs/web.default",
       instances: [{ instance: { namespace: "default", service: "web" } }],
       upstream: [{ namespace: "default" }],
     },

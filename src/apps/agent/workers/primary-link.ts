@@ -81,8 +81,14 @@ export class PrimaryLink implements Uplink {
     for (const id of removed) known.delete(id);
     for (const one of upserts) known.set(one.id, one);
     return {
-      ...{ type: "endpoints", kind: known.size === 0 ? "absent" : "snapshot", fromVersion: 0 },
-      ...{ chunk: 0, isLastChunk: true, digest: EMPTY_DIGEST, exists, removals },
+      type: "endpoints",
+      kind: known.size === 0 ? "absent" : "snapshot",
+      fromVersion: 0,
+      chunk: 0,
+      isLastChunk: true,
+      digest: EMPTY_DIGEST,
+      exists,
+      removals,
       upserts: [...known.values()],
     } as const satisfies Partial<EndpointsUpdate>;
   }

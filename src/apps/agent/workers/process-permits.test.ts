@@ -10,7 +10,12 @@ function aProcess(ledger: PermitLedger, limit: number) {
   const permits = new ProcessPermits((request) => up.push(() => ledger.received(notify, request)));
   const [busy, idle]: [(() => void)[], (() => void)[]] = [[], []];
   const pool = {
-    ...{ up, down, busy, idle, notify, waiting: 0 },
+    up,
+    down,
+    busy,
+    idle,
+    notify,
+    waiting: 0,
     permitted() {
       for (; pool.waiting > 0; pool.waiting--) {
         const release = idle.pop() ?? permits.take("db", limit, pool);

@@ -56,14 +56,12 @@ export class WorkerView {
     followed.sent = { defaults, resources, endpoints };
     followed.sequence = ++this.#sent;
     this.#send({
-      ...{
-        type: "service",
-        key,
-        exists,
-        evicted,
-        sequence: followed.sequence,
-        isWhole: sent === undefined,
-      },
+      type: "service",
+      key,
+      exists,
+      evicted,
+      sequence: followed.sequence,
+      isWhole: sent === undefined,
       record: sent && isSameRecord ? undefined : { defaults, ...(resources && { resources }) },
       upserts: set.endpoints().filter((one) => sent?.endpoints.get(one.id) !== one),
       removed: [...(sent?.endpoints.keys() ?? [])].filter((id) => !endpoints.has(id)),

@@ -84,7 +84,9 @@ async function gatherPods(api: KubernetesApi, namespace: string | undefined) {
   const [labelled, unlabelled] = await Promise.all([
     api.list<PodObject>(POD, { namespace, labelSelector: `${AGENT_LABEL}=true` }),
     api.list<KubernetesObject>(POD, {
-      ...{ namespace, labelSelector: `!${AGENT_LABEL}`, isMetadataOnly: true },
+      namespace,
+      labelSelector: `!${AGENT_LABEL}`,
+      isMetadataOnly: true,
       fieldSelector: "status.phase!=Succeeded,status.phase!=Failed",
     }),
   ]);

@@ -104,7 +104,10 @@ function namesOf(context: CliContext, options: CreateOptions): string[] {
 async function create(context: CliContext, options: CreateOptions): Promise<void> {
   const { role, uses = 0, ttl, bearer = false } = options;
   const request = {
-    ...{ role, uses, bearer, names: namesOf(context, options) },
+    role,
+    uses,
+    bearer,
+    names: namesOf(context, options),
     ttlSeconds: (ttl ?? 0) / 1_000,
     addresses: [...serversOf(context, options)],
   };

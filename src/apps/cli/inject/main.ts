@@ -9,12 +9,22 @@ export async function newCredentials(host: string, nowMs: number): Promise<Recor
   const [caKey, key] = [newKey(), newKey()];
   const life = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + 3_650 * DAY_MS };
   const ca = await signCertificate({
-    ...{ type: "root", by: { cert: "", key: caKey }, publicKey: publicKeyOf(caKey), ...life },
-    ...{ commonName: "chart CA", trustDomain: "chart" },
+    type: "root",
+    by: { cert: "", key: caKey },
+    publicKey: publicKeyOf(caKey),
+    ...life,
+    commonName: "chart CA",
+    trustDomain: "chart",
   });
   const cert = await signCertificate({
-    ...{ type: "leaf", by: { cert: ca, key: caKey }, publicKey: publicKeyOf(key), ...life },
-    ...{ id: "spiffe://chart/server", holder: "chart", services: [], hosts: [host] },
+    type: "leaf",
+    by: { cert: ca, key: caKey },
+    publicKey: publicKeyOf(key),
+    ...life,
+    id: "spiffe://chart/server",
+    holder: "chart",
+    services: [],
+    hosts: [host],
   });
   // The password starts with a letter, so that NATS cannot parse it as a number.
   const password = `w${randomBytes(24).toString("hex")}`;

@@ -162,7 +162,11 @@ function defineStart(command: Command, run: Run): void {
         const { to, steps = [], errorIncrease, latencyRatio, sticky = "" } = options;
         const response = await api.rollouts.startRollout({
           ...parseServiceArgument(context, options, text),
-          ...{ to: new Map(to), steps, errorIncrease, latencyRatio, sticky },
+          to: new Map(to),
+          steps,
+          errorIncrease,
+          latencyRatio,
+          sticky,
           stepTime: durationOf(options.stepTime),
           stepTimeout: durationOf(options.stepTimeout),
           requestId: context.newId(),

@@ -66,8 +66,12 @@ const CALLERS: readonly Column<ServiceMeshDetail["callers"][number]>[] = [
 ];
 
 const NO_RATES = {
-  ...{ requestsPerSecond: 0, successRate: null, inFlight: 0 },
-  ...{ p50Ms: null, p95Ms: null, p99Ms: null },
+  requestsPerSecond: 0,
+  successRate: null,
+  inFlight: 0,
+  p50Ms: null,
+  p95Ms: null,
+  p99Ms: null,
 };
 
 /** Formats a table with one line per service. */

@@ -251,7 +251,10 @@ export class RegistryAccess implements RegistryService {
     const isInside = (view: ServiceView) => namespace === "" || view.namespace === namespace;
     const isListed = (view: ServiceView) => view.exists && isInside(view);
     return {
-      ...{ version, epoch, isCutOff, isWhole: isSettled || isRestored },
+      version,
+      epoch,
+      isCutOff,
+      isWhole: isSettled || isRestored,
       services: () => this.#discovery.views().filter(isListed),
       find: (key) => [this.#discovery.find(key)].find((view) => view && isListed(view)),
       changedSince: (known) => this.#changeLog().since(known)?.filter(isInside),

@@ -185,16 +185,14 @@ export class AdminViews {
     const { name, isSynced, garbageCount, identity, orphans, leader, waiting, strays } = cluster;
     const { lastProblem, ...bus } = cluster.bus;
     return {
-      ...{
-        name,
-        members,
-        isSynced,
-        garbageCount,
-        identity,
-        leader,
-        waiting,
-        strays,
-      },
+      name,
+      members,
+      isSynced,
+      garbageCount,
+      identity,
+      leader,
+      waiting,
+      strays,
       redundancy: host.redundancy?.(alive.map(({ id }) => id)),
       orphanCount: orphans.orphans,
       unownedCount: orphans.unowned,

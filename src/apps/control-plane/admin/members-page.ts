@@ -35,8 +35,12 @@ function withFormerNames({ pulls, ...member }: ReplicatedMember) {
   // The legacy fields are the four pull kinds of replication protocol version 1.
   const { changes, differences, loadCount, repairCount } = pulls;
   const pullCounts = {
-    ...{ changes, differences, "from-seq": changes },
-    ...{ full: loadCount, vector: differences - loadCount, buckets: repairCount },
+    changes,
+    differences,
+    "from-seq": changes,
+    full: loadCount,
+    vector: differences - loadCount,
+    buckets: repairCount,
   };
   return { ...named, progress: { isPulling, mismatchCount, gapCount, agreement, pullCounts } };
 }

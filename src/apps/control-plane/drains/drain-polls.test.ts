@@ -18,16 +18,15 @@ const NO_AGENTS: PendingAnswer = { pending: [], moreCount: 0, agentCount: 0, bac
 
 const OTHER: MemberView = {
   origin: { replicaId: "other", epoch: 1 },
-  ...{
-    state: "alive",
-    seq: 0,
-    received: [],
-    address: "",
-    softwareVersion: "",
-    capabilities: [],
-  },
+  state: "alive",
+  seq: 0,
+  received: [],
+  address: "",
+  softwareVersion: "",
+  capabilities: [],
   flags: { isLeaving: false, isIsolated: false, isSettled: true },
-  ...{ silentMs: 0, clockOffsetMs: 0 },
+  silentMs: 0,
+  clockOffsetMs: 0,
 };
 
 test("a peer's answer from before this process was paused is not used", async () => {

@@ -126,7 +126,11 @@ export class DrainWaits {
     const hasEnded = registry.find(question) === undefined;
     const endedSince = view && hasEnded ? this.#endedSince(question, view.version) : undefined;
     return pendingAgents({
-      ...{ registrationId, agents, replicaId, settlesInMs: this.#settlesInMs(), hasEnded },
+      registrationId,
+      agents,
+      replicaId,
+      settlesInMs: this.#settlesInMs(),
+      hasEnded,
       otherSince: view?.otherSince(instanceId),
       outSince: view?.outSince(question) ?? endedSince,
     });

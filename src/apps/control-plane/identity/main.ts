@@ -118,7 +118,10 @@ function newCa(
   const { replicaId, insecure, tls } = config;
   const writes = new SerialQueue();
   return new ClusterCa({
-    ...{ ...own, clock, replicaId, hosts: hostsOf(config) },
+    ...own,
+    clock,
+    replicaId,
+    hosts: hostsOf(config),
     signer: new ThreadSigner(),
     restoreMark: findRestoreMark(stateDir),
     allowsStrangers: insecure || tls.cert !== undefined,

@@ -78,11 +78,14 @@ export function savedEnd(
   if (end === undefined) return undefined;
   const isFinal = end.generation === FINAL_GENERATION;
   return {
-    ...{ serviceKey: service, instanceId, registrationId },
+    serviceKey: service,
+    instanceId,
+    registrationId,
     kind: isFinal ? "registration" : "generation",
     generation: isFinal ? 0 : end.generation,
     ...(end.adoption > 0 && { adoption: end.adoption }),
-    ...{ hlc: end.hlc, reason: end.reason },
+    hlc: end.hlc,
+    reason: end.reason,
     ...(decision.revision > 0 && { operator: decision }),
     firstRegisteredHlc: firstHlc,
   };
@@ -99,7 +102,9 @@ export function processFromSavedEnd(saved: SavedTombstone): ProcessState {
   } = saved;
   const generation = kind === "registration" ? FINAL_GENERATION : saved.generation;
   return {
-    ...{ registrationId, firstHlc, attachment: undefined },
+    registrationId,
+    firstHlc,
+    attachment: undefined,
     decision: saved.operator ?? UNDECIDED,
     end: { generation, adoption, reason, hlc },
   };

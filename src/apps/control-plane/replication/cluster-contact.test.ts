@@ -122,7 +122,9 @@ test.each([
 function aDisk(): RegistryStore {
   let saved = noRegistryStore.load();
   return {
-    ...{ load: () => saved, appendJournal: async () => undefined, close: async () => undefined },
+    load: () => saved,
+    appendJournal: async () => undefined,
+    close: async () => undefined,
     async writeSnapshot(records, header) {
       saved = { ...saved, header, records: [...records] };
     },

@@ -18,9 +18,17 @@ test("replicas report each other's state and lag, and whether their records agre
   const [self, other] = seen?.members ?? [];
   expect(self).toMatchObject({ id: "two", isSelf: true, lag: 0, instanceCount: 0 });
   expect(other).toMatchObject({
-    ...{ id: "one", isSelf: false, state: "alive", address: "one:7400", softwareVersion: "test" },
-    ...{ lag: 0, digest: "agrees", instanceCount: 1, quarantinedCount: 0 },
-    ...{ mismatchCount: 0, isPulling: false },
+    id: "one",
+    isSelf: false,
+    state: "alive",
+    address: "one:7400",
+    softwareVersion: "test",
+    lag: 0,
+    digest: "agrees",
+    instanceCount: 1,
+    quarantinedCount: 0,
+    mismatchCount: 0,
+    isPulling: false,
   });
   expect(other?.sequence).toBe(1);
   expect(other?.silentMs).toBeLessThan(1_100);

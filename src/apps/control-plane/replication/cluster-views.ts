@@ -114,8 +114,17 @@ export class ClusterViews implements ClusterView {
     } = view;
     const { replicaId: id, epoch } = origin;
     return {
-      ...{ id, isSelf: false, state, epoch, sequence: seq, address, softwareVersion, capabilities },
-      ...{ silentMs, clockOffsetMs, ...flags },
+      id,
+      isSelf: false,
+      state,
+      epoch,
+      sequence: seq,
+      address,
+      softwareVersion,
+      capabilities,
+      silentMs,
+      clockOffsetMs,
+      ...flags,
       lag: peer?.received.lag ?? seq,
       digest: agreementWith(peer),
       isPulling: peer?.catchUp.isUnderWay ?? false,

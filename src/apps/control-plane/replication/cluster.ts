@@ -143,7 +143,11 @@ export class Cluster {
       get address() {
         return options.address;
       },
-      ...{ softwareVersion, clock, clusterClock, log, flags },
+      softwareVersion,
+      clock,
+      clusterClock,
+      log,
+      flags,
       origin: self,
       streams: () => this.#duties?.streams(),
       registry: registry.records,
@@ -156,11 +160,15 @@ export class Cluster {
     });
     const isSynced = () => this.isSynced;
     this.missing = new MissingReplicas({
-      ...{ clock, members, selfId: self.replicaId, formerPeers: this.#formerPeers ?? [] },
+      clock,
+      members,
+      selfId: self.replicaId,
+      formerPeers: this.#formerPeers ?? [],
       get address() {
         return options.address;
       },
-      ...{ prober: options.prober, isRevoked: options.isRevoked },
+      prober: options.prober,
+      isRevoked: options.isRevoked,
       isOneMachine: () => this.#isOneMachine(),
     });
     const { missing, replicator } = this;
@@ -172,7 +180,10 @@ export class Cluster {
       get address() {
         return options.address;
       },
-      ...{ softwareVersion, flags, replicator: this.replicator, releases: this.releases },
+      softwareVersion,
+      flags,
+      replicator: this.replicator,
+      releases: this.releases,
       name: options.subjects.cluster,
       members: () => missing.shown(),
       isSynced,
@@ -181,12 +192,16 @@ export class Cluster {
       ownedCount: (replicaId) => registry.records.ownedCount(replicaId),
     });
     this.#caughtUp = new MonotonicReads({
-      ...{ clock, selfId: self.replicaId, replicator: this.replicator },
+      clock,
+      selfId: self.replicaId,
+      replicator: this.replicator,
       isToldOfAll: () => this.isSynced && members.hearsAny,
       hasResources: context.hasResources,
     });
     this.calls = new OwnerCalls({
-      ...{ ...options, log, origin: self },
+      ...options,
+      log,
+      origin: self,
       members: () => this.list(),
       unmet: () => missing.list().filter((one) => one.isUnmet && one.mayServe),
       isIsolated: () => members.membership.isIsolated,
@@ -392,7 +407,11 @@ export class Cluster {
     const { registry, clock, log, discovery } = this.#context;
     const { membership } = this.members;
     return new OrphanManager({
-      ...{ clock, log, prober, random: this.#options.random, registry: registry.records },
+      clock,
+      log,
+      prober,
+      random: this.#options.random,
+      registry: registry.records,
       isAdopter: (key, formerId) => membership.isAdopter(key, formerId),
       stateOf: (replicaId) => membership.stateOf(replicaId),
       hasNoClients: (replicaId) => this.missing.isDown(replicaId) || this.contact.hearsEveryone,

@@ -185,7 +185,10 @@ export class MissingReplicas {
     return knownReplicas(members, this.#options.selfId)
       .filter((one) => one.state === "unheard" && !isLongSilent(one))
       .map(({ replicaId, silentMs }) => ({
-        ...{ replicaId, address: "", silentMs, isUnmet: true },
+        replicaId,
+        address: "",
+        silentMs,
+        isUnmet: true,
         mayServe: silentMs < SUSPECT_AFTER_MS,
       }));
   }

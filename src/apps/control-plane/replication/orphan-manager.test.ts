@@ -45,7 +45,11 @@ beforeEach(() => {
   ownerState = "alive";
   registry = aRegistry({ removed: ({ id }) => void ended.push(id) });
   manager = new OrphanManager({
-    ...{ registry, clock, log: quietLog, random: () => 0.5, isOneMachine: () => false },
+    registry,
+    clock,
+    log: quietLog,
+    random: () => 0.5,
+    isOneMachine: () => false,
     prober: {
       probe: async () => {
         asked++;

@@ -54,7 +54,10 @@ function aMember() {
 
 function callsOf(replicaId: string, bus: FakeBus): OwnerCalls {
   return new OwnerCalls({
-    ...{ bus, codec, subjects, log: quietLog },
+    bus,
+    codec,
+    subjects,
+    log: quietLog,
     origin: { replicaId, epoch: 1 },
     members: () => [aMember()],
     unmet: () => [],
@@ -143,7 +146,8 @@ describe("a replica that is asked for pending agents", () => {
 
   test("an oversized list of pending agents is truncated, with a count of the rest", async () => {
     const pending = Array.from({ length: 300 }, (_, i) => ({
-      ...{ agentId: `agent-${i}`, kind: "in-flight" as const },
+      agentId: `agent-${i}`,
+      kind: "in-flight" as const,
       detail: "1 requests in flight",
     }));
     answering.serve(handlers({ pending: () => ({ ...noAgents, pending, agentCount: 300 }) }));

@@ -38,15 +38,13 @@ class Replica {
       { self: { replicaId: id, epoch } },
     );
     this.replicator = new Replicator({
-      ...{
-        clock,
-        clusterClock: clock,
-        codec,
-        registry: this.registry,
-        log: quietLog,
-        address: "",
-        bus: network.join(id),
-      },
+      clock,
+      clusterClock: clock,
+      codec,
+      registry: this.registry,
+      log: quietLog,
+      address: "",
+      bus: network.join(id),
       random: seededRandom(epoch),
       subjects: new ClusterSubjects("test"),
       origin: { replicaId: id, epoch },

@@ -99,7 +99,9 @@ export class Replicator {
     );
     this.#pulls = new PeerPulls({
       ...options,
-      ...{ selfId: origin.replicaId, absence: this.#absence, incoming: this.incoming },
+      selfId: origin.replicaId,
+      absence: this.#absence,
+      incoming: this.incoming,
       peerOf: (replicaId) => this.#peer(replicaId),
       heardPeers: () => this.#heard(),
       apply: (batches) => this.#apply(batches),
@@ -339,7 +341,13 @@ export class Replicator {
     const wallMs = clock.wallMs();
     const received = this.#received();
     this.#send("hb", {
-      ...{ type: "heartbeat", origin, seq, wallMs, received, address, softwareVersion },
+      type: "heartbeat",
+      origin,
+      seq,
+      wallMs,
+      received,
+      address,
+      softwareVersion,
       capabilities: REPLICA_CAPABILITIES,
       flags: flags(),
       sentMs: clock.nowMs(),

@@ -19,7 +19,9 @@ function watch(plane: ControlPlane, name: string, ...services: string[]) {
     aCaller(name),
     { ...hello, softwareVersion: "" },
     {
-      ...{ send: () => true, heartbeat() {}, drain() {} },
+      send: () => true,
+      heartbeat() {},
+      drain() {},
       refuse: (requests) => seen.refused.push(...requests.map(({ service }) => service)),
       end(error) {
         seen.end = error?.code ?? "ok";
@@ -171,7 +173,10 @@ test("a Consul client may only have its own address probed, and only change its 
   const { plane, clock } = aSecuredPlane("strict");
   const consul = new TestConsul(plane, clock);
   const service = (host: string) => ({
-    ...{ ID: "a", Name: "orders", Address: "192.0.2.7", Port: 80 },
+    ID: "a",
+    Name: "orders",
+    Address: "192.0.2.7",
+    Port: 80,
     Check: { HTTP: `http://${host}/`, Interval: "10s" },
   });
   consul.caller = aCaller(ORDERS, "192.0.2.7:1");

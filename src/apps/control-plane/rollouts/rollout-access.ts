@@ -53,7 +53,10 @@ export function rolloutAccess(parts: Parts): RolloutService {
         // An abort is safe even on an unsettled replica, because a retired version serves when no other version does.
         if (action === "promote" || action === "undo") checkSettled(parts);
         const next = applyRolloutCommand(spec, {
-          ...{ ...context, action, service, by: caller.name },
+          ...context,
+          action,
+          service,
+          by: caller.name,
           beforeEnd: beforeEnd(resources, service, spec),
           whyOverruled: rollouts.whyOverruled(service, spec.to),
         });

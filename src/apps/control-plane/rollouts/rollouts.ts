@@ -154,7 +154,10 @@ export class Rollouts {
     if (asked || !rollout || !absences || !stored || isRolloutFinished(rollout.spec)) return;
     const { spec, traffic } = rollout;
     const next = advanceRollout(spec, {
-      ...{ ...context, ...absences, nowMs, traffic },
+      ...context,
+      ...absences,
+      nowMs,
+      traffic,
       isDelivered: rollout.deliveredRevision === stored.revision,
       isOverruled: this.whyOverruled(service, spec.to) !== undefined,
     });

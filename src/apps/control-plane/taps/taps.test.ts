@@ -32,7 +32,10 @@ function agentAt(plane: ControlPlane, agentId: string, hello: Partial<WatchHello
   const session = plane.watches.open(
     { ...about, agentId, capabilities: ["tap"], ...hello },
     {
-      ...{ send: () => true, heartbeat: nothing, drain: nothing, end: nothing },
+      send: () => true,
+      heartbeat: nothing,
+      drain: nothing,
+      end: nothing,
       tap(question) {
         agent.questions.push(question);
         if (agent.answer === undefined) return;

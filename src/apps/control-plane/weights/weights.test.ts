@@ -36,8 +36,14 @@ function whyAt(plane: ControlPlane): string[] {
 /** Reports one second of traffic, with 50 requests per instance. */
 function report({ traffic }: ControlPlane, latencyMs: Record<string, number>): void {
   const endpoints = Object.entries(latencyMs).map(([id, ms]) => ({
-    ...{ id, succeeded: 50, failed: 0, cancelled: 0, inFlight: 0, ejectedBy: 0 },
-    ...{ latency: [50], latencySumMs: 50 * ms },
+    id,
+    succeeded: 50,
+    failed: 0,
+    cancelled: 0,
+    inFlight: 0,
+    ejectedBy: 0,
+    latency: [50],
+    latencySumMs: 50 * ms,
   }));
   const names = { namespace: "default", service: "orders", source: "" };
   traffic.reported(aReport({ ...names, endpoints, retries: 0, unavailable: 0, isServed: true }));

@@ -77,7 +77,9 @@ export class XdsSessions implements Follower {
     const progressed = (key: ServiceKey): void => this.#progress(key);
     const refresh = (service: ServiceKey): void => this.#refresh(service);
     const shared = () => ({
-      ...{ discovery, encoder, lists: this.#lists },
+      discovery,
+      encoder,
+      lists: this.#lists,
       hosts: new HostAddresses(clock, resolver, ONE_ADDRESS, refresh),
       sessions: new DrainingSessions(clock, refresh),
     });

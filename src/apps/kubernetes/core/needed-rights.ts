@@ -54,16 +54,25 @@ const NEEDS: readonly Need[] = [
   },
   { ...GATEWAYS, group: "apps", resources: ["deployments"], verbs: ["get", ...READ, ...WRITE] },
   {
-    ...{ command: "server", flag: "kubernetes-accounts" },
-    ...{ group: "authentication.k8s.io", resources: ["tokenreviews"], verbs: ["create"] },
+    command: "server",
+    flag: "kubernetes-accounts",
+    group: "authentication.k8s.io",
+    resources: ["tokenreviews"],
+    verbs: ["create"],
   },
   {
-    ...{ command: "server", flag: "kubernetes-accounts" },
-    ...{ group: "", resources: ["pods"], verbs: ["get", ...READ] },
+    command: "server",
+    flag: "kubernetes-accounts",
+    group: "",
+    resources: ["pods"],
+    verbs: ["get", ...READ],
   },
   {
-    ...{ command: "server", flag: "kubernetes-accounts" },
-    ...{ group: "", resources: ["services"], verbs: READ },
+    command: "server",
+    flag: "kubernetes-accounts",
+    group: "",
+    resources: ["services"],
+    verbs: READ,
   },
 ];
 

@@ -90,7 +90,10 @@ export class ClusterView {
       Deployment: made("Deployment"),
     };
     return () => ({
-      ...{ services, namespaces, secrets, workloads },
+      services,
+      namespaces,
+      secrets,
+      workloads,
       classes: [...this.#classes.objects.values()],
       gateways: [...gateways.objects.values()],
       routes: routes.flatMap(({ objects }) => [...objects.values()]),
@@ -104,7 +107,9 @@ export class ClusterView {
     keep: (object: T) => T = withoutManagedFields,
   ): FollowedObjects<T> {
     const followed = this.#api.follow<T, T>(kind, {
-      ...{ ...filter, keep, onListed: this.#changed },
+      ...filter,
+      keep,
+      onListed: this.#changed,
       onChange: (_, kept, former) => isDeepStrictEqual(kept, former) || this.#changed(),
     });
     this.#all.set(followed, kind);

@@ -46,7 +46,9 @@ export class Reconciler {
     const managedBy = `${controllerName} in ${clusterNameOf(clusterName, uid)}`;
     const stored = await readRoutes(weir, managedBy);
     const translation = translate(snapshot, {
-      ...{ controllerName, managedBy, checkCertificate },
+      controllerName,
+      managedBy,
+      checkCertificate,
       foreign: stored.foreign,
       checkRule,
     });
@@ -100,7 +102,8 @@ export class Reconciler {
     const provisioned =
       failure instanceof MeshError
         ? {
-            ...{ deployment: undefined, service: snapshot.services.get(key) },
+            deployment: undefined,
+            service: snapshot.services.get(key),
             problem: { reason: "NoResources", message: failure.message },
           }
         : { ...failure, problem: routes.find((one) => one !== undefined) };

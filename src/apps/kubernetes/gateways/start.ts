@@ -10,7 +10,9 @@ export function startGateways(
 ): ControllerPart {
   const { controlPlane, clusterName, image } = config;
   const settings = {
-    ...{ controlPlane, clusterName, require },
+    controlPlane,
+    clusterName,
+    require,
     controllerName: config.gatewayController,
     replicas: config.gatewayReplicas,
     pods: () => (image === undefined ? undefined : { image, ...deps.ofPods() }),

@@ -52,17 +52,26 @@ export class ClusterSide {
   constructor({ kubernetes }: ControllerDependencies, on: ClusterListener) {
     const onListed = on.listed;
     this.services = kubernetes.follow(SERVICE, {
-      ...{ keep: knownService, onChange: on.service, onListed },
+      keep: knownService,
+      onChange: on.service,
+      onListed,
     });
     this.pods = kubernetes.follow(POD, {
-      ...{ keep: knownPod, onChange: on.pod, onListed, isMetadataOnly: true },
+      keep: knownPod,
+      onChange: on.pod,
+      onListed,
+      isMetadataOnly: true,
     });
     this.slices = kubernetes.follow(SLICE, {
-      ...{ keep: knownSlice, onChange: on.slice, onListed },
+      keep: knownSlice,
+      onChange: on.slice,
+      onListed,
       labelSelector: `${MANAGED_BY.key}!=${MANAGED_BY.value}`,
     });
     this.ownSlices = kubernetes.follow(SLICE, {
-      ...{ keep: ownSlice, onChange: on.ownSlice, onListed },
+      keep: ownSlice,
+      onChange: on.ownSlice,
+      onListed,
       labelSelector: `${MANAGED_BY.key}=${MANAGED_BY.value}`,
     });
   }

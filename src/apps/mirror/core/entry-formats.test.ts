@@ -42,8 +42,14 @@ test.each<{ format: EntryFormatName; value: string; read: unknown }>([
     value:
       '{"ID":"u1","Address":"10.0.0.7","Port":80,"Tags":["v1"],"Meta":{"a":"b"},"Name":"Users","IsCritical":true,"Checks":["ttl"]}',
     read: {
-      ...{ host: "10.0.0.7", port: 80, isDown: true, checks: ["ttl"], a: "b" },
-      ...{ "consul-tags": "v1", "consul-id": "u1", "consul-name": "Users" },
+      host: "10.0.0.7",
+      port: 80,
+      isDown: true,
+      checks: ["ttl"],
+      a: "b",
+      "consul-tags": "v1",
+      "consul-id": "u1",
+      "consul-name": "Users",
     },
   },
   {
@@ -51,7 +57,11 @@ test.each<{ format: EntryFormatName; value: string; read: unknown }>([
     value:
       '{"hostName":"no host","ipAddr":"10.0.0.7","status":"UP","port":{"$":80,"@enabled":"false"},"securePort":{"$":443,"@enabled":"true"},"metadata":{"zone":"z1"}}',
     read: {
-      ...{ host: "10.0.0.7", port: 443, isTls: true, isDown: false, zone: "z1" },
+      host: "10.0.0.7",
+      port: 443,
+      isTls: true,
+      isDown: false,
+      zone: "z1",
       "eureka.0": '{"hostName":"no host","ipAddr":"10.0.0.7"}',
     },
   },

@@ -55,9 +55,14 @@ export const EUREKA_FORMAT: EntryFormat = {
     const all = Object.entries({ ...pairs, ...(isObject(others) ? others : {}) });
     const vip = service.toLowerCase();
     return serializeEurekaInstance({
-      ...{ hostName: host, ipAddr: host, vipAddress: vip, secureVipAddress: vip },
+      hostName: host,
+      ipAddr: host,
+      vipAddress: vip,
+      secureVipAddress: vip,
       ...textsIn(kept),
-      ...{ instanceId: name, app: service, status: "UP" },
+      instanceId: name,
+      app: service,
+      status: "UP",
       port: { $: isTls ? 80 : port, "@enabled": String(!isTls) },
       securePort: { $: isTls ? port : 443, "@enabled": String(isTls) },
       metadata: Object.fromEntries(all.filter(([key]) => META_KEY.test(key))),

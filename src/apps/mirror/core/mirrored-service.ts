@@ -137,7 +137,9 @@ function storedInstanceOf(
 ): StoredInstance {
   const port = choosePort(ports, format.traffic, undefined);
   return {
-    ...{ host: address.value, port: port?.port ?? 0, metadata },
+    host: address.value,
+    port: port?.port ?? 0,
+    metadata,
     isTls: port?.name === SECURE_PORT,
   };
 }

@@ -30,7 +30,12 @@ export async function encodeExplainResponse(
   const { balancing, endpoints, picks } = explainNewAgent(all, wanted, key || undefined);
   const { policy, session = "", hashOn = policy === "source_hash" ? "ip" : "" } = balancing;
   const head = ExplainResponse.encode({
-    ...{ policy, session, hashOn, picks, replicaId: registry.replicaId, settled: isComplete },
+    policy,
+    session,
+    hashOn,
+    picks,
+    replicaId: registry.replicaId,
+    settled: isComplete,
     endpoints: [],
     weights: registry.describeWeights(view.key),
   });

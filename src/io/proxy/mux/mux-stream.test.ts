@@ -11,8 +11,12 @@ test.each(["lends", "copies"])(
     const credits: number[] = [];
     const output = { number: (_: number, __: number, count: number) => credits.push(count) };
     const stream = new MuxStream(1, {
-      ...{ output: output as unknown as FrameOutput, remoteAddress: "", isBlocked: false },
-      ...{ spareBytes: 0, signal() {}, forget() {} },
+      output: output as unknown as FrameOutput,
+      remoteAddress: "",
+      isBlocked: false,
+      spareBytes: 0,
+      signal() {},
+      forget() {},
     });
     const pieces: Buffer[] = [];
     const read = (bytes: Buffer) => pieces.push(Buffer.from(bytes)) < 0;

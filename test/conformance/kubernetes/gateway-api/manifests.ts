@@ -14,7 +14,9 @@ function object(apiVersion: string, kind: string, name: string, fields: object) 
 /** A Service with one pod, which responds with its name. @param hasAgent whether the webhook injects an agent */
 export function backend(name: string, hasAgent: boolean): object[] {
   const container = {
-    ...{ name: "echo", image: "echo-basic", securityContext: RESTRICTED_SECURITY_CONTEXT },
+    name: "echo",
+    image: "echo-basic",
+    securityContext: RESTRICTED_SECURITY_CONTEXT,
     env: [{ name: "POD_NAME", value: name }],
     readinessProbe: { httpGet: { path: "/health", port: 3_000 }, periodSeconds: 1 },
   };

@@ -11,9 +11,13 @@ const host = process.env["POD_IP"];
 
 const write = (text: string): Buffer => Buffer.from(text);
 const COUNT = {
-  ...{ path: "/store.Stock/Count", requestStream: false, responseStream: false },
-  ...{ requestSerialize: write, responseSerialize: write },
-  ...{ requestDeserialize: String, responseDeserialize: String },
+  path: "/store.Stock/Count",
+  requestStream: false,
+  responseStream: false,
+  requestSerialize: write,
+  responseSerialize: write,
+  requestDeserialize: String,
+  responseDeserialize: String,
 };
 
 function serve(ask: () => Promise<string>): void {

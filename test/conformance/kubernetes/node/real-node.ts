@@ -75,8 +75,10 @@ export class RealNode {
     const volumes = Array.from({ length: VOLUMES }, (_, i) => {
       mkdirSync(join(this.#folder, `var/disks/${i}`), { recursive: true });
       const spec = {
-        ...{ storageClassName: "disks", accessModes: ["ReadWriteOnce"] },
-        ...{ capacity: { storage: "1Gi" }, local: { path: `/var/disks/${i}` } },
+        storageClassName: "disks",
+        accessModes: ["ReadWriteOnce"],
+        capacity: { storage: "1Gi" },
+        local: { path: `/var/disks/${i}` },
         nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
       };
       return { apiVersion: "v1", kind: "PersistentVolume", metadata: { name: `disk-${i}` }, spec };
@@ -116,12 +118,20 @@ export class RealNode {
 
 function settingsFiles(folder: string, kubeconfig: string): Record<string, string> {
   const kubelet = {
-    ...{ apiVersion: "kubelet.config.k8s.io/v1beta1", kind: "KubeletConfiguration" },
-    ...{ address: NODE_IP, clusterDNS: [NODE_IP], clusterDomain: "cluster.local", resolvConf: "" },
+    apiVersion: "kubelet.config.k8s.io/v1beta1",
+    kind: "KubeletConfiguration",
+    address: NODE_IP,
+    clusterDNS: [NODE_IP],
+    clusterDomain: "cluster.local",
+    resolvConf: "",
     authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
     authorization: { mode: "AlwaysAllow" },
-    ...{ protectKernelDefaults: true, oomScoreAdj: 0, makeIPTablesUtilChains: false },
-    ...{ failSwapOn: false, imageGCHighThresholdPercent: 100, volumePluginDir: "/var/lib/plugins" },
+    protectKernelDefaults: true,
+    oomScoreAdj: 0,
+    makeIPTablesUtilChains: false,
+    failSwapOn: false,
+    imageGCHighThresholdPercent: 100,
+    volumePluginDir: "/var/lib/plugins",
     evictionHard: { "memory.available": "100Mi" },
   };
   const ipam = { type: "host-local", subnet: "10.244.1.0/24", routes: [{ dst: "0.0.0.0/0" }] };

@@ -8,8 +8,10 @@ export function finalStateViolations(timeline: Timeline): Violation[] {
   const unanswered = stamps
     .filter(({ stamp }) => stamp === undefined)
     .map(({ viewer, service, startMs }) => ({
-      ...{ law: "end-unanswered", atMs: startMs },
-      ...{ subject: `${service} at ${viewer}`, detail: "its Route cannot be read" },
+      law: "end-unanswered",
+      atMs: startMs,
+      subject: `${service} at ${viewer}`,
+      detail: "its Route cannot be read",
     }));
   return [
     ...views.flatMap((view) => wrongView(timeline, view)),
@@ -33,8 +35,10 @@ export function neverReady({ history }: Timeline): Violation[] {
 /** Reports programs that exited unexpectedly. */
 export function unexpectedExitViolations({ history }: Timeline): Violation[] {
   return history.exits.map(({ atMs, program, exit }) => ({
-    ...{ law: "program-ended", atMs },
-    ...{ subject: program, detail: `with ${exit}` },
+    law: "program-ended",
+    atMs,
+    subject: program,
+    detail: `with ${exit}`,
   }));
 }
 

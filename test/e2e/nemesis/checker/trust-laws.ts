@@ -47,8 +47,10 @@ export function finalTrustViolations({ history: { lastTrust } }: Timeline): Viol
     ...members
       .filter(({ isRenewed }) => !isRenewed)
       .map(({ viewer, startMs }) => ({
-        ...{ law: "trust-lost", atMs: startMs },
-        ...{ subject: viewer, detail: "its certificate is from before a rotation" },
+        law: "trust-lost",
+        atMs: startMs,
+        subject: viewer,
+        detail: "its certificate is from before a rotation",
       })),
   ];
 }

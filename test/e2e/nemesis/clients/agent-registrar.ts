@@ -16,14 +16,22 @@ export async function startAgentRegistrar(
   const name = `${record.id}.${record.port}`;
   const admin = `${network.ip}:${mesh.newPort()}`;
   const instance = {
-    ...{ service: record.service, id: record.id, port: programPort },
+    service: record.service,
+    id: record.id,
+    port: programPort,
     inbound: `${network.ip}:${record.port}`,
     probe: { http: "/health", interval: "1s", timeout: "5s", rise: 1 },
   };
   const config = await mesh.file(name, {
-    ...{ id: name, controlPlane: mesh.addresses(zone), join: mesh.tokens.services },
-    ...{ listen: `${network.ip}:${mesh.newPort()}`, admin, insecure: true },
-    ...{ stateDir: join(stage.directory, name), drainDeadline: "5s", instances: [instance] },
+    id: name,
+    controlPlane: mesh.addresses(zone),
+    join: mesh.tokens.services,
+    listen: `${network.ip}:${mesh.newPort()}`,
+    admin,
+    insecure: true,
+    stateDir: join(stage.directory, name),
+    drainDeadline: "5s",
+    instances: [instance],
     // No machine can join while NATS lacks a majority, so deploys reuse an identity that joined earlier.
     identity: join(stage.directory, "hosts-identity"),
   });

@@ -29,8 +29,14 @@ export function eurekaProtocol({ mesh, record }: Registrant): HttpProtocol {
   const { ip } = mesh.network;
   const lastDirtyTimestamp = `${Date.now()}`;
   const instance = {
-    ...{ instanceId: record.id, app, hostName: ip, ipAddr: ip, vipAddress: record.service },
-    ...{ status: "UP", port: { $: record.port, "@enabled": "true" }, lastDirtyTimestamp },
+    instanceId: record.id,
+    app,
+    hostName: ip,
+    ipAddr: ip,
+    vipAddress: record.service,
+    status: "UP",
+    port: { $: record.port, "@enabled": "true" },
+    lastDirtyTimestamp,
     leaseInfo: { durationInSecs: LEASE_MS / 1_000 },
   };
   const path = `/eureka/apps/${app}/${record.id}`;

@@ -51,7 +51,8 @@ function agentOf(credential: Credential): Agent {
   const agent =
     agents.get(credential) ??
     new Agent({
-      ...{ ...KEEP_ALIVE, servername: CONTROL_PLANE_NAME },
+      ...KEEP_ALIVE,
+      servername: CONTROL_PLANE_NAME,
       // A replica with a skewed clock has an invalid certificate, but must still be probed.
       rejectUnauthorized: false,
       ...(identity && { key: identity.key, cert: identity.certificates[0] }),

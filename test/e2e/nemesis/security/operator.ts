@@ -50,8 +50,11 @@ export class Operator {
     ]);
     const startMs = recorder.nowMs();
     recorder.history.trustChanges.push({
-      ...{ action: "expire", subjects: brief.map(({ name }) => name), replica: replica.name },
-      ...{ startMs, endMs: startMs + SHORT_LIFE_MS },
+      action: "expire",
+      subjects: brief.map(({ name }) => name),
+      replica: replica.name,
+      startMs,
+      endMs: startMs + SHORT_LIFE_MS,
     });
     this.tried.push(...brief);
     await this.backups.make();
@@ -127,7 +130,8 @@ export class Operator {
     change: (server: string) => Promise<Partial<Outcome>>,
   ): Promise<TrustChangeRecord> {
     return this.#mesh.recorder.timed(async () => ({
-      ...{ ...intent, replica: replica.name },
+      ...intent,
+      replica: replica.name,
       ...(await change(replica.address("grpc")).catch(({ message }: Error) => ({
         failure: message,
       }))),

@@ -34,21 +34,29 @@ export class Probes {
     const get = (scheme: string, port: keyof typeof paths) => (credential: Credential) =>
       probeWithGet(`${scheme}://${replica.address(port)}${paths[port]}`, credential);
     const plain = (["admin", "consul", "eureka"] as const).map((port) => ({
-      ...{ door: `${port} in plaintext`, pauseMs: 1_000, attempt: get("http", port) },
+      door: `${port} in plaintext`,
+      pauseMs: 1_000,
+      attempt: get("http", port),
       kinds: ["none"] as const,
     }));
     return this.#keepTrying(replica.name, [
       ...plain,
       {
-        ...{ door: "admin", pauseMs: 300, attempt: get("https", "admin") },
+        door: "admin",
+        pauseMs: 300,
+        attempt: get("https", "admin"),
         kinds: ["none", "bearer", "reader", "service"],
       },
       {
-        ...{ door: "consul", pauseMs: 700, attempt: get("https", "consul") },
+        door: "consul",
+        pauseMs: 700,
+        attempt: get("https", "consul"),
         kinds: ["none", "bearer"],
       },
       {
-        ...{ door: "grpc", pauseMs: 1_500, kinds: ["join-token", "reader", "service"] },
+        door: "grpc",
+        pauseMs: 1_500,
+        kinds: ["join-token", "reader", "service"],
         attempt: (credential) => enrol(replica.address("grpc"), credential),
       },
     ]);
@@ -59,11 +67,15 @@ export class Probes {
     if (inbound === undefined) return;
     this.#keepTrying(name, [
       {
-        ...{ door: "inbound", pauseMs: 700, kinds: ["none", "service"] },
+        door: "inbound",
+        pauseMs: 700,
+        kinds: ["none", "service"],
         attempt: (credential) => probeWithGet(`https://${inbound}/`, credential),
       },
       {
-        ...{ door: "inbound in plaintext", pauseMs: 1_000, kinds: ["none"] },
+        door: "inbound in plaintext",
+        pauseMs: 1_000,
+        kinds: ["none"],
         attempt: (credential) => probeWithGet(`http://${inbound}/`, credential),
       },
     ]);

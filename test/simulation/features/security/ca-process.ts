@@ -58,7 +58,13 @@ export class CaProcess {
     this.ca =
       files &&
       new ClusterCa({
-        ...{ files, save, restoreMark, clock, log: quietLog, replicaId: process.name, hosts: [] },
+        files,
+        save,
+        restoreMark,
+        clock,
+        log: quietLog,
+        replicaId: process.name,
+        hosts: [],
         signer: { sign: simSigner, stop: () => undefined },
         allowsStrangers: true,
         newKey: () => Promise.reject(new Error("no step replaces a replica's key")),

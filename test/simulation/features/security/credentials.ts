@@ -38,7 +38,10 @@ export function certificateOf(member: SimMember): Credential {
 export function tokenOf(name: string, id: string, text: string, isBearer: boolean): SimToken {
   const shown = isBearer || { id, secretHash: digestOf(readJoinToken(text).secret), isBearer };
   return {
-    ...{ name: `${isBearer ? "bearer" : "join"} token ${name}`, id, text, isBearer },
+    name: `${isBearer ? "bearer" : "join"} token ${name}`,
+    id,
+    text,
+    isBearer,
     isAcceptedBy(replica) {
       if (shown === true) return replica.acceptsBearer(text);
       const { ca } = replica;

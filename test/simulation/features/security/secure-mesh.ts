@@ -54,8 +54,12 @@ export class SecureMesh implements MemberDependencies {
     const nowMs = this.operator.process.clock.wallMs();
     const keys = this.machines.map(newKey);
     const { secrets, authority: first } = await createAuthority({
-      ...{ trustDomain: "weir", mode: "permissive", replicaKey: keys[0] ?? "" },
-      ...{ leafLifeMs: random() < 0.5 ? DAY_MS : SHORT_LIFE_MS, sign: simSigner, nowMs },
+      trustDomain: "weir",
+      mode: "permissive",
+      replicaKey: keys[0] ?? "",
+      leafLifeMs: random() < 0.5 ? DAY_MS : SHORT_LIFE_MS,
+      sign: simSigner,
+      nowMs,
     });
     const authority = keys.reduce((all: Authority, key, i) => {
       const publicKey = publicKeyOf(key);

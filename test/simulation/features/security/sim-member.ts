@@ -71,7 +71,9 @@ export class SimMember {
     const { world } = deps;
     const { clock } = this.process;
     const transport = simTransport({
-      ...{ world, clock, find: (address) => deps.find(address) },
+      world,
+      clock,
+      find: (address) => deps.find(address),
       greets: (replica) => deps.greets(this, replica),
     });
     const first = Math.floor(world.random() * world.addresses.length);

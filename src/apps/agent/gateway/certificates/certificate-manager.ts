@@ -194,8 +194,12 @@ export class CertificateManager {
     const claimedRounds = site.claimedRounds === undefined ? 0 : site.claimedRounds + 1;
     const turn = () =>
       decideOrderAction({
-        ...{ runId: this.#deps.runId, wallMs: this.#time.wallMs(), claimedRounds },
-        ...{ life: site.ownLife, failure: site.failure, isHurried: site.isHurried },
+        runId: this.#deps.runId,
+        wallMs: this.#time.wallMs(),
+        claimedRounds,
+        life: site.ownLife,
+        failure: site.failure,
+        isHurried: site.isHurried,
         resumes: this.#resumes(site),
         others: this.#peers.of(site.host),
         unsureForMs: this.#peers.unsureForMs,

@@ -56,8 +56,10 @@ function secretOf(identity: WorkloadIdentity, name: string): Secret {
   }
   if (name === SECRET_NAMES.roots || name === `spiffe://${trustDomain}`) {
     const value = {
-      ...{ trustedCa: inline(roots), caCertificateProviderInstance: undefined },
-      ...{ matchSubjectAltNames: [], matchTypedSubjectAltNames: [] },
+      trustedCa: inline(roots),
+      caCertificateProviderInstance: undefined,
+      matchSubjectAltNames: [],
+      matchTypedSubjectAltNames: [],
     };
     return { name, type: { $case: "validationContext", value } };
   }

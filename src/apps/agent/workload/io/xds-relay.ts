@@ -85,7 +85,11 @@ export class XdsRelay {
     });
     this.#links.set(client, socket);
     const secure = connectTls({
-      ...{ socket, cert, key, ca: roots, ALPNProtocols: ["h2"] },
+      socket,
+      cert,
+      key,
+      ca: roots,
+      ALPNProtocols: ["h2"],
       checkServerIdentity(_host, certificate) {
         const name = nameInCertificate(certificate) ?? "";
         const peer = parseSpiffeId(name);

@@ -73,7 +73,8 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       }
       if (isNew) await local.initialise(params);
       const cluster = planned && {
-        ...{ name: planned.cluster, address: planned.address },
+        name: planned.cluster,
+        address: planned.address,
         token: await local.foundCluster(planned),
       };
       const made = operator && (await local.certifyOperator(operator.name, operator.folder));

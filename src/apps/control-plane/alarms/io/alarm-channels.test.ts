@@ -84,7 +84,10 @@ test("a webhook receives Alertmanager's payload format", async () => {
   });
   const [firing, ended] = [JSON.parse(first?.text ?? ""), JSON.parse(second?.text ?? "")];
   expect(firing).toMatchObject({
-    ...{ version: "4", status: "firing", receiver: "weir", truncatedAlerts: 0 },
+    version: "4",
+    status: "firing",
+    receiver: "weir",
+    truncatedAlerts: 0,
     groupLabels: { cluster: "weir" },
     alerts: [
       {
@@ -170,14 +173,16 @@ test("an SMS gateway receives the configured template, as JSON or as a form", as
   const body = '{"to":"+49","key":"{secret}","text":"{text}"}';
   await send({ sms: { url, body, secretFile, authorization: "App {secret}" } });
   expect(JSON.parse(got[0]?.text ?? "")).toEqual({
-    ...{ to: "+49", key: "key" },
+    to: "+49",
+    key: "key",
     text: `orders: ${ALARM.what}`,
   });
   expect(got[0]?.request.headers.authorization).toBe("App key");
   const contentType = "application/x-www-form-urlencoded";
   await send({ sms: { url, contentType, body: "to=1&text={text}&state={status}" } });
   expect(Object.fromEntries(new URLSearchParams(got[1]?.text))).toEqual({
-    ...{ to: "1", state: "firing" },
+    to: "1",
+    state: "firing",
     text: `orders: ${ALARM.what}`,
   });
 });

@@ -74,7 +74,9 @@ function openSms({
   return (notice) => {
     const secret = secretNow() ?? "";
     return post({
-      ...{ url, contentType, secret },
+      url,
+      contentType,
+      secret,
       body: smsBody(body, contentType, notice, secret),
       authorization: authorization?.replaceAll("{secret}", () => secret),
       problemIn: success === undefined ? undefined : lacksSuccess,

@@ -34,7 +34,8 @@ export async function post({ body, secret, ...more }: Post): Promise<SendResult>
     ...secretsOf(url),
   ]);
   const failed = (why: string, retryAfterMs = 0): SendResult => ({
-    ...{ isSent: false, problem: `${host} ${shown(why)}` },
+    isSent: false,
+    problem: `${host} ${shown(why)}`,
     ...(retryAfterMs > 0 && { retryAfterMs }),
   });
   try {

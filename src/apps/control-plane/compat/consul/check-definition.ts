@@ -110,7 +110,10 @@ function checkFrom(
   const { id, checkid, name, notes, ttl, deregistercriticalserviceafter: after } = fields;
   const status = fields.status || "critical";
   const about = {
-    ...{ id: checkid || id, name, notes, status },
+    id: checkid || id,
+    name,
+    notes,
+    status,
     ...(after > 0 && { deregisterAfterMs: Math.max(after, MIN_DEREGISTER_AFTER_MS) }),
   };
   if (ttl > 0) return { ...about, ttlMs: ttl };

@@ -41,8 +41,12 @@ export interface InstanceView {
 
 /** The node check that Consul reports for a live agent. Source: hashicorp/consul, agent/structs/catalog.go. */
 const ALIVE: CheckView = {
-  ...{ CheckID: "serfHealth", Name: "Serf Health Status", Status: "passing" },
-  ...{ Notes: "", Output: "Agent alive and reachable", Type: "" },
+  CheckID: "serfHealth",
+  Name: "Serf Health Status",
+  Status: "passing",
+  Notes: "",
+  Output: "Agent alive and reachable",
+  Type: "",
 };
 
 const units = new WeakMap<
@@ -270,7 +274,9 @@ function deriveRegistration(
   ).split(",") as CheckStatus[];
   const checks = statuses.map((status, index) => ({
     id: `service:${ownId}${statuses.length > 1 ? `:${index + 1}` : ""}`,
-    ...{ name: `Service '${name}' check`, notes: "", status },
+    name: `Service '${name}' check`,
+    notes: "",
+    status,
   }));
   const labels = {
     tags: tagsFromMetadata(metadata),

@@ -41,9 +41,12 @@ test.each([
     {
       checks: [
         {
-          ...{ ...CHECK, id: "service:web", deregisterAfterMs: 5_400_000 },
+          ...CHECK,
+          id: "service:web",
+          deregisterAfterMs: 5_400_000,
           plan: {
-            ...{ target: { kind: "tcp", host: "::1", port: 443 }, timeoutMs: 10_000 },
+            target: { kind: "tcp", host: "::1", port: 443 },
+            timeoutMs: 10_000,
             ...EVERY_10_S,
           },
         },
@@ -53,19 +56,19 @@ test.each([
   [
     "Go: several checks, two of them alike",
     {
-      ...{
-        ID: "web-1",
-        Name: "web",
-        Tags: ["v1"],
-        Port: 80,
-        Address: "10.0.0.1",
-        Meta: { A_b: "c" },
-      },
+      ID: "web-1",
+      Name: "web",
+      Tags: ["v1"],
+      Port: 80,
+      Address: "10.0.0.1",
+      Meta: { A_b: "c" },
       Check: { TTL: "15s" },
       Checks: [{ TTL: "1m30s", Status: "passing" }],
     },
     {
-      ...{ id: "web-1", tags: ["v1"], meta: { A_b: "c" } },
+      id: "web-1",
+      tags: ["v1"],
+      meta: { A_b: "c" },
       address: { kind: "ip", value: "10.0.0.1" },
       checks: [
         { ...CHECK, id: "service:web-1:1", ttlMs: 15_000 },
@@ -76,7 +79,13 @@ test.each([
   [
     "Spring Cloud: null for whatever is not set",
     {
-      ...{ ID: null, Name: "web", Port: 80, Tags: null, Meta: null, Check: null, Checks: null },
+      ID: null,
+      Name: "web",
+      Port: 80,
+      Tags: null,
+      Meta: null,
+      Check: null,
+      Checks: null,
       Weights: { Passing: 3 },
     },
     { id: "web", tags: [], meta: {}, checks: [], weight: 300 },

@@ -104,7 +104,10 @@ export function definitionOf(
     { Address: address, Port: port },
   ]);
   return {
-    ...{ id, name, tags, meta },
+    id,
+    name,
+    tags,
+    meta,
     address: addressOf(given.socketpath, given.address || host),
     port: given.socketpath === "" ? given.port : 0,
     weight: Math.min(MAX_WEIGHT, (weights?.passing ?? 1) * DEFAULT_WEIGHT),

@@ -104,7 +104,9 @@ export class ServiceManager {
   ): InstanceRecord {
     const { clock, random, prober, records, contact } = this.#options;
     const kept: OwnedConsulService = new OwnedConsulService(registration, place, caller, {
-      ...{ clock, random, prober },
+      clock,
+      random,
+      prober,
       changed: () => {
         kept.changedAtMs = clock.nowMs();
         this.#rewrite(kept);

@@ -263,8 +263,12 @@ describe("the Eureka application list", () => {
     expect(name).toBe("BILLING");
     expect(instance).toMatchObject([
       {
-        ...{ instanceId: "b-1", app: "BILLING", vipAddress: "billing", status: "UP" },
-        ...{ port: { $: 9090, "@enabled": "true" }, securePort: SECURE },
+        instanceId: "b-1",
+        app: "BILLING",
+        vipAddress: "billing",
+        status: "UP",
+        port: { $: 9090, "@enabled": "true" },
+        securePort: SECURE,
         metadata: { version: "v1", zone: "a" },
       },
     ]);

@@ -22,15 +22,14 @@ test.each([
   );
   const ask = (at: number, method: string, path: string, body = "") =>
     apis[at]?.({
-      ...{
-        method,
-        path: path.split("/"),
-        body,
-        query: new URLSearchParams(),
-        accept: "json",
-        acceptsGzip: false,
-      },
-      ...{ caller: { name: "anonymous", peer: "test" }, signal: new AbortController().signal },
+      method,
+      path: path.split("/"),
+      body,
+      query: new URLSearchParams(),
+      accept: "json",
+      acceptsGzip: false,
+      caller: { name: "anonymous", peer: "test" },
+      signal: new AbortController().signal,
     });
   await pair.pass(6_000);
   for (const [at, hostName] of ["10.0.0.1", "10.0.0.2", "10.0.0.3"].entries()) {

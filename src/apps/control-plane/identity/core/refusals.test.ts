@@ -16,11 +16,9 @@ import { refusalsOf, withRefusals, withTokensDeleted } from "./refusals.ts";
 import { RunningTime } from "./running-time.ts";
 
 const BACKUP: Authority = {
-  ...{
-    ...BASE_AUTHORITY,
-    mode: "permissive",
-    replicas: [anAuthorityReplica("one"), anAuthorityReplica("two")],
-  },
+  ...BASE_AUTHORITY,
+  mode: "permissive",
+  replicas: [anAuthorityReplica("one"), anAuthorityReplica("two")],
   tokens: [aToken({}, "kept"), aToken({}, "deleted"), aToken({}, "revoked")],
 };
 
@@ -28,7 +26,9 @@ const LOST: Authority = {
   ...withTokensDeleted(withRevoked(withRevoked(BACKUP, "revoked", 0), "two", 0), [
     { name: "deleted", untilMs: DAY_MS },
   ]),
-  ...{ mode: "strict", strictSinceMs: 5, generation: 3 },
+  mode: "strict",
+  strictSinceMs: 5,
+  generation: 3,
 };
 
 test("a restored CA state regains all revocations and deletions of the lost state, idempotently", () => {

@@ -33,13 +33,22 @@ export async function credentialsOf(
 ): Promise<Credentials> {
   const [caKey, key] = [natsCaKeyOf(secrets), natsKeyOf(replicaKey)];
   const ca = await sign({
-    ...{ ...VALIDITY, type: "root", trustDomain, commonName: "nats root" },
-    ...{ by: { cert: "", key: caKey }, publicKey: publicKeyOf(caKey) },
+    ...VALIDITY,
+    type: "root",
+    trustDomain,
+    commonName: "nats root",
+    by: { cert: "", key: caKey },
+    publicKey: publicKeyOf(caKey),
   });
   const cert = await sign({
-    ...{ ...VALIDITY, type: "leaf", holder: "nats", services: [], hosts },
+    ...VALIDITY,
+    type: "leaf",
+    holder: "nats",
+    services: [],
+    hosts,
     id: spiffeId({ trustDomain, role: "replica", name: "nats" }),
-    ...{ by: { cert: ca, key: caKey }, publicKey: publicKeyOf(key) },
+    by: { cert: ca, key: caKey },
+    publicKey: publicKeyOf(key),
   });
   return { cert, key, ca, pin: natsPinOf(replicaKey), password: natsPasswordOf(secrets) };
 }

@@ -171,12 +171,12 @@ export class NatsMemberServers {
     if (kept?.isClosed() === false) return kept;
     const [server] = parseServers({ servers: [url] });
     const connection = await dialNats(server as NonNullable<typeof server>, {
-      ...{ servers: [url], name: "weir supervisor", inboxPrefix: "_INBOX" },
-      ...{
-        certificates: natsClientCertificates(() => this.credentials),
-        clock: this.#options.clock,
-        random: Math.random,
-      },
+      servers: [url],
+      name: "weir supervisor",
+      inboxPrefix: "_INBOX",
+      certificates: natsClientCertificates(() => this.credentials),
+      clock: this.#options.clock,
+      random: Math.random,
     });
     // Two jobs may have dialled at the same time.
     const other = this.#connections.get(`${kind} ${user}`);
@@ -207,8 +207,13 @@ export class NatsMemberServers {
   #config(kind: Kind, wanted: DesiredNatsServers): NatsConfig {
     const { listen, advertise } = this.#options;
     return natsConfigOf({
-      ...{ ...wanted, kind, listen, advertise, name: this.name },
-      ...{ isPublic: wanted[kind] === "public", password: this.credentials.password },
+      ...wanted,
+      kind,
+      listen,
+      advertise,
+      name: this.name,
+      isPublic: wanted[kind] === "public",
+      password: this.credentials.password,
     });
   }
 

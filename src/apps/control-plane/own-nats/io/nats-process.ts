@@ -130,7 +130,9 @@ export class NatsProcess {
     makeFolder(portsFolder);
     // Use a separate process group, so that Ctrl-C stops the replica first.
     const child = spawn("/bin/sh", ["-c", TIED, "sh", program, "-c", `${name}.conf`], {
-      ...{ cwd: folder, env: {}, detached: true },
+      cwd: folder,
+      env: {},
+      detached: true,
       stdio: ["ignore", "ignore", "pipe", "pipe"],
     });
     const [ready, ended] = [Promise.withResolvers<string>(), Promise.withResolvers<void>()];

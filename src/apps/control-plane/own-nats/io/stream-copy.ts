@@ -47,8 +47,10 @@ export function contentOfFile(
   const entries = revisions
     .toSorted((a, b) => a.revision - b.revision)
     .map((one) => ({
-      ...{ revision: one.revision, subject: `$KV.${bucket}.${entryKey(one.key)}` },
-      ...{ value: revisionToJson(one, signer), operation: "" },
+      revision: one.revision,
+      subject: `$KV.${bucket}.${entryKey(one.key)}`,
+      value: revisionToJson(one, signer),
+      operation: "",
     }));
   const lastRevision = entries.at(-1)?.revision ?? 0;
   return { description: descriptionOf(identity), lastRevision, entries };

@@ -28,7 +28,9 @@ export function subjectOf(
   if (role !== "service") return { id, role, names: [`${role}/${name}`], services: [] };
   const others = joinedFor.filter((key) => key !== name);
   return {
-    ...{ id, role, services: [name as ServiceKey, ...others] },
+    id,
+    role,
+    services: [name as ServiceKey, ...others],
     names: [`service/${name}`, ...others.map((key) => `service/${key}`)],
   };
 }

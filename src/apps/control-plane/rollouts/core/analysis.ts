@@ -166,7 +166,9 @@ function testsOf(tolerance: Tolerance, oldTotal: Sample): [errors: Test, ...Test
     { ...errorTest("failed", ({ failed }) => failed), hypotheses: fine, coarse, most: MOST_FAILED },
     { ...errorTest("did not succeed", unsuccessful), hypotheses: coarse, coarse },
     ...LATENCY_TESTS.map(({ name, quantile, ...hypotheses }) => ({
-      ...{ hypotheses, coarse: hypotheses, isOfLatency: true },
+      hypotheses,
+      coarse: hypotheses,
+      isOfLatency: true,
       sharesOf(pair: Pair): Shares {
         const yardstick = successesOf(pair.old) >= MIN_REQUESTS ? pair.old : oldTotal;
         const oldMs = quantileMs(yardstick, quantile);

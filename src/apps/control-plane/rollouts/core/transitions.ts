@@ -43,7 +43,9 @@ export function toStartedRollout(
   );
   return {
     ...plan,
-    ...{ state: "delivering", step: 0, percent: plan.steps[0] },
+    state: "delivering",
+    step: 0,
+    percent: plan.steps[0],
     retired: withoutVersions(kept, serving),
     from: known && withoutVersions(distinctVersions([...known, ...serving]), [to]),
     // The start time identifies the rollout, and orders it after the previous rollout despite clock skew.

@@ -25,7 +25,9 @@ function run(fleet: Fleet, seconds: number, seed: number): number[][] {
   const random = seededRandom(seed);
   const normal = () => Math.sqrt(-2 * Math.log(1 - random())) * Math.cos(2 * Math.PI * random());
   const instances = fleet.ms.map((ms, i) => ({
-    ...{ id: `i${i}`, ms, counter: new ServedCounter() },
+    id: `i${i}`,
+    ms,
+    counter: new ServedCounter(),
     freeAtMs: Array<number>(slots).fill(0),
     open: [] as { endMs: number; tookMs: number; outcome: AttemptOutcome }[],
   }));

@@ -190,7 +190,10 @@ function actionOf(match: Match<Rule>, { client, named, rules, action }: Translat
   const { host, path } = rule.spec.rewrite ?? {};
   const mirror = hasPlainMirror(rule, rules) ? rule.handling.mirror : undefined;
   return {
-    ...{ ...action, clusterSpecifier, timeout, retryPolicy: proxyRetries(rule) },
+    ...action,
+    clusterSpecifier,
+    timeout,
+    retryPolicy: proxyRetries(rule),
     hostRewriteSpecifier: host === undefined ? host : { $case: "hostRewriteLiteral", value: host },
     regexRewrite: path === undefined ? path : substitutionOf(path, match),
     requestMirrorPolicies: (mirror === undefined ? [] : [mirror]).map(({ backend, share }) => ({

@@ -91,7 +91,11 @@ export function listenersOf(
     const own = listenerRefusal(spec, gateway.spec.listeners);
     const hasCertificate = spec.protocol === "HTTP" || certificates.length > 0;
     return {
-      ...{ spec, kinds, certificates, host: spec.hostname ?? "*", routes: new Set() },
+      spec,
+      kinds,
+      certificates,
+      host: spec.hostname ?? "*",
+      routes: new Set(),
       refusal: own,
       unresolved: found.find((one) => "reason" in one) ?? problem,
       isServed: (refusal ?? own) === undefined && hasCertificate && kinds.length > 0,

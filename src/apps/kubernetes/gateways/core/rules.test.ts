@@ -51,7 +51,8 @@ test("HTTPRoute matches, filters and timeouts translate to a Weir rule", () => {
     rewrite: { host: "inner", prefix: "/" },
     mirror: { service: "shop/b", percent: 12.5 },
     backends: [{ service: "shop/a", weight: 3 }],
-    ...{ timeout: "24h", attemptTimeout: "90005ms" },
+    timeout: "24h",
+    attemptTimeout: "90005ms",
   });
   const requestRedirect = { scheme: "https", statusCode: 301 };
   const redirecting = {

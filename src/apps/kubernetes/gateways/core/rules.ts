@@ -63,7 +63,10 @@ export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck)
   const text = faults.map((fault) => `${isWhole ? "rule" : "Dropped Rule"} ${fault}`).join("; ");
   const problem = text === "" ? undefined : unsupported(text);
   return {
-    ...{ route, rules, services: references.services, unresolved: references.unresolved },
+    route,
+    rules,
+    services: references.services,
+    unresolved: references.unresolved,
     refusal: isWhole ? problem : undefined,
     dropped: isWhole ? undefined : problem,
   };
@@ -134,7 +137,9 @@ function handlingOf(rule: RouteRule, references: References): RuleSpec {
     rewrite: urlRewrite && urlOf(urlRewrite),
     timeout: durationOf(rule.timeouts?.request),
     attemptTimeout: durationOf(rule.timeouts?.backendRequest),
-    ...{ responseHeaders, mirror, cors },
+    responseHeaders,
+    mirror,
+    cors,
   });
 }
 

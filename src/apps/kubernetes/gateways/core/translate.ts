@@ -69,7 +69,9 @@ export function translate(cluster: Cluster, context: TranslationContext): Transl
     [...one.routes].flatMap(({ services }) => [...services]),
   );
   return {
-    ...{ classes, gateways, verdicts },
+    classes,
+    gateways,
+    verdicts,
     documents: new Map(documents.map(([key, one]) => [key, one.spec(context.managedBy)])),
     services: new Set([...backends, ...parents.ofServices.keys()]),
   };

@@ -105,7 +105,9 @@ function buildOwnedObject(
   const { labels, annotations } = marksOf(gateway);
   const digest = hash32(JSON.stringify([fields, labels, annotations])).toString(36);
   const metadata = {
-    ...{ name: workloadName(gateway), namespace, labels },
+    name: workloadName(gateway),
+    namespace,
+    labels,
     annotations: { ...annotations, [CONTROLLER]: controllerName, [DIGEST]: digest },
     ownerReferences: [{ apiVersion, kind, name, uid, controller: true }],
   };

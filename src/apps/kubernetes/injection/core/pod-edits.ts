@@ -15,7 +15,9 @@ export function metadataEdits(
   return parts.flatMap((part): Edit[] =>
     metadata[part]
       ? Object.entries(wanted[part]).map(([key, value]) => ({
-          ...{ op: "add", path: ["metadata", part, key], value },
+          op: "add",
+          path: ["metadata", part, key],
+          value,
         }))
       : [{ op: "add", path: ["metadata", part], value: wanted[part] }],
   );

@@ -46,7 +46,11 @@ export function podInstance(pod: Pod, service: string, warn: (text: string) => v
   labels.sort(([a], [b]) => Number(VERSION_LABEL.test(b)) - Number(VERSION_LABEL.test(a)));
   const copied = Object.fromEntries(labels.slice(0, MAX_LABELS));
   return {
-    ...{ service, id: "$(POD_NAME)", address: "$(POD_IP)", inbound: "auto", ports },
+    service,
+    id: "$(POD_NAME)",
+    address: "$(POD_IP)",
+    inbound: "auto",
+    ports,
     metadata: { ...copied, "kubernetes.pod": "$(POD_NAME)" },
   };
 }

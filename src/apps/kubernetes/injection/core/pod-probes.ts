@@ -38,7 +38,9 @@ function copyOf(container: Container, probe: Probe, isStartup: boolean) {
   const port = portNumber(container, (httpGet ?? grpc ?? tcpSocket)?.port ?? 0);
   if (port === undefined || (httpGet ?? tcpSocket)?.host) return undefined;
   return {
-    ...{ container: container.name, port, ...(isStartup && { isStartup }) },
+    container: container.name,
+    port,
+    ...(isStartup && { isStartup }),
     ...(httpGet && requestOf(httpGet)),
     ...(grpc && { grpc: grpc.service ?? "" }),
     ...(probe.initialDelaySeconds && { delay: `${probe.initialDelaySeconds}s` }),

@@ -22,7 +22,9 @@ class Cluster {
   readonly #pods = new Map<string, objects.KnownPod>();
   readonly #slices = new Map<string, objects.KnownSlice>();
   readonly plan = new ImportPlan({
-    ...{ cluster: "east", services: this.#services, pods: this.#pods },
+    cluster: "east",
+    services: this.#services,
+    pods: this.#pods,
     isRequired: (service) => this.required.has(service),
     onChange: (entry, instance) => {
       this.changeCount++;

@@ -105,7 +105,10 @@ export function knownService({ metadata, spec = {} }: ServiceObject): KnownServi
   const { uid = "", resourceVersion = "", labels = {} } = metadata;
   const isBad = (key: string): boolean => !["true", "false", undefined].includes(labels[key]);
   return {
-    ...{ uid, resourceVersion, ports: spec.ports ?? [], family: spec.ipFamilies?.[0] ?? "IPv4" },
+    uid,
+    resourceVersion,
+    ports: spec.ports ?? [],
+    family: spec.ipFamilies?.[0] ?? "IPv4",
     isImported: labels[IMPORT_LABEL] === "true",
     isExported: labels[EXPORT_LABEL] === "true",
     isCreated: labels[CREATED_LABEL] === "true",

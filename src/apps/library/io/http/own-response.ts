@@ -21,8 +21,14 @@ export function deliverRuleResponse(
   const rawHeaders = added.flat().map((text) => Buffer.from(text));
   const nothing = (): void => undefined;
   const controller = {
-    ...{ aborted: false, paused: false, reason: null, rawHeaders, rawTrailers: [] },
-    ...{ pause: nothing, resume: nothing, abort: (error: Error) => request.abort(error) },
+    aborted: false,
+    paused: false,
+    reason: null,
+    rawHeaders,
+    rawTrailers: [],
+    pause: nothing,
+    resume: nothing,
+    abort: (error: Error) => request.abort(error),
   };
   handler.onResponseStart?.(controller, status, parsed, STATUS_CODES[status]);
   if (!request.aborted && request.method !== "HEAD") handler.onResponseData?.(controller, body);

@@ -169,8 +169,11 @@ class ConsulSession implements StoreSession {
 function entryOf({ Node, Service, Checks }: HealthEntry): [name: string, text: string] {
   const { ID, Port, Address } = Service;
   const fields = {
-    ...{ ID, Port, Address: Address || Node.Address },
-    ...{ Tags: Service.Tags ?? [], Meta: Service.Meta ?? {} },
+    ID,
+    Port,
+    Address: Address || Node.Address,
+    Tags: Service.Tags ?? [],
+    Meta: Service.Meta ?? {},
   };
   const isCritical = Checks.some(({ Status }) => Status === "critical");
   // A mirrored entry whose TTL has expired then differs from the desired entry, so it is rewritten.
@@ -178,7 +181,9 @@ function entryOf({ Node, Service, Checks }: HealthEntry): [name: string, text: s
     return [ID, serializeConsulInstance({ ...fields, ...(isCritical && { IsCritical: true }) })];
   const types = Checks.map(({ Type = "" }) => Type).filter(Boolean);
   const foreign = {
-    ...{ Name: Service.Service, Kind: Service.Kind ?? "", Checks: [...new Set(types)].sort() },
+    Name: Service.Service,
+    Kind: Service.Kind ?? "",
+    Checks: [...new Set(types)].sort(),
     IsCritical: isCritical,
   };
   // Service IDs are unique only per Consul agent, so append the node name.

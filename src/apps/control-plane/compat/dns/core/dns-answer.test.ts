@@ -18,7 +18,10 @@ function endpoint({ at = "10.0.0.1", port = 80, state = "healthy", tags, ...give
   const name = at.startsWith("/") ? "unix" : "hostname";
   const kind = isIP(at) === 0 ? name : "ip";
   return {
-    ...{ weight: 100, priority: 0, state, address: { kind, value: at } },
+    weight: 100,
+    priority: 0,
+    state,
+    address: { kind, value: at },
     ports: [{ name: "http", port, protocol: "http1" }],
     metadata: new Map(tags === undefined ? [] : [["consul-tags", tags]]),
     ...given,

@@ -45,7 +45,10 @@ export function authorityToWire({
     roots: roots
       .filter(({ state }) => state !== "dead")
       .map(({ pin, state, isOwn: own, expiresAtMs, untilMs }) => ({
-        ...{ pin, state, own, expireTime: new Date(expiresAtMs) },
+        pin,
+        state,
+        own,
+        expireTime: new Date(expiresAtMs),
         stateEndTime: state === "active" ? undefined : new Date(untilMs),
       })),
     replicas: replicas.map(({ replicaId, holder }) => ({ replicaId, holder })),
@@ -68,7 +71,10 @@ export function revocationToWire(
 ): RevokeResponse {
   const { trustDomain, unlistedCount = 0 } = shared.current.authority;
   return {
-    ...{ ids: [...ids], replicaIds, unlistedCount, tokens: tokens.map(tokenToWire) },
+    ids: [...ids],
+    replicaIds,
+    unlistedCount,
+    tokens: tokens.map(tokenToWire),
     holders: holders.map((one) => holderToWire(trustDomain, one)),
   };
 }

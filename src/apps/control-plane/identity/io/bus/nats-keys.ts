@@ -37,8 +37,11 @@ function derivedKey(secret: string, purpose: string): string {
   pair.setPrivateKey(scalar);
   const point = pair.getPublicKey();
   const key = {
-    ...{ kty: "EC", crv: "P-256", d: scalar.toString("base64url") },
-    ...{ x: point.toString("base64url", 1, 33), y: point.toString("base64url", 33) },
+    kty: "EC",
+    crv: "P-256",
+    d: scalar.toString("base64url"),
+    x: point.toString("base64url", 1, 33),
+    y: point.toString("base64url", 33),
   };
   return String(createPrivateKey({ key, format: "jwk" }).export({ type: "pkcs8", format: "pem" }));
 }

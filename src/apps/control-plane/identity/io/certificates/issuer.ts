@@ -73,7 +73,9 @@ export class Issuer {
       return this.#current.pair;
     const key = newKey();
     const pair = this.#sign({
-      ...{ type: "issuer", trustDomain, publicKey: publicKeyOf(key) },
+      type: "issuer",
+      trustDomain,
+      publicKey: publicKeyOf(key),
       by: { cert: root.cert, key: rootKey },
       commonName: `issuer ${newTokenId()}${issuerNameSuffix(root)}`,
       notBeforeMs: nowMs - BACKDATE_MS,

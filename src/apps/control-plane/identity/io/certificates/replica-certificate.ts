@@ -62,7 +62,9 @@ export class ReplicaCertificate implements ServerCertificates {
     const leaf = {
       id: spiffeId({ trustDomain: authority.trustDomain, role: "replica", name }),
       hosts: names,
-      ...{ holder: "replica", services: [], publicKey: publicKeyOf(key) },
+      holder: "replica",
+      services: [],
+      publicKey: publicKeyOf(key),
     };
     const hosts = hasNameConstraints(authority)
       ? await this.#permitted(open, leaf, key)

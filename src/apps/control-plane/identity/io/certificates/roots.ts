@@ -45,15 +45,18 @@ export async function createAuthority(params: NewAuthorityOptions): Promise<Open
   const publicKey = publicKeyOf(params.replicaKey);
   const holder = holderOf(newTokenId(), publicKey);
   const authority = {
-    ...{
-      id: crypto.randomUUID(),
-      trustDomain,
-      mode,
-      leafLifeMs,
-      longLeavesUntilMs: 0,
-      passedMs: params.nowMs,
-    },
-    ...{ version: 1, trustVersion: 1, generation: 1, roots: [root], tokens: [], revoked: [] },
+    id: crypto.randomUUID(),
+    trustDomain,
+    mode,
+    leafLifeMs,
+    longLeavesUntilMs: 0,
+    passedMs: params.nowMs,
+    version: 1,
+    trustVersion: 1,
+    generation: 1,
+    roots: [root],
+    tokens: [],
+    revoked: [],
     replicas: [{ replicaId: "", holder, publicKey, sealed: seal(secrets, publicKey) }],
   };
   if (params.own !== undefined) await checkWorks({ authority, secrets }, params);
@@ -141,7 +144,10 @@ async function newRoot(
   const pem =
     own?.cert ??
     (await sign({
-      ...{ type: "root", trustDomain, by: { cert: "", key }, publicKey: publicKeyOf(key) },
+      type: "root",
+      trustDomain,
+      by: { cert: "", key },
+      publicKey: publicKeyOf(key),
       commonName: `root ${newTokenId()}`,
       notBeforeMs: Math.min(nowMs, passedMs) - ROOT_BACKDATE_MS,
       notAfterMs: nowMs + ROOT_LIFE_MS,

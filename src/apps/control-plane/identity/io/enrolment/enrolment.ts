@@ -139,7 +139,11 @@ export class Enrolment {
       const { role, createdBy, makers } = now;
       const names = role === "replica" ? [replicaId] : now.names;
       const used = withHolder(withTokenUsed(authority, now, holder.slice(id.length + 1)), {
-        ...{ holder, role, names, createdBy, ...(makers && { makers }) },
+        holder,
+        role,
+        names,
+        createdBy,
+        ...(makers && { makers }),
         machine: machine.replaceAll(/[^\w.-]/g, "-").slice(0, MAX_MACHINE_CHARACTERS),
         joinedAtMs: clock.wallMs(),
       });

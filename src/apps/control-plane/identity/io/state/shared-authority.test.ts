@@ -20,8 +20,12 @@ import { signAuthorityState } from "./signed-authority.ts";
 const MONTHS_MS = 60 * DAY_MS;
 const [key, nowMs] = [newKey(), Date.now()];
 const FIRST = await createAuthority({
-  ...{ trustDomain: "weir", mode: "strict", leafLifeMs: DAY_MS },
-  ...{ replicaKey: key, sign, nowMs },
+  trustDomain: "weir",
+  mode: "strict",
+  leafLifeMs: DAY_MS,
+  replicaKey: key,
+  sign,
+  nowMs,
 });
 const { secrets } = FIRST;
 const LOST = withRevoked(FIRST.authority, "thief", nowMs);
