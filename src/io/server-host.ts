@@ -4,7 +4,8 @@ import { getHeapStatistics } from "node:v8";
 import type { ListenerState, ProcessState, StateDirectoryState } from "../api/server.ts";
 import { errorMessage } from "../core/model/mesh-error.ts";
 import type { ServerCertificates } from "../ports/certificates.ts";
-import type { FinishedCallCount, ServerHost } from "../ports/server-host.ts";
+import type { ServerHost } from "../ports/server-host.ts";
+import type { FinishedCallCount } from "./grpc/server/finished-calls.ts";
 import type { Admission } from "./listener/admission.ts";
 import { countOpenFiles, openFilesLimit } from "./open-files.ts";
 

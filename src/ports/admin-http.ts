@@ -1,5 +1,16 @@
+import type { ServiceKey } from "../core/model/names.ts";
+import { DEFAULT_NAMESPACE, serviceKey } from "../core/model/names.ts";
+import { invalidArgument } from "../core/model/violations.ts";
 import type { Principal } from "./authorizer.ts";
 import type { HttpAnswer } from "./http-answer.ts";
+
+/** Returns the service named in the query of an admin request. @throws MeshError INVALID_ARGUMENT */
+export function serviceFromQuery({ query }: AdminRequest): ServiceKey {
+  const service = query.get("service") ?? "";
+  if (service !== "") return serviceKey(query.get("namespace") || DEFAULT_NAMESPACE, service);
+  const description = "is missing; say ?service=NAME, and &namespace=NAME for another one";
+  throw invalidArgument([{ field: "service", description }]);
+}
 
 /** A request on the admin port. */
 export interface AdminRequest {

@@ -1,5 +1,6 @@
 import type { AlarmReport, ReportedAlarm } from "../api/alarms.ts";
 import type { ClusterMember } from "../api/cluster.ts";
+import type { AgentView } from "../apps/control-plane/watch/agent-views.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
@@ -11,7 +12,7 @@ import type { RouteTrafficStats } from "../core/telemetry/route-stats-store.ts";
 import type { RolloutStatus } from "../gen/weir/v1/route.ts";
 import type { Finding } from "./finding.ts";
 import type { MeshEvent } from "./mesh-event.ts";
-import type { AgentView, ServerResources, ServerStatus } from "./registry-service.ts";
+import type { ServerResources, ServerStatus } from "./registry-service.ts";
 
 /** The response bodies of the admin pages that the dashboard reads, by path. Keys with `?` are per-service pages. */
 export interface AdminPages {

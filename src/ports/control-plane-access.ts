@@ -1,3 +1,4 @@
+import type { AccessProgram } from "../io/grpc/client/access-names.ts";
 import type { MeshIdentity } from "./mesh-identity.ts";
 
 /** How a program connects to its control plane. Without any of these: plaintext, without a token. */
@@ -21,9 +22,3 @@ export interface ControlPlaneAccessSettings {
   /** Determines how error messages name these settings. Defaults to `verb`, a `weir` command. */
   readonly program?: AccessProgram;
 }
-
-/**
- * The kind of control plane client. `verb`: a `weir` command. `mirror`: a mirror's connection to the other registry.
- * `member`: any client that has an identity.
- */
-export type AccessProgram = "verb" | "agent" | "library" | "mirror" | "member";

@@ -1,40 +1,12 @@
 import type { LoadReport, ServedReport } from "../core/balancing/load-report.ts";
-import type { Address, Protocol } from "../core/model/instance.ts";
-import type { EndpointTls } from "../core/model/mesh-tls.ts";
+import type { AttemptTarget } from "../core/model/attempt-target.ts";
+import type { Protocol } from "../core/model/instance.ts";
 import type { AttemptEnd } from "../core/resilience/outcome.ts";
 import type { ErrorPage } from "../core/routing/error-pages.ts";
 import type { HeaderList, MessageChanges } from "../core/routing/message-changes.ts";
 import type { Traffic } from "../core/routing/port-choice.ts";
 import type { MeteredConnection } from "../core/telemetry/connection-meter.ts";
-
-/**
- * The interface between listeners, which speak to clients, and the request path, which chooses endpoints.
- * Uses callbacks on long-lived objects instead of promises, because every request passes through it.
- */
-
-/** The endpoint of one attempt. */
-export interface AttemptTarget {
-  readonly address: Address;
-  readonly port: number;
-  /** The protocol that the endpoint accepts on this port. */
-  readonly protocol: Protocol;
-  /** Key of the connection pool: identifies one process of one endpoint. */
-  readonly key: string;
-  /** Default: plaintext. */
-  readonly tls?: EndpointTls | undefined;
-  /** The local IP address of the connection. Default: the system chooses. */
-  readonly sourceAddress?: string | undefined;
-}
-
-/** A client of an inbound port with mutual TLS. */
-export interface Caller {
-  /** Its verified SPIFFE ID; `""` without a valid certificate. */
-  readonly id: string;
-  /** The reason to reject the caller regardless of access rules; `undefined` if the caller is trusted. */
-  readonly distrust: string | undefined;
-  /** Called when one of the caller's requests is rejected. */
-  refused?(): void;
-}
+import type { Caller } from "./mesh-identity.ts";
 
 /** A service's limits for one attempt. */
 export interface AttemptLimits {

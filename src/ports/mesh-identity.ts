@@ -1,5 +1,15 @@
 import type { Trust } from "../core/identity/trust.ts";
 
+/** A client of an inbound port with mutual TLS. */
+export interface Caller {
+  /** Its verified SPIFFE ID; `""` without a valid certificate. */
+  readonly id: string;
+  /** The reason to reject the caller regardless of access rules; `undefined` if the caller is trusted. */
+  readonly distrust: string | undefined;
+  /** Called when one of the caller's requests is rejected. */
+  refused?(): void;
+}
+
 /** An X.509 SVID with its key. */
 export interface Svid {
   /** The SPIFFE ID. */

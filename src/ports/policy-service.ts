@@ -1,7 +1,7 @@
+import type { Page, PageRequest } from "../apps/control-plane/page.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { PolicyRevision, ServicePolicy } from "../core/policies/service-policy.ts";
 import type { Principal } from "./authorizer.ts";
-import type { Page, PageRequest } from "./registry-service.ts";
 
 /** The precondition and options of a policy change. */
 export interface PolicyChangeRequest {

@@ -1,5 +1,5 @@
 import type { StatusRange } from "../core/health/status-ranges.ts";
-import type { AttemptTarget } from "./exchange.ts";
+import type { AttemptTarget } from "../core/model/attempt-target.ts";
 
 /** The Host or `:authority` of a probe, for servers that check it. */
 interface NamedTarget {

@@ -1,8 +1,10 @@
-import type { Agent } from "../api/agents.ts";
 import type { BusSummary, ClusterSummary } from "../api/cluster.ts";
 import type { ProcessState, StateDirectoryState, StatusSummary } from "../api/server.ts";
+import type { DrainResult } from "../apps/control-plane/drains/drain-waits.ts";
+import type { Page, PageRequest } from "../apps/control-plane/page.ts";
+import type { AttachSink, EndResult } from "../apps/control-plane/registry/attach-sink.ts";
+import type { AgentView } from "../apps/control-plane/watch/agent-views.ts";
 import type { ServiceView } from "../core/discovery/service-view.ts";
-import type { PendingAgent } from "../core/drains/drain-barrier.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
 import type { Address, Health, Metadata } from "../core/model/instance.ts";
 import type { MeshError } from "../core/model/mesh-error.ts";
@@ -18,30 +20,6 @@ import type { BusState } from "./bus.ts";
 import type { ReplicatedMember } from "./cluster-view.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { PolicyStoreState } from "./policy-store.ts";
-
-export interface DrainResult {
-  readonly outcome: "safe" | "deadline";
-  readonly pending: readonly PendingAgent[];
-  readonly waitedMs: number;
-  readonly agentCount: number;
-}
-
-export type NoticeKind = "superseded" | "reattach" | "evicted";
-
-/** The server's end of an Attach session. */
-export interface AttachSink {
-  notice(lease: LeaseKey, kind: NoticeKind, detail: string): void;
-  /** Asks the client to move to another replica. @param moveTo the id of the replica to try first; `""` for any */
-  drain(retryAfterMs: number, moveTo: string): void;
-  end(): void;
-  /** Called when the caller loses a permission that the session needs. Defaults to `end`. */
-  revoke?(): void;
-  /** Whether the client runs in this process, and so cannot move to another replica. */
-  readonly isLocal?: boolean;
-}
-
-/** The result of a deregistration. `not-found` and `superseded` mean that the registration had already ended. */
-export type EndResult = "removed" | "not-found" | "superseded";
 
 /**
  * One caller's Attach session. Each message needs the same permissions as the corresponding unary call, and counts as a
@@ -71,18 +49,6 @@ export interface AttachSession {
 export interface HealthReport {
   readonly lease: LeaseKey;
   readonly health: Health;
-}
-
-export interface Page<T> {
-  readonly items: readonly T[];
-  readonly nextPageToken: string;
-}
-
-export interface PageRequest {
-  /** 1..1000. */
-  readonly size: number;
-  /** The previous page's `nextPageToken`; empty for the first page. */
-  readonly token: string;
 }
 
 /** The state of a service as it is sent to agents. */
@@ -217,20 +183,6 @@ export interface RegistryService {
   weightOf(service: ServiceKey, endpoint: Endpoint): ExplainedWeight;
   /** Describes for operators how the service's weights adapt to load; `""` if automatic weights are off. */
   describeWeights(service: ServiceKey): string;
-}
-
-export type AgentState = Exclude<Agent["state"], "unknown">;
-
-/** An agent as its replica sees it. */
-export interface AgentView extends Agent {
-  /** The capabilities that the agent announced; absent for xDS clients. */
-  readonly capabilities?: readonly string[];
-  /** The agent's SPIFFE ID, if it has one. */
-  readonly identity?: string;
-  /** The `host:port` of the agent's metrics; absent if they are unreachable from this replica. */
-  readonly metricsAddress?: string | undefined;
-  /** Like `metricsAddress`, for the agent's metrics port with mutual TLS. */
-  readonly meshMetricsAddress?: string | undefined;
 }
 
 /** The part of the status that is cheap to read. `nowMs` and `sinceMs` are monotonic. */

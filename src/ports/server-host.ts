@@ -1,6 +1,7 @@
 import type { Redundancy } from "../api/cluster.ts";
 import type { ListenerState, ProcessState, StateDirectoryState } from "../api/server.ts";
 import type { CaExpiryStatus } from "../core/identity/trust.ts";
+import type { FinishedCallCount } from "../io/grpc/server/finished-calls.ts";
 
 /** The state of a server's machine and process, for operators; requests never depend on it. */
 export interface ServerHost {
@@ -26,13 +27,4 @@ export interface ServerHost {
    * one
    */
   readonly redundancy?: ((aliveIds: readonly string[]) => Redundancy) | undefined;
-}
-
-/** The number of calls of one method that ended with one status. */
-export interface FinishedCallCount {
-  /** `weir.v1.RegistryService/Register` */
-  readonly method: string;
-  /** `OK`, `INVALID_ARGUMENT`... */
-  readonly code: string;
-  readonly count: number;
 }

@@ -1,8 +1,8 @@
 import type { ServiceCallers } from "../api/callers.ts";
 import type { MeasuredService, TrafficDetail } from "../api/traffic.ts";
+import type { Page, PageRequest } from "../apps/control-plane/page.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { Principal } from "./authorizer.ts";
-import type { Page, PageRequest } from "./registry-service.ts";
 
 /** The mesh's traffic statistics. Methods throw PERMISSION_DENIED if the caller may not list the services. */
 export interface TrafficService {

@@ -1,4 +1,5 @@
 import type { OpenSession } from "../../src/apps/control-plane/registry/attach-sessions.ts";
+import type { AttachSink, NoticeKind } from "../../src/apps/control-plane/registry/attach-sink.ts";
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import {
@@ -21,7 +22,6 @@ import type {
   Registration,
   RegistrationResult,
 } from "../../src/ports/attach-source.ts";
-import type { AttachSink, NoticeKind } from "../../src/ports/registry-service.ts";
 import { aLeaseToken } from "../support/registry/lease-token.ts";
 import type { Connection, ServerEnd } from "./connection.ts";
 import type { Network } from "./network.ts";

@@ -1,7 +1,14 @@
-import { DEFAULT_NAMESPACE, type ServiceKey, serviceKey } from "../../core/model/names.ts";
-import { invalidArgument } from "../../core/model/violations.ts";
-import type { AdminRequest } from "../../ports/admin-http.ts";
-import type { Page, PageRequest } from "../../ports/registry-service.ts";
+export interface Page<T> {
+  readonly items: readonly T[];
+  readonly nextPageToken: string;
+}
+
+export interface PageRequest {
+  /** 1..1000. */
+  readonly size: number;
+  /** The previous page's `nextPageToken`; empty for the first page. */
+  readonly token: string;
+}
 
 /** A page request for the whole list. */
 export const EVERYTHING: PageRequest = { size: Number.MAX_SAFE_INTEGER, token: "" };
@@ -34,12 +41,4 @@ export function firstPageOf<T>(
     items.push(item);
   }
   return { items, nextPageToken: "" };
-}
-
-/** Returns the service named in the query of an admin request. @throws MeshError INVALID_ARGUMENT */
-export function serviceFromQuery({ query }: AdminRequest): ServiceKey {
-  const service = query.get("service") ?? "";
-  if (service !== "") return serviceKey(query.get("namespace") || DEFAULT_NAMESPACE, service);
-  const description = "is missing; say ?service=NAME, and &namespace=NAME for another one";
-  throw invalidArgument([{ field: "service", description }]);
 }

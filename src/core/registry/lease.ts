@@ -1,3 +1,6 @@
+/** The result of renewing one lease. `done`: renewed. `not-owner`: another replica owns the lease. */
+export type LeaseOutcome = "done" | "not-found" | "superseded" | "not-owner";
+
 /** Three renewal intervals of 5 s: one lost packet or one long GC pause does not end a lease. */
 export const DEFAULT_LEASE_MS = 15_000;
 

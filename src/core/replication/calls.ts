@@ -1,5 +1,6 @@
 import type { PendingAnswer, PendingQuestion } from "../drains/drain-question.ts";
 import type { Origin } from "../model/origin.ts";
+import type { LeaseOutcome } from "../registry/lease.ts";
 import type { LeaseKey } from "../registry/registry.ts";
 
 /** The maximum number of leases per call. At up to about 300 bytes each, they stay far below the bus's message limit. */
@@ -23,9 +24,6 @@ export interface CallReply {
 export type ReplicaCallRequest =
   | { readonly kind: "renew"; readonly leases: readonly LeaseKey[] }
   | { readonly kind: "pending"; readonly question: PendingQuestion };
-
-/** The result of renewing one lease. `done`: renewed. `not-owner`: another replica owns the lease. */
-export type LeaseOutcome = "done" | "not-found" | "superseded" | "not-owner";
 
 export type ReplicaCallAnswer =
   | { readonly kind: "renew"; readonly outcomes: readonly LeaseOutcome[] }

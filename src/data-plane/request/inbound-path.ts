@@ -2,6 +2,7 @@ import { isIP } from "node:net";
 import { LOOPBACK } from "../../client/own-address.ts";
 import type { ServedReport } from "../../core/balancing/load-report.ts";
 import { ServedLoad, type ServedRequest } from "../../core/balancing/served-load.ts";
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import { REFUSED_BY, type RequestResult } from "../../core/model/request-outcome.ts";
@@ -18,7 +19,6 @@ import type { Clock } from "../../ports/clock.ts";
 import type {
   AttemptLimits,
   AttemptListener,
-  AttemptTarget,
   Exchange,
   ExchangeHandler,
   ForwardedFailureKind,

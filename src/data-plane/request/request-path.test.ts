@@ -3,13 +3,13 @@ import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { endpointAt } from "../../../test/support/proxy/proxy.ts";
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
 import { routeTable } from "../../core/routing/match.ts";
 import type {
   AttemptLimits,
   AttemptListener,
-  AttemptTarget,
   Exchange,
   OwnResponse,
   RoutedPath,

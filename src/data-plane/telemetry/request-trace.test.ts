@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
-import type { AttemptTarget, Exchange } from "../../ports/exchange.ts";
+import type { Exchange } from "../../ports/exchange.ts";
 import type { FinishedSpan } from "../../ports/span-writer.ts";
 import { Tracing } from "./request-trace.ts";
 

@@ -1,3 +1,4 @@
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import type { Random } from "../../core/model/random.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
 import {
@@ -6,7 +7,7 @@ import {
   traceparentOf,
 } from "../../core/telemetry/traceparent.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { AttemptTarget, Exchange, ReasonFlag } from "../../ports/exchange.ts";
+import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 import type { FinishedSpan, SpanWriter } from "../../ports/span-writer.ts";
 import { type SpanFacts, spanAttributes, spanName } from "./span-attributes.ts";
 

@@ -1,8 +1,9 @@
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import { portOf, withoutPort } from "../../core/model/host-port.ts";
 import { grpcStatusName } from "../../core/resilience/grpc-status.ts";
 import { type AttemptEnd, outcomeOfCall } from "../../core/resilience/outcome.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
-import type { AttemptTarget, Exchange, ReasonFlag } from "../../ports/exchange.ts";
+import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 import type { FinishedSpan } from "../../ports/span-writer.ts";
 
 /** The data recorded in the span of a request or of one attempt. */

@@ -1,7 +1,7 @@
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import { choosePort, protocolToUse, type Traffic } from "../../core/routing/port-choice.ts";
-import type { AttemptTarget } from "../../ports/exchange.ts";
 import type { Transport } from "./transport.ts";
 
 /**

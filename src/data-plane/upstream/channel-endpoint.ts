@@ -1,11 +1,11 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../core/balancing/load-report.ts";
 import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import type { Address } from "../../core/model/instance.ts";
 import type { LabelSubset } from "../../core/routing/label-subset.ts";
 import type { ChannelEndpoint } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { AttemptTarget } from "../../ports/exchange.ts";
 import { verdictOnFailure } from "./attempt-verdict.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 

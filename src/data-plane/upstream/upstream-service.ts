@@ -8,6 +8,7 @@ import { PolicyByLevel } from "../../core/balancing/policy-by-level.ts";
 import { Scorekeeper } from "../../core/balancing/scorekeeper.ts";
 import type { Subset } from "../../core/balancing/subset.ts";
 import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import { isForeignLoopback } from "../../core/model/machine-tag.ts";
@@ -18,7 +19,7 @@ import { isInSubset, type LabelSubset } from "../../core/routing/label-subset.ts
 import type { Traffic } from "../../core/routing/port-choice.ts";
 import type { ReplacedSessions } from "../../core/routing/replaced-sessions.ts";
 import type { ServiceRules } from "../../core/routing/service-rules.ts";
-import type { AttemptLimits, AttemptTarget } from "../../ports/exchange.ts";
+import type { AttemptLimits } from "../../ports/exchange.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";

@@ -1,8 +1,8 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import type { Endpoint, EndpointState } from "../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { Decision } from "../../core/routing/decide.ts";
-import type { AttemptTarget } from "../../ports/exchange.ts";
 import { type Transport, whyNoPlaintext } from "./transport.ts";
 
 interface Service {

@@ -9,9 +9,9 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { serviceId } from "../../core/identity/spiffe-id.ts";
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import { type EndpointTls, MESH_TCP_PROTOCOL } from "../../core/model/mesh-tls.ts";
-import type { AttemptTarget } from "../../ports/exchange.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import { clientContext, MESH_TLS, serverIdentity } from "../listener/tls-options.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";

@@ -1,6 +1,6 @@
+import type { AttemptTarget } from "../../core/model/attempt-target.ts";
 import { pinnedKey } from "../../core/routing/same-place.ts";
 import type { ConnectionPermits } from "../../ports/connection-permits.ts";
-import type { AttemptTarget } from "../../ports/exchange.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { TlsDialer } from "../identity/endpoint-tls.ts";
 import type { PoolTls } from "./endpoint/endpoint-socket.ts";

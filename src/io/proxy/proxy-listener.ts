@@ -1,8 +1,9 @@
 import type { Socket } from "node:net";
-import type { Caller, ExchangeHandler } from "../../ports/exchange.ts";
+import type { ExchangeHandler } from "../../ports/exchange.ts";
 import type { BindOptions } from "../../ports/listener.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { Log } from "../../ports/log.ts";
+import type { Caller } from "../../ports/mesh-identity.ts";
 import type { MeshPort } from "../identity/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../identity/renewal-protocol.ts";
 import type { Admission } from "../listener/admission.ts";

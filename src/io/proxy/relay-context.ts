@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
-import type { Caller, ExchangeHandler } from "../../ports/exchange.ts";
+import type { ExchangeHandler } from "../../ports/exchange.ts";
+import type { Caller } from "../../ports/mesh-identity.ts";
 import type { Admission } from "../listener/admission.ts";
 import type { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";

@@ -9,11 +9,11 @@ import {
   splitServiceKey,
 } from "../../core/model/names.ts";
 import { isRegistrationId } from "../../core/model/validate-names.ts";
+import type { LeaseOutcome } from "../../core/registry/lease.ts";
 import type { LeaseKey } from "../../core/registry/registry.ts";
 import type {
   Call,
   CallReply,
-  LeaseOutcome,
   ReplicaCallAnswer,
   ReplicaCallRequest,
 } from "../../core/replication/calls.ts";

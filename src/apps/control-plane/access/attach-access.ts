@@ -4,13 +4,9 @@ import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { LeaseKey } from "../../../core/registry/registry.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
-import type {
-  AttachSession,
-  AttachSink,
-  EndResult,
-  HealthReport,
-} from "../../../ports/registry-service.ts";
+import type { AttachSession, HealthReport } from "../../../ports/registry-service.ts";
 import type { OpenSession } from "../registry/attach-sessions.ts";
+import type { AttachSink, EndResult } from "../registry/attach-sink.ts";
 import type { Guard } from "../rights/guard.ts";
 
 /** An Attach session that applies the same access checks as the equivalent unary calls. */

@@ -12,18 +12,17 @@ import type { LeaseKey, LeaseResult } from "../../../core/registry/registry.ts";
 import type { Principal, Verb } from "../../../ports/authorizer.ts";
 import type {
   AttachSession,
-  AttachSink,
   Catalog,
-  DrainResult,
-  Page,
-  PageRequest,
   RegistryService,
   ServiceState,
 } from "../../../ports/registry-service.ts";
 import { ChangeLog } from "../discovery/change-log.ts";
 import { ChangeWaits } from "../discovery/change-waits.ts";
 import type { Discovery } from "../discovery/discovery.ts";
+import type { DrainResult } from "../drains/drain-waits.ts";
+import type { Page, PageRequest } from "../page.ts";
 import { leaseOf } from "../registry/attach-sessions.ts";
+import type { AttachSink } from "../registry/attach-sink.ts";
 import { notSynced } from "../registry/find-record.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";

@@ -6,8 +6,8 @@ import {
   splitResourceKey,
 } from "../../../core/resources/resource.ts";
 import type { Principal, Verb } from "../../../ports/authorizer.ts";
-import type { Page, PageRequest } from "../../../ports/registry-service.ts";
 import type { DrainWaits } from "../drains/drain-waits.ts";
+import type { Page, PageRequest } from "../page.ts";
 import { pageOf } from "../page.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceService } from "../resources/ports/resource-service.ts";

@@ -4,27 +4,26 @@ import type { Tally } from "../../../core/model/tally.ts";
 import { DEFAULT_REGISTRY_LIMITS } from "../../../core/registry/admission.ts";
 import type { SelfPreservation } from "../../../core/registry/self-preservation.ts";
 import { MAX_TOMBSTONES } from "../../../core/registry/tombstones.ts";
+import type { FinishedCallCount } from "../../../io/grpc/server/finished-calls.ts";
 import type { Authorizer } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ClusterView } from "../../../ports/cluster-view.ts";
 import type { MeshEvent } from "../../../ports/mesh-event.ts";
 import type { PolicyStoreState } from "../../../ports/policy-store.ts";
 import type {
-  AgentState,
-  AgentView,
   ClusterStatus,
-  Page,
-  PageRequest,
   ServerResources,
   ServerStatus,
 } from "../../../ports/registry-service.ts";
-import type { FinishedCallCount, ServerHost } from "../../../ports/server-host.ts";
+import type { ServerHost } from "../../../ports/server-host.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { MeshEvents } from "../events/mesh-events.ts";
+import type { Page, PageRequest } from "../page.ts";
 import { pageOf } from "../page.ts";
 import { MAX_SESSIONS } from "../registry/attach-sessions.ts";
 import type { LeaseReaper } from "../registry/lease-reaper.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
+import type { AgentState, AgentView } from "../watch/agent-views.ts";
 import { MAX_WATCHERS, type WatchSessions } from "../watch/watch-sessions.ts";
 import { MAX_XDS_STREAMS, type XdsSessions } from "../xds/xds-sessions.ts";
 

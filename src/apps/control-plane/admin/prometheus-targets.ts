@@ -3,9 +3,9 @@ import { ACCESS_KIND, readAccessSpec } from "../../../core/identity/access-rules
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { joinHostPort } from "../../../core/model/host-port.ts";
 import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
-import type { AgentView } from "../../../ports/registry-service.ts";
 import { EndpointIndex, type ServiceEndpointEntry } from "../reads/endpoint-index.ts";
 import { Pace } from "../reads/pace.ts";
+import type { AgentView } from "../watch/agent-views.ts";
 
 /** A group of Prometheus' `http_sd_configs`. Source: prometheus.io/docs/prometheus/latest/http_sd. */
 interface TargetGroup {

@@ -15,11 +15,16 @@ import { drainVerdict } from "../../../core/drains/drain-verdict.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { DrainResult } from "../../../ports/registry-service.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Peers } from "../peers.ts";
-import type { ResourceDelivery } from "../resources/delivery.ts";
 import { DrainPolls } from "./drain-polls.ts";
+
+export interface DrainResult {
+  readonly outcome: "safe" | "deadline";
+  readonly pending: readonly PendingAgent[];
+  readonly waitedMs: number;
+  readonly agentCount: number;
+}
 
 /** The interval of the checks that poll peers and detect timed conditions (agent lost for 30 s, replica settled). */
 const RECHECK_MS = 250;
@@ -39,7 +44,14 @@ export interface DrainWaitsOptions {
   readonly settlesAtMs: number;
   /** The other replicas: a drain waits for their agents as well. */
   readonly peers: Peers;
-  readonly delivery: Pick<ResourceDelivery, "pending">;
+  readonly delivery: {
+    /** Lists the agents that have not acknowledged a revision of a resource. */
+    pending(
+      resource: DeliveryQuestion["resource"],
+      agents: readonly ServiceAgent[],
+      replicaId: string,
+    ): PendingAgent[];
+  };
 }
 
 /** Waits until the agents of all replicas have completed a drain or received a resource. */

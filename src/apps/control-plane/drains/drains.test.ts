@@ -7,8 +7,8 @@ import {
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
-import type { DrainResult } from "../../../ports/registry-service.ts";
 import type { ControlPlane } from "../start.ts";
+import type { DrainResult } from "./drain-waits.ts";
 
 let clock: FakeClock;
 let plane: ControlPlane;

@@ -6,9 +6,9 @@ import type { InstanceRecord, RecordLeases } from "../../../core/registry/record
 import type { LeaseKey } from "../../../core/registry/registry.ts";
 import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { AttachSink, EndResult, NoticeKind } from "../../../ports/registry-service.ts";
 import type { Contact } from "../contact.ts";
 import type { MovableStream, StreamTurnover } from "../stream-turnover.ts";
+import type { AttachSink, EndResult, NoticeKind } from "./attach-sink.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
 import { drainingError } from "./registry-errors.ts";
 

@@ -15,8 +15,8 @@ import type {
 import type { RegistryOptions } from "../../../core/registry/registry-options.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { EndResult } from "../../../ports/registry-service.ts";
 import type { JournalEntry, RegistryStore } from "../../../ports/registry-store.ts";
+import type { EndResult } from "./attach-sink.ts";
 import { drainingError, refusalError } from "./registry-errors.ts";
 import { savedEnd, savedRecord } from "./saved-states.ts";
 

@@ -10,11 +10,10 @@ import {
   wasPaused,
 } from "../../../core/registry/expiry.ts";
 import { sweepIntervalMs } from "../../../core/registry/retention.ts";
-import type { SelfPreservation } from "../../../core/registry/self-preservation.ts";
+import type { FrozenScope, SelfPreservation } from "../../../core/registry/self-preservation.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { Contact } from "../contact.ts";
-import type { MeshEvents } from "../events/mesh-events.ts";
 import type { AttachSessions } from "./attach-sessions.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
 
@@ -24,7 +23,7 @@ export interface LeaseReaperOptions {
   readonly registry: JournaledRegistry;
   readonly sessions: AttachSessions;
   readonly preservation: SelfPreservation;
-  readonly events: Pick<MeshEvents, "frozen">;
+  readonly events: { frozen(scopes: readonly FrozenScope[]): void };
   readonly contact: Pick<Contact, "hearsAll">;
 }
 

@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
-import type { Page, PageRequest } from "../../../ports/registry-service.ts";
+import type { Page, PageRequest } from "../page.ts";
 import { firstPageOf } from "../page.ts";
 
 /** Services of one namespace, or of all with `""`, ordered by namespace and name. */

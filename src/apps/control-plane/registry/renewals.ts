@@ -1,11 +1,24 @@
+import type { Origin } from "../../../core/model/origin.ts";
+import type { ReplicaState } from "../../../core/model/replica-state.ts";
 import { isLive } from "../../../core/model/replica-state.ts";
+import type { LeaseOutcome } from "../../../core/registry/lease.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { LeaseKey, LeaseResult, Registry } from "../../../core/registry/registry.ts";
-import type { LeaseOutcome } from "../../../core/replication/calls.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { Peers } from "../peers.ts";
 import { notSynced } from "./find-record.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
+
+/** The other replicas, which own the leases that this replica does not own. */
+export interface LeaseOwners {
+  /** Whether this replica has all records of the replicas that it can reach. */
+  readonly isSynced: boolean;
+  members(): readonly { readonly origin: Origin; readonly state: ReplicaState }[];
+  /** @returns one outcome for each lease, or `undefined` when the owner does not respond */
+  renew(
+    replicaId: string,
+    leases: readonly LeaseKey[],
+  ): Promise<readonly LeaseOutcome[] | undefined>;
+}
 
 /** A lease in a renewal batch that this replica does not own. */
 interface ForeignLease {
@@ -21,9 +34,9 @@ interface ForeignLease {
 export class Renewals {
   readonly #registry: JournaledRegistry;
   readonly #clock: Clock;
-  readonly #peers: Peers;
+  readonly #peers: LeaseOwners;
 
-  constructor(registry: JournaledRegistry, clock: Clock, peers: Peers) {
+  constructor(registry: JournaledRegistry, clock: Clock, peers: LeaseOwners) {
     this.#registry = registry;
     this.#clock = clock;
     this.#peers = peers;

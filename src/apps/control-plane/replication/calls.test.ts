@@ -3,7 +3,7 @@ import { aRegisterInput, TestAgent } from "../../../../test/support/control-plan
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { LeaseResult } from "../../../core/registry/registry.ts";
-import type { DrainResult } from "../../../ports/registry-service.ts";
+import type { DrainResult } from "../drains/drain-waits.ts";
 import type { ControlPlane } from "../start.ts";
 
 let cluster: FakeCluster;

@@ -5,10 +5,10 @@ import {
 } from "../../../core/drains/drain-question.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Origin } from "../../../core/model/origin.ts";
+import type { LeaseOutcome } from "../../../core/registry/lease.ts";
 import type { LeaseKey } from "../../../core/registry/registry.ts";
 import { BusRequestError } from "../../../core/replication/bus-request-error.ts";
 import {
-  type LeaseOutcome,
   MAX_LEASES_PER_CALL,
   type ReplicaCallAnswer,
   type ReplicaCallRequest,

@@ -1,8 +1,8 @@
 import { splitServiceKey } from "../../../core/model/names.ts";
 import type { AdminRequest } from "../../../ports/admin-http.ts";
+import { serviceFromQuery } from "../../../ports/admin-http.ts";
 import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import { serviceFromQuery } from "../page.ts";
 import type { TapService } from "./ports/tap-service.ts";
 
 /** `/tap?service=NAME&id=TAP`, optionally with `&failed` and `&agent=ID`: the requests since the last poll with this id. */

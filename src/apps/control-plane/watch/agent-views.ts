@@ -1,8 +1,22 @@
+import type { Agent } from "../../../api/agents.ts";
 import { isWildcard, withoutPort } from "../../../core/model/host-port.ts";
 import { isLoopback } from "../../../core/model/loopback.ts";
-import type { AgentState, AgentView } from "../../../ports/registry-service.ts";
 import type { LostAgent } from "./lost-agents.ts";
 import type { StreamSubscription, Watcher } from "./watcher.ts";
+
+export type AgentState = Exclude<Agent["state"], "unknown">;
+
+/** An agent as its replica sees it. */
+export interface AgentView extends Agent {
+  /** The capabilities that the agent announced; absent for xDS clients. */
+  readonly capabilities?: readonly string[];
+  /** The agent's SPIFFE ID, if it has one. */
+  readonly identity?: string;
+  /** The `host:port` of the agent's metrics; absent if they are unreachable from this replica. */
+  readonly metricsAddress?: string | undefined;
+  /** Like `metricsAddress`, for the agent's metrics port with mutual TLS. */
+  readonly meshMetricsAddress?: string | undefined;
+}
 
 /** Builds the operator-facing status of a connected agent. */
 export function agentView(watcher: Watcher, nowMs: number): AgentView {

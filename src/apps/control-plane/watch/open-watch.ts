@@ -5,7 +5,7 @@ import type {
   Nonce,
   ResourceAck,
 } from "../../../core/discovery/update.ts";
-import type { LimitDemand, LimitShares } from "../../../core/limits/limit-spec.ts";
+import type { LimitDemand, LimitShare, LimitShares } from "../../../core/limits/limit-spec.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import type { TapAnswer } from "../../../core/tap/tap.ts";
@@ -14,12 +14,17 @@ import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
 import type { SubscriptionRequest, WatchSession } from "../../../ports/watch-service.ts";
-import type { LimitDivider } from "../limits/limit-divider.ts";
 import type { AckTimes } from "./ack-times.ts";
 import type { PendingTapQuestions } from "./agent-questions.ts";
 import type { DeferredSubscriptions } from "./deferred-subscriptions.ts";
 import type { FanOut } from "./fan-out.ts";
 import type { Watcher } from "./watcher.ts";
+
+/** Divides shared rate limits among the agents that report a demand. */
+export interface SharedLimitSource {
+  concernsInstances(service: ServiceKey): boolean;
+  divide(agent: object, demands: readonly LimitDemand[]): LimitShare[];
+}
 
 /** Dependencies shared by all open streams, to keep the memory per stream small. */
 export interface WatchContext {
@@ -30,7 +35,7 @@ export interface WatchContext {
   readonly questions: PendingTapQuestions;
   /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: ((traffic: ServiceTraffic) => void) | undefined;
-  readonly limits?: LimitDivider | undefined;
+  readonly limits?: SharedLimitSource | undefined;
   readonly closed: (watcher: Watcher, isGoodbye: boolean) => void;
 }
 

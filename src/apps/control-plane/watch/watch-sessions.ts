@@ -9,13 +9,12 @@ import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
-import type { AgentState, AgentView } from "../../../ports/registry-service.ts";
 import type { UpdateEncoder } from "../../../ports/update-encoder.ts";
 import type { WatchHello, WatchSession, WatchSink } from "../../../ports/watch-service.ts";
-import type { LimitDivider } from "../limits/limit-divider.ts";
 import type { StreamTurnover } from "../stream-turnover.ts";
 import { AckTimes } from "./ack-times.ts";
 import { PendingTapQuestions } from "./agent-questions.ts";
+import type { AgentState, AgentView } from "./agent-views.ts";
 import { agentView, countStates, lostAgentView } from "./agent-views.ts";
 import {
   CATCH_UP_MS,
@@ -25,6 +24,7 @@ import {
 } from "./deferred-subscriptions.ts";
 import { FanOut } from "./fan-out.ts";
 import { type LostAgent, LostAgents } from "./lost-agents.ts";
+import type { SharedLimitSource } from "./open-watch.ts";
 import { OpenWatch, type WatchContext } from "./open-watch.ts";
 import { SimpleModeAdmission } from "./simple-admission.ts";
 import { Watcher } from "./watcher.ts";
@@ -54,7 +54,7 @@ export interface WatchSessionsOptions {
   readonly turnover: StreamTurnover;
   /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: (traffic: ServiceTraffic) => void;
-  readonly limits?: LimitDivider;
+  readonly limits?: SharedLimitSource;
   /** Returns how far this replica has applied each origin's changes. Default: none, as for a standalone replica. */
   readonly positions?: (() => readonly OriginPosition[]) | undefined;
   /** If omitted, streams never wait for this replica to catch up. */

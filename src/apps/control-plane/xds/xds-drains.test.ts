@@ -11,7 +11,7 @@ import {
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { serviceKey } from "../../../core/model/names.ts";
-import type { DrainResult } from "../../../ports/registry-service.ts";
+import type { DrainResult } from "../drains/drain-waits.ts";
 import type { ControlPlane } from "../start.ts";
 
 let clock: FakeClock;

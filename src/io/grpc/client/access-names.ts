@@ -1,4 +1,8 @@
-import type { AccessProgram } from "../../../ports/control-plane-access.ts";
+/**
+ * The kind of control plane client. `verb`: a `weir` command. `mirror`: a mirror's connection to the other registry.
+ * `member`: any client that has an identity.
+ */
+export type AccessProgram = "verb" | "agent" | "library" | "mirror" | "member";
 
 /** The flag or option names of the access settings in one program, for use in error messages. */
 export interface AccessNames {

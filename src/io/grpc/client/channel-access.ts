@@ -3,7 +3,7 @@ import { isLoopback } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { TokenSource } from "../../../ports/bearer-tokens.ts";
 import type { ClientCertificates } from "../../../ports/certificates.ts";
-import type { AccessProgram } from "../../../ports/control-plane-access.ts";
+import type { AccessProgram } from "./access-names.ts";
 import { ACCESS_NAMES, type AccessNames } from "./access-names.ts";
 import { type ConnectFailure, diagnoseConnectFailure } from "./connect-diagnosis.ts";
 import { TlsCredentials } from "./tls-credentials.ts";

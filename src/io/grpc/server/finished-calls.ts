@@ -1,5 +1,13 @@
 import { status as Code } from "@grpc/grpc-js";
-import type { FinishedCallCount } from "../../../ports/server-host.ts";
+
+/** The number of calls of one method that ended with one status. */
+export interface FinishedCallCount {
+  /** `weir.v1.RegistryService/Register` */
+  readonly method: string;
+  /** `OK`, `INVALID_ARGUMENT`... */
+  readonly code: string;
+  readonly count: number;
+}
 
 /** Counts a finished call of one method. Made once per method, so that a call costs one addition. */
 export type CountFinishedCall = (code: Code) => void;

@@ -1,4 +1,5 @@
 import type { handleBidiStreamingCall } from "@grpc/grpc-js";
+import type { AttachSink, NoticeKind } from "../../../apps/control-plane/registry/attach-sink.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { splitServiceKey } from "../../../core/model/names.ts";
@@ -15,12 +16,7 @@ import {
 } from "../../../gen/weir/v1/registry.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
-import type {
-  AttachSession,
-  AttachSink,
-  NoticeKind,
-  RegistryService,
-} from "../../../ports/registry-service.ts";
+import type { AttachSession, RegistryService } from "../../../ports/registry-service.ts";
 import { msToDuration } from "../../wire/duration.ts";
 import { healthFromWire } from "../../wire/instance.ts";
 import {

@@ -1,3 +1,4 @@
+import type { PageRequest } from "../../../apps/control-plane/page.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import {
@@ -12,7 +13,6 @@ import {
 import { echo } from "../../../core/model/text.ts";
 import type { LeaseKey } from "../../../core/registry/registry.ts";
 import type { LeaseKey as LeaseKeyMessage } from "../../../gen/weir/v1/registry.ts";
-import type { PageRequest } from "../../../ports/registry-service.ts";
 
 /** @param field the name of the batch's field. @throws MeshError INVALID_ARGUMENT naming the field */
 export function leaseKeysFromWire(messages: readonly LeaseKeyMessage[], field: string): LeaseKey[] {

@@ -1,4 +1,5 @@
 import { DRAIN_REPORT, RENEWALS } from "../../../api/registry.ts";
+import type { DrainResult } from "../../../apps/control-plane/drains/drain-waits.ts";
 import type { Protocol } from "../../../core/model/instance.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { hlcWallMs } from "../../../core/registry/hlc.ts";
@@ -13,7 +14,7 @@ import type {
 } from "../../../gen/weir/v1/registry.ts";
 import type { Service } from "../../../gen/weir/v1/types.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
-import type { DrainResult, RegistryService } from "../../../ports/registry-service.ts";
+import type { RegistryService } from "../../../ports/registry-service.ts";
 import { durationToMs, msToDuration } from "../../wire/duration.ts";
 import { endpointStateToWire } from "../../wire/endpoint.ts";
 import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
-import type { AttemptTarget } from "../../../ports/exchange.ts";
 import { closeIfInReserve } from "../../open-files.ts";
 import { systemClock } from "../../system-clock.ts";
 import type { MuxStream } from "../mux/mux-stream.ts";

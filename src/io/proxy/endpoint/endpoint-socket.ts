@@ -1,6 +1,6 @@
 import { connect, isIP, Socket } from "node:net";
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { invariant } from "../../../core/model/invariant.ts";
-import type { AttemptTarget } from "../../../ports/exchange.ts";
 import type { TlsDialer } from "../../identity/endpoint-tls.ts";
 import { dialOptions } from "../../listener/dial.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
-import type { AttemptTarget } from "../../../ports/exchange.ts";
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { type ConnectionPool, PoolsByProcess } from "./pools-by-process.ts";
 
 class CountingPool implements ConnectionPool {

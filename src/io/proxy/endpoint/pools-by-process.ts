@@ -1,5 +1,5 @@
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { isSameConnectionTarget } from "../../../core/routing/same-place.ts";
-import type { AttemptTarget } from "../../../ports/exchange.ts";
 import { hasHostAddressChanged } from "../../host-lookup.ts";
 import type { EndpointConnection } from "./endpoint-connection.ts";
 

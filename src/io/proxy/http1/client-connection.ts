@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { Caller } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import { addDateIfPublic, type Refusal, refusalBytes } from "../../http1/refusal.ts";
 import {
   headAt,

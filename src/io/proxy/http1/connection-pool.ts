@@ -1,6 +1,7 @@
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { PoolWaiters, type Waiter } from "../../../core/resilience/pool-waiters.ts";
 import type { ConnectionPermits, PermitHolder } from "../../../ports/connection-permits.ts";
-import type { AttemptLimits, AttemptTarget } from "../../../ports/exchange.ts";
+import type { AttemptLimits } from "../../../ports/exchange.ts";
 import {
   type ConnectionOwner,
   EndpointConnection,

@@ -1,7 +1,9 @@
 import { REPORT_FORMAT_HEADER } from "../../../core/balancing/orca-report.ts";
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { formatAddress } from "../../../core/model/instance.ts";
 import { CALLER_HEADER } from "../../../core/model/mesh-tls.ts";
-import type { AttemptTarget, Caller, RoutedPath } from "../../../ports/exchange.ts";
+import type { RoutedPath } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import { appendToCommaList, applyHeaderLineChanges } from "../../http1/connection-options.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 

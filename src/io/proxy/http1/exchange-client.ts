@@ -1,4 +1,4 @@
-import type { Caller } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import type { LazyTimer } from "../lazy-timer.ts";
 import type { AnswerSink } from "./response-relay.ts";

@@ -1,3 +1,4 @@
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import type { ErrorPage } from "../../../core/routing/error-pages.ts";
 import { type HeaderList, withDefaults } from "../../../core/routing/message-changes.ts";
 import type { RequestTarget } from "../../../core/routing/request-target.ts";
@@ -5,8 +6,6 @@ import type { ConnectionMeter } from "../../../core/telemetry/connection-meter.t
 import type {
   AttemptLimits,
   AttemptListener,
-  AttemptTarget,
-  Caller,
   Exchange,
   ForwardedFailureKind,
   OwnResponse,
@@ -14,6 +13,7 @@ import type {
   RequestCopy,
   RoutedPath,
 } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import { fieldValue } from "../../http1/connection-options.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import type { RequestHead } from "../../http1/request-head.ts";

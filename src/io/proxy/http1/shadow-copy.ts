@@ -1,7 +1,7 @@
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import type {
   AttemptLimits,
   AttemptListener,
-  AttemptTarget,
   RequestCopy,
   RoutedPath,
 } from "../../../ports/exchange.ts";

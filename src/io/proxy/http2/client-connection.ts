@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { Caller } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import { addDateIfPublic } from "../../http1/refusal.ts";
 import type { Admission } from "../../listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";

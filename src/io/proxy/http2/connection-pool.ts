@@ -1,7 +1,8 @@
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { ConcurrencyLimit } from "../../../core/resilience/concurrency-limit.ts";
 import { PoolWaiters, type Waiter } from "../../../core/resilience/pool-waiters.ts";
 import type { ConnectionPermits, PermitHolder } from "../../../ports/connection-permits.ts";
-import type { AttemptLimits, AttemptTarget } from "../../../ports/exchange.ts";
+import type { AttemptLimits } from "../../../ports/exchange.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import type { PoolTls } from "../endpoint/endpoint-socket.ts";
 import { PoolPermits } from "../endpoint/pool-permits.ts";

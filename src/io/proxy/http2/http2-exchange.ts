@@ -1,3 +1,4 @@
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { grpcCodeOfStatus } from "../../../core/resilience/grpc-status.ts";
 import type { ErrorPage } from "../../../core/routing/error-pages.ts";
 import { type HeaderList, withDefaults } from "../../../core/routing/message-changes.ts";
@@ -7,8 +8,6 @@ import type {
   AddedHeader,
   AttemptLimits,
   AttemptListener,
-  AttemptTarget,
-  Caller,
   Exchange,
   ForwardedFailureKind,
   OwnResponse,
@@ -16,6 +15,7 @@ import type {
   RequestCopy,
   RoutedPath,
 } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import { addDateIfPublic, type Refusal } from "../../http1/refusal.ts";
 import { type EndpointPools, speaksHttp2 } from "../endpoint-pools.ts";
 import { reportFormat } from "../report-format.ts";

@@ -1,5 +1,6 @@
 import type { Traffic } from "../../../core/routing/port-choice.ts";
-import type { AddedHeader, Caller } from "../../../ports/exchange.ts";
+import type { AddedHeader } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import type { Admission } from "../../listener/admission.ts";
 import type { UploadRateMonitor } from "../upload-pace.ts";
 import type { Http2Stream } from "./http2-stream.ts";

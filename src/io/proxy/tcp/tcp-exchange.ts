@@ -1,16 +1,16 @@
 import type { Socket } from "node:net";
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import { invariant } from "../../../core/model/invariant.ts";
 import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
 import type {
   AttemptLimits,
   AttemptListener,
-  AttemptTarget,
-  Caller,
   Exchange,
   OwnResponse,
   ReasonFlag,
   RoutedPath,
 } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import { classifyConnectError, errorText } from "../../error-text.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import { systemClock } from "../../system-clock.ts";

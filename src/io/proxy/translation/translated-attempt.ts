@@ -1,12 +1,12 @@
 import { REPORT_FORMAT_HEADER } from "../../../core/balancing/orca-report.ts";
+import type { AttemptTarget } from "../../../core/model/attempt-target.ts";
 import type {
   AttemptLimits,
   AttemptListener,
-  AttemptTarget,
-  Caller,
   RequestCopy,
   RoutedPath,
 } from "../../../ports/exchange.ts";
+import type { Caller } from "../../../ports/mesh-identity.ts";
 import { RequestHead } from "../../http1/request-head.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
 import type { ExchangeClient } from "../http1/exchange-client.ts";

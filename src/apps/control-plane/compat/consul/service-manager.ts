@@ -8,14 +8,11 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { Prober } from "../../../../ports/prober.ts";
-import type {
-  AttachSession,
-  AttachSink,
-  RegistryService,
-} from "../../../../ports/registry-service.ts";
+import type { AttachSession, RegistryService } from "../../../../ports/registry-service.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import type { Contact } from "../../contact.ts";
 import { leaseOf } from "../../registry/attach-sessions.ts";
+import type { AttachSink } from "../../registry/attach-sink.ts";
 import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
 import { consulRegisterInput, LEASE_MS } from "./consul-instance.ts";
 import { OwnedConsulService, type RegistryPlacement } from "./kept-service.ts";

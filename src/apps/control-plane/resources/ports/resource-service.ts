@@ -1,7 +1,8 @@
 import type { ResourceName } from "../../../../core/resources/resource.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { PolicyChangeFields } from "../../../../ports/policy-service.ts";
-import type { DrainResult, Page, PageRequest } from "../../../../ports/registry-service.ts";
+import type { DrainResult } from "../../drains/drain-waits.ts";
+import type { Page, PageRequest } from "../../page.ts";
 import type { Revision } from "../core/revision.ts";
 
 /** A resource as submitted in an apply request. */

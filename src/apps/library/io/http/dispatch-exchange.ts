@@ -8,6 +8,7 @@ import {
   REPORT_HEADER,
   readOrcaReport,
 } from "../../../../core/balancing/orca-report.ts";
+import type { AttemptTarget } from "../../../../core/model/attempt-target.ts";
 import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
 import type { MessageChanges } from "../../../../core/routing/message-changes.ts";
@@ -16,7 +17,6 @@ import type {
   AddedHeader,
   AttemptLimits,
   AttemptListener,
-  AttemptTarget,
   Exchange,
   OwnResponse,
   ReasonFlag,

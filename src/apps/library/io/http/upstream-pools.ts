@@ -1,10 +1,11 @@
 import type { Socket } from "node:net";
 import { buildConnector, Pool } from "undici";
+import type { AttemptTarget } from "../../../../core/model/attempt-target.ts";
 import { joinHostPort } from "../../../../core/model/host-port.ts";
 import { isSameConnectionTarget } from "../../../../core/routing/same-place.ts";
 import { hasHostAddressChanged, lookupHost } from "../../../../io/host-lookup.ts";
 import { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
-import type { AttemptLimits, AttemptTarget } from "../../../../ports/exchange.ts";
+import type { AttemptLimits } from "../../../../ports/exchange.ts";
 import { upgradeSocketToTls } from "../secured.ts";
 import { PoolSockets } from "./pool-sockets.ts";
 
