@@ -36,7 +36,7 @@ const undici = process.env["WEIR_TEST_UNDICI"];
 const resolve = {
   alias: [
     {
-      find: /^.*\/io\/release-memory\.ts$/,
+      find: /^.*\/process\/release-memory\.ts$/,
       replacement: join(import.meta.dirname, "test/support/harness/keep-memory.ts"),
     },
     ...(undici === undefined ? [] : [{ find: "undici", replacement: undici }]),
@@ -65,8 +65,8 @@ export default defineConfig({
       provider: "v8",
       reporter: ["text-summary"],
       reportsDirectory: "node_modules/.cache/coverage",
-      include: ["src/core/**", "src/apps/**/core/**"],
-      exclude: ["**/*.test.ts"],
+      include: ["src/**/core/**"],
+      exclude: ["src/gen/**", "**/*.test.ts"],
       thresholds: { lines: 95, functions: 95, branches: 90 },
     },
   },

@@ -1,6 +1,6 @@
 /** Three replicas and one NATS server, each in its own process. */
 import { freePort } from "../test/support/harness/free-port.ts";
-import { NatsServerProcess } from "../test/support/nats/nats-server.ts";
+import { NatsServerProcess } from "../test/support/replication/nats-server.ts";
 import { pathOf, type Server, startProgram } from "./processes.ts";
 
 const REPLICAS = ["a", "b", "c"];

@@ -14,7 +14,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const source = join(root, "src", "apps", "cli", "main.ts");
 const built = join(root, "dist", "apps", "cli", "main.js");
 
-/** The signals of src/core/model/signals.ts, which an old Node cannot load. */
+/** The signals of src/shared/core/signals.ts, which an old Node cannot load. */
 const SIGNALS = "HUP TERM INT QUIT USR1 USR2 WINCH ALRM VTALRM URG IO PWR CONT".split(" ");
 const JOB_CONTROL_SIGNALS = ["TSTP", "TTIN", "TTOU"];
 

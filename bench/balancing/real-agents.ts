@@ -1,5 +1,5 @@
 /** Several agents in one process, each with its own connections and counts: `balancing-real-agents.ts POLICY COUNT PORT...`. */
-import type { PolicyName } from "../../src/core/balancing/policy.ts";
+import type { PolicyName } from "../../src/balancing/core/policy.ts";
 import { endpointAt, startProxy } from "../../test/support/proxy/proxy.ts";
 
 const [policy, count, ...ports] = process.argv.slice(2);

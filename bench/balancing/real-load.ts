@@ -1,7 +1,7 @@
 /** Requests at random times that do not wait for each other (open loop), through several balancers. */
 import { setTimeout as delay } from "node:timers/promises";
 import { Agent, request } from "undici";
-import { newFastRandom } from "../../src/core/model/fast-random.ts";
+import { newFastRandom } from "../../src/shared/core/fast-random.ts";
 import { exponential, lognormal } from "../../test/support/determinism/random-times.ts";
 import { DEMAND } from "./real-protocol.ts";
 

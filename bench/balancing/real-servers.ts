@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { enableHttpLoadReports } from "../../src/apps/library/io/http/report-load.ts";
-import { systemClock } from "../../src/io/system-clock.ts";
+import { systemClock } from "../../src/shared/timing/system-clock.ts";
 import { DEMAND } from "./real-protocol.ts";
 
 /** How many times longer a request takes at each server. */

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { splitHostPort } from "../../src/core/model/host-port.ts";
+import { splitHostPort } from "../../src/shared/core/host-port.ts";
 import { onResponse } from "../sidecar/steady-load.ts";
 
 export const CONNECTIONS = 16;

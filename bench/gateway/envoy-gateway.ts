@@ -1,6 +1,6 @@
 import { freePort } from "../../test/support/harness/free-port.ts";
-import type { PairFiles } from "../../test/support/security/certificates.ts";
-import type { aKeyServer } from "../../test/support/security/token-issuer.ts";
+import type { PairFiles } from "../../test/support/identity/certificates.ts";
+import type { aKeyServer } from "../../test/support/identity/token-issuer.ts";
 import { startEnvoy } from "../proxy/envoy.ts";
 import type { ProxySubject } from "../proxy/subject.ts";
 

@@ -1,10 +1,10 @@
 /** Notes when changes arrive: as a bare watcher of the Kubernetes API, or with an agent's client and table of services. */
 import { get } from "node:https";
 import { createInterface } from "node:readline";
+import { DEFAULT_POLICY } from "../../src/balancing/core/policy.ts";
 import { ControlPlaneClient } from "../../src/client/control-plane-client.ts";
-import { DEFAULT_POLICY } from "../../src/core/balancing/policy.ts";
-import type { ServiceKey } from "../../src/core/model/names.ts";
-import { clientDependencies } from "../../src/io/client-dependencies.ts";
+import { clientDependencies } from "../../src/client/system-dependencies.ts";
+import type { ServiceKey } from "../../src/shared/core/names.ts";
 import type { ApiAccess } from "../../test/conformance/kubernetes/api.ts";
 import { quietLog, watchedTable } from "../memory/watched-table.ts";
 import { nowNs } from "../propagate/protocol.ts";

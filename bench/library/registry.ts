@@ -1,7 +1,8 @@
 /** Registers the servers of the library bench. */
-import { NO_LOCALITY, NO_METADATA, type Protocol } from "../../src/core/model/instance.ts";
-import type { InstanceId, RegistrationId } from "../../src/core/model/names.ts";
-import { connectApi } from "../../src/io/grpc/client/api-client.ts";
+
+import { connectApi } from "../../src/client/grpc/api-client.ts";
+import { NO_LOCALITY, NO_METADATA, type Protocol } from "../../src/shared/core/instance.ts";
+import type { InstanceId, RegistrationId } from "../../src/shared/core/names.ts";
 
 /** The longest lease that a server grants, which outlasts a run. */
 const LEASE_MS = 300_000;

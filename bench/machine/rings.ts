@@ -1,10 +1,10 @@
 /** Eight services of one machine, each of which calls the next, and takes calls only from the one before. */
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { splitHostPort } from "../../src/core/model/host-port.ts";
+import { splitHostPort } from "../../src/shared/core/host-port.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
+import { testAuthority } from "../../test/support/identity/test-identity.ts";
 import { ask } from "../../test/support/proxy/http-client.ts";
-import { testAuthority } from "../../test/support/security/test-identity.ts";
 import { startSecureServer } from "../mtls/agents.ts";
 import { envoyTls } from "../mtls/peers.ts";
 import { startProgram } from "../processes.ts";

@@ -1,12 +1,12 @@
 /** An agent's table of services, with a callback for each update. */
 
 import type { WatchedServices } from "../../src/client/endpoint-watch.ts";
-import type { ApplyResult } from "../../src/core/discovery/apply-result.ts";
-import type { EndpointsUpdate } from "../../src/core/discovery/update.ts";
-import { ServiceTable } from "../../src/data-plane/upstream/service-table.ts";
-import type { ServiceSettings } from "../../src/data-plane/upstream/upstream-service.ts";
-import { systemClock } from "../../src/io/system-clock.ts";
-import type { Log } from "../../src/ports/log.ts";
+import type { ApplyResult } from "../../src/discovery/core/apply-result.ts";
+import type { EndpointsUpdate } from "../../src/discovery/core/update.ts";
+import { ServiceTable } from "../../src/proxy/upstream/service-table.ts";
+import type { ServiceSettings } from "../../src/proxy/upstream/upstream-service.ts";
+import type { Log } from "../../src/shared/log/log.ts";
+import { systemClock } from "../../src/shared/timing/system-clock.ts";
 
 /** Hundreds of reconnects must not write thousands of lines. */
 export const quietLog: Log = { debug() {}, info() {}, warn() {}, error() {} };

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { Protocol } from "../../src/core/model/instance.ts";
+import type { Protocol } from "../../src/shared/core/instance.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
 import { ask } from "../../test/support/proxy/http-client.ts";
 import { accepts, startProgram } from "../processes.ts";

@@ -1,9 +1,9 @@
 /** A fleet that starts at once: each machine joins with its own key and its own connections. */
-import { readJoinToken } from "../../src/core/identity/token-text.ts";
-import { joinWithNewKey, renewSavedIdentity } from "../../src/io/member/enrol.ts";
-import { tokenCredential } from "../../src/io/member/join-credential.ts";
-import { pinoLog } from "../../src/io/pino-log.ts";
-import { systemClock as clock } from "../../src/io/system-clock.ts";
+import { readJoinToken } from "../../src/identity/core/token-text.ts";
+import { joinWithNewKey, renewSavedIdentity } from "../../src/identity/member/enrol.ts";
+import { tokenCredential } from "../../src/identity/member/join-credential.ts";
+import { pinoLog } from "../../src/shared/log/pino-log.ts";
+import { systemClock as clock } from "../../src/shared/timing/system-clock.ts";
 import { round } from "../median.ts";
 import type { Figures } from "../proxy/rounds.ts";
 import { startSecureServer } from "./agents.ts";

@@ -1,10 +1,10 @@
 /** Two Envoys and two HAProxies with mutual TLS between them, with certificates of the form that Weir issues. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Protocol } from "../../src/core/model/instance.ts";
-import type { Svid } from "../../src/ports/mesh-identity.ts";
+import type { Svid } from "../../src/identity/mesh-identity.ts";
+import type { Protocol } from "../../src/shared/core/instance.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
-import { testAuthority } from "../../test/support/security/test-identity.ts";
+import { testAuthority } from "../../test/support/identity/test-identity.ts";
 import { EXTENSIONS, SPEAKS_HTTP2, startEnvoy } from "../proxy/envoy.ts";
 import { startHaproxy } from "../proxy/haproxy.ts";
 import type { ProxySubject, RunningProxy } from "../proxy/subject.ts";

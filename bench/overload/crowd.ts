@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../test/support/harness/free-port.ts";
-import type { PairFiles } from "../../test/support/security/certificates.ts";
+import type { PairFiles } from "../../test/support/identity/certificates.ts";
 import { downstreamTls } from "../gateway/envoy-gateway.ts";
 import { median, round } from "../median.ts";
 import { residentBytes } from "../processes.ts";

@@ -1,5 +1,5 @@
-import type { Protocol } from "../../src/core/model/instance.ts";
-import type { PairFiles } from "../../test/support/security/certificates.ts";
+import type { Protocol } from "../../src/shared/core/instance.ts";
+import type { PairFiles } from "../../test/support/identity/certificates.ts";
 import type { Backend } from "../proxy/backends.ts";
 import { instance } from "../proxy/weir.ts";
 import { freeAddress, type Programs, type Subject } from "./subject.ts";

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CleanupStack } from "../../src/lifecycle/cleanup-stack.ts";
-import { TestCa } from "../../test/support/security/certificates.ts";
+import { CleanupStack } from "../../src/shared/process/cleanup-stack.ts";
+import { TestCa } from "../../test/support/identity/certificates.ts";
 import { round } from "../median.ts";
 import { startBackends } from "../proxy/backends.ts";
 import { startHttp2Backends } from "../proxy/h2-backends.ts";

@@ -1,8 +1,7 @@
 /** Minimal clients, which cost the load generator far less than they cost the server. */
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls, createSecureContext } from "node:tls";
-import { splitHostPort } from "../../src/core/model/host-port.ts";
-import { literalField } from "../../src/io/proxy/http2/block-builder.ts";
+import { literalField } from "../../src/proxy/http2/block-builder.ts";
 import {
   ACK,
   DATA,
@@ -15,7 +14,8 @@ import {
   RST_STREAM,
   SETTINGS,
   WINDOW_UPDATE,
-} from "../../src/io/proxy/http2/frames.ts";
+} from "../../src/proxy/http2/frames.ts";
+import { splitHostPort } from "../../src/shared/core/host-port.ts";
 import { type Frame, frameBytes, framesOf } from "../../test/support/proxy/http2-frames.ts";
 
 /** A connection that carries one request at a time. */

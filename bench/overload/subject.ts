@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { CleanupStack } from "../../src/lifecycle/cleanup-stack.ts";
+import type { CleanupStack } from "../../src/shared/process/cleanup-stack.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
 import { builtProgram } from "../../test/support/programs/built-program.ts";
 import { type Server, startProgram } from "../processes.ts";

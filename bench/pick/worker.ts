@@ -4,13 +4,13 @@
  * different ones.
  */
 import { PerformanceObserver } from "node:perf_hooks";
-import type { EndpointLoad } from "../../src/core/balancing/endpoint-load.ts";
-import type { LoadReport } from "../../src/core/balancing/load-report.ts";
-import { POLICY_NAMES, type PolicyName } from "../../src/core/balancing/policy.ts";
-import type { Endpoint } from "../../src/core/model/endpoint.ts";
-import { newFastRandom } from "../../src/core/model/fast-random.ts";
-import type { InstanceId, RegistrationId, ServiceKey } from "../../src/core/model/names.ts";
-import { UpstreamService } from "../../src/data-plane/upstream/upstream-service.ts";
+import type { EndpointLoad } from "../../src/balancing/core/endpoint-load.ts";
+import type { LoadReport } from "../../src/balancing/core/load-report.ts";
+import { POLICY_NAMES, type PolicyName } from "../../src/balancing/core/policy.ts";
+import { UpstreamService } from "../../src/proxy/upstream/upstream-service.ts";
+import type { Endpoint } from "../../src/shared/core/endpoint.ts";
+import { newFastRandom } from "../../src/shared/core/fast-random.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../src/shared/core/names.ts";
 import { median } from "../median.ts";
 import type { PickFigures, PickWeights } from "./protocol.ts";
 

@@ -1,7 +1,7 @@
 /** Measures the lengths of one change's messages in the cluster; the bare path uses the same lengths. */
 import { Client, credentials } from "@grpc/grpc-js";
 import { connect } from "nats";
-import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
+import { ClusterSubjects } from "../../src/shared/nats/core/subjects.ts";
 import type { Cluster } from "../cluster.ts";
 import { identity, REGISTER_PATH } from "../register/protocol.ts";
 import { helloBytes, MessageReader, subscribeBytes } from "../watch/messages.ts";

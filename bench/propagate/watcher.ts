@@ -2,9 +2,9 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
 import { EndpointWatch } from "../../src/client/endpoint-watch.ts";
+import { grpcWatchSource } from "../../src/client/grpc/watch-client.ts";
 import { ReplicaList } from "../../src/client/replica-list.ts";
-import { grpcWatchSource } from "../../src/io/grpc/client/watch-client.ts";
-import { systemClock } from "../../src/io/system-clock.ts";
+import { systemClock } from "../../src/shared/timing/system-clock.ts";
 import { quietLog, watchedTable } from "../memory/watched-table.ts";
 import { serveRemote } from "../remote.ts";
 import { identity, WATCH_PATH } from "../watch/protocol.ts";

@@ -6,9 +6,9 @@ import { readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { parseArgs } from "node:util";
-import { splitHostPort } from "../../src/core/model/host-port.ts";
-import { readBorrowedBytes } from "../../src/io/proxy/endpoint/socket-reader.ts";
-import { writeBorrowedBytes } from "../../src/io/proxy/endpoint/socket-writer.ts";
+import { readBorrowedBytes } from "../../src/proxy/connections/socket-reader.ts";
+import { writeBorrowedBytes } from "../../src/proxy/connections/socket-writer.ts";
+import { splitHostPort } from "../../src/shared/core/host-port.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Protocol } from "../../src/core/model/instance.ts";
+import type { Protocol } from "../../src/shared/core/instance.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
 import { ask } from "../../test/support/proxy/http-client.ts";
 import { pathOf, type Server, startProgram, startWeirServer } from "../processes.ts";

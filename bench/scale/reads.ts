@@ -5,10 +5,10 @@ import { connect } from "node:net";
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Client, credentials } from "@grpc/grpc-js";
 import { encode } from "dns-packet";
-import { splitHostPort } from "../../src/core/model/host-port.ts";
 import { Payload } from "../../src/gen/nacos/nacos_grpc_service.ts";
 import { WatchResponse } from "../../src/gen/weir/v1/discovery.ts";
 import { ListInstancesRequest } from "../../src/gen/weir/v1/registry.ts";
+import { splitHostPort } from "../../src/shared/core/host-port.ts";
 import type { Ports } from "./fleet.ts";
 
 export type Read = () => Promise<number>;

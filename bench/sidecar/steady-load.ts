@@ -1,7 +1,7 @@
 /** Requests at even intervals, one at a time on each connection, as most sidecars get them. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { splitHostPort } from "../../src/core/model/host-port.ts";
+import { splitHostPort } from "../../src/shared/core/host-port.ts";
 import { HOST } from "../proxy/subject.ts";
 
 const CONNECTIONS = 16;

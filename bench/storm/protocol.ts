@@ -1,6 +1,6 @@
 /** Messages between the storm bench and its client processes. */
 
-import type { Digest } from "../../src/core/model/digest.ts";
+import type { Digest } from "../../src/shared/core/digest.ts";
 
 export const SERVICES = 300;
 export const INSTANCES_PER_SERVICE = 10;

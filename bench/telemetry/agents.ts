@@ -1,11 +1,11 @@
 /** Agents that watch three services each and, once told so, report their traffic at the interval that the replica requests. */
 
-import { NO_LOCALITY } from "../../src/core/model/instance.ts";
-import type { RegistrationId } from "../../src/core/model/names.ts";
-import { ReportBatcher } from "../../src/core/telemetry/report-batcher.ts";
-import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
-import { connectApi } from "../../src/io/grpc/client/api-client.ts";
-import { grpcWatchSource } from "../../src/io/grpc/client/watch-client.ts";
+import { connectApi } from "../../src/client/grpc/api-client.ts";
+import { grpcWatchSource } from "../../src/client/grpc/watch-client.ts";
+import { NO_LOCALITY } from "../../src/shared/core/instance.ts";
+import type { RegistrationId } from "../../src/shared/core/names.ts";
+import { ReportBatcher } from "../../src/telemetry/core/report-batcher.ts";
+import type { ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
 import { anInstance } from "../../test/support/registry/builders.ts";
 import { trafficOf } from "./traffic.ts";
 

@@ -2,8 +2,8 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { gunzipSync } from "node:zlib";
-import { TrafficStore } from "../../src/core/telemetry/traffic-store.ts";
-import { dashboardFiles } from "../../src/io/http/dashboard-files.ts";
+import { dashboardFiles } from "../../src/apps/control-plane/dashboard-files.ts";
+import { TrafficStore } from "../../src/telemetry/core/traffic-store.ts";
 import { round } from "../median.ts";
 import { cpuMs, end, startBareWeirServer, startChild } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";

@@ -1,8 +1,8 @@
 /** One second of traffic, as an agent tells it. */
 
-import { SUCCESS } from "../../src/core/model/request-outcome.ts";
-import { type LatencySum, recordLatency } from "../../src/core/telemetry/latency-histogram.ts";
-import { SENT_NOTHING, type ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
+import { SUCCESS } from "../../src/shared/core/request-outcome.ts";
+import { type LatencySum, recordLatency } from "../../src/telemetry/core/latency-histogram.ts";
+import { SENT_NOTHING, type ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
 
 const histogram: LatencySum = { latency: [], latencySumMs: 0 };
 for (let ms = 1; ms <= 20; ms++) recordLatency(histogram, ms);

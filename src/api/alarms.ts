@@ -1,5 +1,5 @@
 import * as wire from "../gen/weir/v1/admin.ts";
-import { choice, flag, list, message, type ValueOf } from "./shape.ts";
+import { choice, flag, list, message, type ValueOf } from "../shared/wire/shape.ts";
 
 export const ALARMS = message<wire.ListAlarmsResponse>()({
   alarms: list(

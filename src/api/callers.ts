@@ -1,5 +1,12 @@
 import type * as wire from "../gen/weir/v1/admin.ts";
-import { count, list, message, millis, optionalMillis, type ValueOf } from "./shape.ts";
+import {
+  count,
+  list,
+  message,
+  millis,
+  optionalMillis,
+  type ValueOf,
+} from "../shared/wire/shape.ts";
 
 export const SERVICE_CALLERS = message<wire.ServiceCallers>()({
   callers: list(

@@ -1,13 +1,13 @@
 import * as wire from "../gen/weir/v1/registry.ts";
 import type { Service } from "../gen/weir/v1/types.ts";
-import { endpointStateFromWire, endpointStateToWire } from "../io/wire/endpoint.ts";
+import { endpointStateFromWire, endpointStateToWire } from "../shared/wire/endpoint.ts";
 import {
   defaultsToWire,
   defaultsUnchecked,
   instanceToWire,
   instanceUnchecked,
-} from "../io/wire/instance.ts";
-import { protocolFromWire } from "../io/wire/parts.ts";
+} from "../shared/wire/instance.ts";
+import { protocolFromWire } from "../shared/wire/parts.ts";
 import {
   choice,
   convert,
@@ -21,7 +21,7 @@ import {
   required,
   same,
   wallMillis,
-} from "./shape.ts";
+} from "../shared/wire/shape.ts";
 
 const instance = required("an instance", optional(convert(instanceUnchecked, instanceToWire)));
 

@@ -1,5 +1,5 @@
 import type * as wire from "../gen/weir/v1/admin.ts";
-import { POLICY_STORE } from "../io/wire/policy.ts";
+import { POLICY_STORE } from "../routing/policy-wire.ts";
 import {
   count,
   flag,
@@ -10,7 +10,7 @@ import {
   optional,
   type ValueOf,
   wallMillis,
-} from "./shape.ts";
+} from "../shared/wire/shape.ts";
 
 const LISTENER = message<wire.Listener>()({ tls: flag });
 

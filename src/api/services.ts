@@ -1,3 +1,4 @@
+import { AGENT } from "../discovery/agent-status.ts";
 import * as admin from "../gen/weir/v1/admin.ts";
 import { BackupServiceService } from "../gen/weir/v1/backup.ts";
 import * as discovery from "../gen/weir/v1/discovery.ts";
@@ -10,13 +11,13 @@ import { RightsServiceService } from "../gen/weir/v1/rights.ts";
 import { RolloutServiceService, RouteServiceService } from "../gen/weir/v1/route.ts";
 import { TapServiceService } from "../gen/weir/v1/tap.ts";
 import { WeightServiceService } from "../gen/weir/v1/weight.ts";
-import { durationToMs } from "../io/wire/duration.ts";
-import { endpointFromWire, endpointToWire } from "../io/wire/endpoint.ts";
-import { batchFromWire } from "../io/wire/tap.ts";
-import { AGENT } from "./agents.ts";
+import { CLUSTER } from "../replication/cluster-status.ts";
+import { durationToMs } from "../shared/wire/duration.ts";
+import { endpointFromWire, endpointToWire } from "../shared/wire/endpoint.ts";
+import { convert, list, message, optional, required, type ValueOf } from "../shared/wire/shape.ts";
+import { batchFromWire } from "../telemetry/wire/tap.ts";
 import { ALARMS } from "./alarms.ts";
 import { SERVICE_CALLERS } from "./callers.ts";
-import { CLUSTER } from "./cluster.ts";
 import {
   DRAIN,
   DRAIN_REPORT,
@@ -27,7 +28,6 @@ import {
   serviceSummary,
 } from "./registry.ts";
 import { STATUS } from "./server.ts";
-import { convert, list, message, optional, required, type ValueOf } from "./shape.ts";
 import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "./traffic.ts";
 
 /** Added to a drain's deadline to get the RPC timeout, so that a DEADLINE response arrives in time. */

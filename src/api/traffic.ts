@@ -1,7 +1,6 @@
-import { LATENCY_BOUNDS_MS } from "../core/telemetry/latency-histogram.ts";
 import type * as wire from "../gen/weir/v1/admin.ts";
-import { endpointStateFromWire, endpointStateToWire } from "../io/wire/endpoint.ts";
-import { outcomeFromWire, outcomeToWire } from "../io/wire/request-outcome.ts";
+import { endpointStateFromWire, endpointStateToWire } from "../shared/wire/endpoint.ts";
+import { outcomeFromWire, outcomeToWire } from "../shared/wire/request-outcome.ts";
 import {
   convert,
   list,
@@ -12,7 +11,8 @@ import {
   required,
   same,
   type ValueOf,
-} from "./shape.ts";
+} from "../shared/wire/shape.ts";
+import { LATENCY_BOUNDS_MS } from "../telemetry/core/latency-histogram.ts";
 
 /** A proto duration cannot be infinite, so latencies are capped at the last histogram bound. */
 const latency = {

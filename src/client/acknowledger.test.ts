@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import type { ResourceAck } from "../core/discovery/update.ts";
+import type { ResourceAck } from "../discovery/core/update.ts";
 import { ACK_AFTER_UPDATES, ACK_DELAY_MS, Acknowledger } from "./acknowledger.ts";
 
 let clock: FakeClock;

@@ -1,6 +1,6 @@
-import { MAX_UNACKED_UPDATES } from "../core/discovery/subscription.ts";
-import type { ResourceAck } from "../core/discovery/update.ts";
-import type { Clock } from "../ports/clock.ts";
+import { MAX_UNACKED_UPDATES } from "../discovery/core/subscription.ts";
+import type { ResourceAck } from "../discovery/core/update.ts";
+import type { Clock } from "../shared/timing/clock.ts";
 
 /** Acknowledgements are batched: sending each immediately was measured at a third of the server's fan-out cost. */
 export const ACK_DELAY_MS = 100;

@@ -1,4 +1,4 @@
-import type { Clock } from "../ports/clock.ts";
+import type { Clock } from "../shared/timing/clock.ts";
 import type { LocalRegistration } from "./local-registration.ts";
 
 /** The interval of extra heartbeats while awaiting an announcement. Replicas confirm changes once a second. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { maxJitter, startedLoop } from "../../test/support/client/connection-loop.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
-import type { NameResolver } from "../ports/name-resolver.ts";
+import type { NameResolver } from "../shared/network/name-resolver.ts";
 import { CONNECT_WATCHDOG_MS, REFUSED_RETRY_MS } from "./connection-loop.ts";
 
 /** Resolves names from a table; other names have no address. */

@@ -1,13 +1,13 @@
-import { MeshError } from "../core/model/mesh-error.ts";
-import type { Random } from "../core/model/random.ts";
-import { Backoff } from "../core/resilience/backoff.ts";
-import { peerTimeout } from "../core/resilience/peer-timeout.ts";
-import type { StreamDependencies } from "../ports/client-dependencies.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { Destination, ReplicaAddress } from "../ports/destination.ts";
-import type { Log } from "../ports/log.ts";
-import type { NameResolver } from "../ports/name-resolver.ts";
-import type { StreamEnd } from "../ports/stream-end.ts";
+import { Backoff } from "../shared/core/backoff.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
+import { peerTimeout } from "../shared/core/peer-timeout.ts";
+import type { Random } from "../shared/core/random.ts";
+import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
+import type { StreamEnd } from "../shared/grpc/stream-end.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { NameResolver } from "../shared/network/name-resolver.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import type { StreamDependencies } from "./client-dependencies.ts";
 import { formatDestination, hostToResolve, type ReplicaList } from "./replica-list.ts";
 
 /** The connect timeout, for frozen servers that accept connections but never respond. */

@@ -1,10 +1,10 @@
-import { NO_LOCALITY } from "../core/model/instance.ts";
-import type { StreamDependencies } from "../ports/client-dependencies.ts";
-import type { AgentHello } from "../ports/watch-source.ts";
+import { NO_LOCALITY } from "../shared/core/instance.ts";
+import type { StreamDependencies } from "./client-dependencies.ts";
 import type { LoopDependencies } from "./connection-loop.ts";
 import { EndpointWatch, type EndpointWatchOptions } from "./endpoint-watch.ts";
 import { RegistrationClient, type RegistrationClientOptions } from "./registration-client.ts";
 import { ReplicaList } from "./replica-list.ts";
+import type { AgentHello } from "./watch-source.ts";
 
 /** A watcher's identity. Unless `isDataPlane` is set, the watcher is an observer, for which drains never wait. */
 type Watcher = Pick<AgentHello, "agentId"> & Partial<AgentHello>;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { FakeControlPlaneApi } from "../../test/support/cli/fake-control-plane-api.ts";
-import { MeshError } from "../core/model/mesh-error.ts";
-import type { LeaseName } from "../ports/attach-source.ts";
-import type { Log } from "../ports/log.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { LeaseName } from "./attach-source.ts";
 import { renewImportedLeases } from "./copied-instances.ts";
 
 const LOG = { debug: () => undefined } as unknown as Log;

@@ -1,11 +1,11 @@
-import { MAX_BATCH } from "../core/model/batch-limit.ts";
-import type { Endpoint } from "../core/model/endpoint.ts";
-import type { Instance } from "../core/model/instance.ts";
-import { MeshError } from "../core/model/mesh-error.ts";
-import { type ServiceKey, splitServiceKey } from "../core/model/names.ts";
-import type { LeaseName } from "../ports/attach-source.ts";
-import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
-import type { Log } from "../ports/log.ts";
+import type { ControlPlaneApi } from "../api/control-plane-api.ts";
+import { MAX_BATCH } from "../shared/core/batch-limit.ts";
+import type { Endpoint } from "../shared/core/endpoint.ts";
+import type { Instance } from "../shared/core/instance.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { LeaseName } from "./attach-source.ts";
 
 /** The maximum number of concurrent re-registrations after the control plane has lost instances. */
 const MAX_RESTORED = 64;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { MeshError } from "../core/model/mesh-error.ts";
-import { localInstances } from "../data-plane/local-instances.ts";
-import { instanceSchema } from "../data-plane/settings-schema.ts";
-import type { ControlPlaneApi, DrainReport, PendingReason } from "../ports/control-plane-api.ts";
+import type { ControlPlaneApi, DrainReport, PendingReason } from "../api/control-plane-api.ts";
+import { localInstances } from "../proxy/local-instances.ts";
+import { instanceSchema } from "../proxy/settings-schema.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
 import { drainInstance } from "./drain-instance.ts";
 import type { RegistrationStatus } from "./local-registration.ts";
 

@@ -1,10 +1,10 @@
-import { MeshError } from "../core/model/mesh-error.ts";
-import { isTransient } from "../core/model/transient-error.ts";
-import type { LeaseName } from "../ports/attach-source.ts";
-import type { ClientDependencies } from "../ports/client-dependencies.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { ControlPlaneApi, DrainReport } from "../ports/control-plane-api.ts";
-import { pause } from "../timing/pause.ts";
+import type { ControlPlaneApi, DrainReport } from "../api/control-plane-api.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
+import { isTransient } from "../shared/core/transient-error.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { pause } from "../shared/timing/pause.ts";
+import type { LeaseName } from "./attach-source.ts";
+import type { ClientDependencies } from "./client-dependencies.ts";
 import type { ConnectionState } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import type { RegistrationView } from "./local-registration.ts";

@@ -2,8 +2,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { FakeControlPlaneApi } from "../../test/support/cli/fake-control-plane-api.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { MeshError } from "../core/model/mesh-error.ts";
-import { outageInfo } from "../core/resources/quorum-outage.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
+import { outageInfo } from "../shared/core/quorum-outage.ts";
 import { withElectionRetries } from "./election-retries.ts";
 
 test.each([

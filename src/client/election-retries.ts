@@ -1,7 +1,7 @@
-import { isRetriableOutage } from "../core/resources/quorum-outage.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
-import { pause } from "../timing/pause.ts";
+import type { ControlPlaneApi } from "../api/control-plane-api.ts";
+import { isRetriableOutage } from "../shared/core/quorum-outage.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { pause } from "../shared/timing/pause.ts";
 import { interceptCalls } from "./failover.ts";
 
 /** How long to retry. NATS elects a new leader within 9 s after the previous leader becomes unreachable. */

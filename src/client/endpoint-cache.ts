@@ -1,8 +1,8 @@
-import type { ApplyResult } from "../core/discovery/apply-result.ts";
-import { EndpointSet } from "../core/discovery/endpoint-set.ts";
-import type { EndpointsUpdate, ServiceUpdate, Update } from "../core/discovery/update.ts";
-import { type ServiceKey, serviceKey } from "../core/model/names.ts";
-import type { DeliveredResource } from "../core/resources/resource.ts";
+import type { ApplyResult } from "../discovery/core/apply-result.ts";
+import { EndpointSet } from "../discovery/core/endpoint-set.ts";
+import type { EndpointsUpdate, ServiceUpdate, Update } from "../discovery/core/update.ts";
+import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
+import type { DeliveredResource } from "../shared/core/resource.ts";
 import type { WatchedService, WatchedServices } from "./endpoint-watch.ts";
 
 export interface CachedService extends WatchedService {

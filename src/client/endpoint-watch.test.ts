@@ -11,7 +11,7 @@ import {
 } from "../../test/support/client/endpoint-updates.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { startOrdersWatch } from "../../test/support/client/watching.ts";
-import { serviceKey } from "../core/model/names.ts";
+import { serviceKey } from "../shared/core/names.ts";
 import { ACK_DELAY_MS } from "./acknowledger.ts";
 import { MISMATCH_RETRY_MS } from "./endpoint-watch.ts";
 

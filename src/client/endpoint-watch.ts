@@ -1,27 +1,20 @@
-import type { ApplyResult } from "../core/discovery/apply-result.ts";
-import type { EndpointSet } from "../core/discovery/endpoint-set.ts";
+import type { ApplyResult } from "../discovery/core/apply-result.ts";
+import type { EndpointSet } from "../discovery/core/endpoint-set.ts";
 import type {
   EndpointsUpdate,
   InFlightReport,
   ResourceAck,
   Update,
-} from "../core/discovery/update.ts";
-import type { LimitDemand, LimitShares } from "../core/limits/limit-spec.ts";
-import type { Endpoint } from "../core/model/endpoint.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../core/model/names.ts";
-import { VersionVector } from "../core/model/version-vector.ts";
-import type { TapAnswer, TapQuestion } from "../core/tap/tap.ts";
-import { ReportBatcher } from "../core/telemetry/report-batcher.ts";
-import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
-import type { Destination } from "../ports/destination.ts";
-import type {
-  AgentHello,
-  ServiceSubscription,
-  WatchSource,
-  WatchStream,
-  WatchWelcome,
-} from "../ports/watch-source.ts";
-import { repeat } from "../timing/repeat.ts";
+} from "../discovery/core/update.ts";
+import type { LimitDemand, LimitShares } from "../routing/core/limits/limit-spec.ts";
+import type { Endpoint } from "../shared/core/endpoint.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../shared/core/names.ts";
+import { VersionVector } from "../shared/core/version-vector.ts";
+import type { Destination } from "../shared/grpc/client/destination.ts";
+import { repeat } from "../shared/timing/repeat.ts";
+import { ReportBatcher } from "../telemetry/core/report-batcher.ts";
+import type { TapAnswer, TapQuestion } from "../telemetry/core/tap/tap.ts";
+import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import { Acknowledger } from "./acknowledger.ts";
 import {
   type ConnectionChange,
@@ -30,6 +23,13 @@ import {
   type ConnectionState,
   type LoopDependencies,
 } from "./connection-loop.ts";
+import type {
+  AgentHello,
+  ServiceSubscription,
+  WatchSource,
+  WatchStream,
+  WatchWelcome,
+} from "./watch-source.ts";
 
 /** The server rejects messages with more subscriptions. */
 const MAX_SUBSCRIPTIONS_A_MESSAGE = 1_000;

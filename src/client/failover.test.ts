@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FakeControlPlaneApi } from "../../test/support/cli/fake-control-plane-api.ts";
-import { MeshError, type MeshErrorCode } from "../core/model/mesh-error.ts";
+import { MeshError, type MeshErrorCode } from "../shared/core/mesh-error.ts";
 import { withFailover } from "./failover.ts";
 
 const LEASE = { namespace: "default", service: "orders", instanceId: "a", registrationId: "" };

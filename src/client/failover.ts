@@ -1,6 +1,6 @@
-import { MeshError } from "../core/model/mesh-error.ts";
-import { combineReplicaFailures, isTransient } from "../core/model/transient-error.ts";
-import type { ControlPlaneApi, ServiceApis } from "../ports/control-plane-api.ts";
+import type { ControlPlaneApi, ServiceApis } from "../api/control-plane-api.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
+import { combineReplicaFailures, isTransient } from "../shared/core/transient-error.ts";
 
 /** Whether repeating a method is harmless. A change may have been applied although its response was lost. */
 const IS_REPEATABLE: {

@@ -1,13 +1,13 @@
+import type { Health } from "../shared/core/instance.ts";
 import {
   afterProbe,
   type ProbeState,
   type ProbeThresholds,
   UNPROVEN_PROBE_STATE,
-} from "../core/health/probe-state.ts";
-import type { Health } from "../core/model/instance.ts";
-import type { Random } from "../core/model/random.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { ProbeResult, Prober, ProbeTarget } from "../ports/prober.ts";
+} from "../shared/core/probe-state.ts";
+import type { Random } from "../shared/core/random.ts";
+import type { ProbeResult, Prober, ProbeTarget } from "../shared/probe/prober.ts";
+import type { Clock } from "../shared/timing/clock.ts";
 
 /** Varies each interval by up to this share, so that the probes of many agents do not synchronise. */
 const JITTER = 0.1;

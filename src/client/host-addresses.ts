@@ -1,6 +1,6 @@
-import type { ServiceKey } from "../core/model/names.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { NameResolver } from "../ports/name-resolver.ts";
+import type { ServiceKey } from "../shared/core/names.ts";
+import type { NameResolver } from "../shared/network/name-resolver.ts";
+import type { Clock } from "../shared/timing/clock.ts";
 
 /** The same interval at which gRPC clients re-resolve names. */
 const LOOK_UP_EVERY_MS = 30_000;

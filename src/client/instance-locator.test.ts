@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { fakeNetwork } from "../../test/support/client/fake-network.ts";
 import { FakeLog } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { NO_LOCALITY } from "../core/model/instance.ts";
-import { localInstances } from "../data-plane/local-instances.ts";
-import { instanceSchema } from "../data-plane/settings-schema.ts";
-import type { Prober } from "../ports/prober.ts";
+import { localInstances } from "../proxy/local-instances.ts";
+import { instanceSchema } from "../proxy/settings-schema.ts";
+import { NO_LOCALITY } from "../shared/core/instance.ts";
+import type { Prober } from "../shared/probe/prober.ts";
 import { InstanceLocator } from "./instance-locator.ts";
 import type { LocalInstance } from "./local-instance.ts";
 

@@ -1,8 +1,8 @@
-import { isLoopback, isThisMachine } from "../core/model/loopback.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { LocalNetwork } from "../ports/local-network.ts";
-import type { Log } from "../ports/log.ts";
-import type { ProbeResult, Prober } from "../ports/prober.ts";
+import { isLoopback, isThisMachine } from "../shared/core/loopback.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { LocalNetwork } from "../shared/network/local-network-types.ts";
+import type { ProbeResult, Prober } from "../shared/probe/prober.ts";
+import type { Clock } from "../shared/timing/clock.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import { type AddressChoice, chooseOwnAddress, LOOPBACK } from "./own-address.ts";
 import { searchingProber } from "./searching-prober.ts";

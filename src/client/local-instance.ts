@@ -1,4 +1,4 @@
-import type { Instance, ServiceDefaults } from "../core/model/instance.ts";
+import type { Instance, ServiceDefaults } from "../shared/core/instance.ts";
 import type { ProbePlan } from "./health-monitor.ts";
 import type { AddressChoice } from "./own-address.ts";
 

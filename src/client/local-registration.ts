@@ -1,8 +1,8 @@
-import type { Health } from "../core/model/instance.ts";
-import { withMachineTag } from "../core/model/machine-tag.ts";
-import type { RegistrationId } from "../core/model/names.ts";
-import type { RegistrationWarning } from "../core/model/registration-warning.ts";
-import type { LeaseName, Registration } from "../ports/attach-source.ts";
+import type { Health } from "../shared/core/instance.ts";
+import { withMachineTag } from "../shared/core/machine-tag.ts";
+import type { RegistrationId } from "../shared/core/names.ts";
+import type { RegistrationWarning } from "../shared/core/registration-warning.ts";
+import type { LeaseName, Registration } from "./attach-source.ts";
 import type { LocalInstance } from "./local-instance.ts";
 
 /** The server rejects larger batches. */

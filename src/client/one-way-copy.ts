@@ -1,13 +1,7 @@
-import type {
-  DesiredEntries,
-  Listing,
-  MirrorSteps,
-  OneWayMirror,
-  Scope,
-} from "../core/mirroring/one-way.ts";
-import { errorMessage } from "../core/model/mesh-error.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { Log } from "../ports/log.ts";
+import { errorMessage } from "../shared/core/mesh-error.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import type { DesiredEntries, Listing, MirrorSteps, OneWayMirror, Scope } from "./core/one-way.ts";
 
 /** The maximum number of concurrent calls. It allows thousands of writes in seconds without overloading a registry. */
 const MAX_CALLS = 64;

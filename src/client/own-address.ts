@@ -1,6 +1,6 @@
-import { isThisMachine } from "../core/model/loopback.ts";
-import { errorMessage, MeshError } from "../core/model/mesh-error.ts";
-import type { LocalNetwork, Route } from "../ports/local-network.ts";
+import { isThisMachine } from "../shared/core/loopback.ts";
+import { errorMessage, MeshError } from "../shared/core/mesh-error.ts";
+import type { LocalNetwork, Route } from "../shared/network/local-network-types.ts";
 
 /** The value of `address` that lets Weir choose. */
 export const AUTO = "auto";

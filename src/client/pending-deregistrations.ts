@@ -1,5 +1,5 @@
-import type { AttachSession, LeaseName } from "../ports/attach-source.ts";
-import type { Clock } from "../ports/clock.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import type { AttachSession, LeaseName } from "./attach-source.ts";
 import { MAX_BATCH } from "./local-registration.ts";
 
 /** How long a stop waits for the control plane to confirm deregistrations. Unconfirmed leases expire. */

@@ -1,5 +1,5 @@
-import { withoutBrackets } from "../core/model/host-port.ts";
-import type { HttpProbeTarget } from "../ports/prober.ts";
+import { withoutBrackets } from "../shared/core/host-port.ts";
+import type { HttpProbeTarget } from "../shared/probe/prober.ts";
 
 /** As in Go's HTTP client, which Consul and the kubelet use. */
 export const MAX_REDIRECTS = 10;

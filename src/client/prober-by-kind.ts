@@ -1,4 +1,9 @@
-import type { GrpcProbeTarget, HttpProbeTarget, Prober, TcpProbeTarget } from "../ports/prober.ts";
+import type {
+  GrpcProbeTarget,
+  HttpProbeTarget,
+  Prober,
+  TcpProbeTarget,
+} from "../shared/probe/prober.ts";
 
 /** One prober for each kind of target. */
 export interface Probers {

@@ -1,16 +1,16 @@
-import type { Health } from "../core/model/instance.ts";
-import type { RegistrationId } from "../core/model/names.ts";
-import { Backoff } from "../core/resilience/backoff.ts";
+import { Backoff } from "../shared/core/backoff.ts";
+import type { Health } from "../shared/core/instance.ts";
+import type { RegistrationId } from "../shared/core/names.ts";
+import type { Destination } from "../shared/grpc/client/destination.ts";
+import { repeat } from "../shared/timing/repeat.ts";
+import { AnnouncementTracker } from "./announcements.ts";
 import type {
   AttachNotice,
   AttachSession,
   AttachSource,
   LeaseName,
   RegistrationResult,
-} from "../ports/attach-source.ts";
-import type { Destination } from "../ports/destination.ts";
-import { repeat } from "../timing/repeat.ts";
-import { AnnouncementTracker } from "./announcements.ts";
+} from "./attach-source.ts";
 import {
   type ConnectionChange,
   type ConnectionEvents,

@@ -1,6 +1,6 @@
-import { hostOf, joinHostPort, parseHostPort, splitHostPort } from "../core/model/host-port.ts";
-import type { Random } from "../core/model/random.ts";
-import type { Destination, ReplicaAddress } from "../ports/destination.ts";
+import { hostOf, joinHostPort, parseHostPort, splitHostPort } from "../shared/core/host-port.ts";
+import type { Random } from "../shared/core/random.ts";
+import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
 
 /** Limits the replicas that servers may list; far more than any cluster has. */
 const MAX_DISCOVERED_REPLICAS = 64;

@@ -1,4 +1,4 @@
-import type { ProbeResult, Prober, ProbeTarget } from "../ports/prober.ts";
+import type { ProbeResult, Prober, ProbeTarget } from "../shared/probe/prober.ts";
 
 const LOOPBACKS = ["127.0.0.1", "::1"];
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeLog } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { SAVE_RETRY_MS } from "../timing/retried-save.ts";
+import { SAVE_RETRY_MS } from "../shared/timing/retried-save.ts";
 import { endpointSaver } from "./state-saver.ts";
 
 function saving() {

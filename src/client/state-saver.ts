@@ -1,7 +1,7 @@
-import type { Clock } from "../ports/clock.ts";
-import type { AgentKnownState, LastKnownGood } from "../ports/last-known-good.ts";
-import type { Log } from "../ports/log.ts";
-import { RetriedSave } from "../timing/retried-save.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { RetriedSave } from "../shared/timing/retried-save.ts";
+import type { AgentKnownState, LastKnownGood } from "./last-known-good.ts";
 
 const SAVE_FAILED =
   "cannot save the known endpoints; if this agent restarts while no control plane is reachable, its requests fail";

@@ -1,4 +1,4 @@
-import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../api/control-plane-api.ts";
 import type { EndpointWatch } from "./endpoint-watch.ts";
 
 /** Sends unary calls to the replica that a watch is connected to, so that the watch sees their effect quickly. */

@@ -1,4 +1,4 @@
-import { formatCountOf } from "../core/model/counted.ts";
+import { formatCountOf } from "../shared/core/counted.ts";
 import { openPortsByKind } from "./pods.ts";
 import { abbreviateList, findingIf, type Rule } from "./rule.ts";
 

@@ -1,5 +1,5 @@
-import { CONTROL_PLANE_NAME } from "../core/identity/trust.ts";
-import { formatDuration } from "../core/model/duration-text.ts";
+import { formatDuration } from "../shared/core/duration-text.ts";
+import { CONTROL_PLANE_NAME } from "../shared/core/trust.ts";
 import type { MeshFacts } from "./facts.ts";
 import { findingIf, type Rule, replicaSubject } from "./rule.ts";
 

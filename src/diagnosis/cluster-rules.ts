@@ -1,7 +1,7 @@
-import type { ClusterMember, ClusterSummary } from "../api/cluster.ts";
-import { formatDuration } from "../core/model/duration-text.ts";
-import { withoutPort } from "../core/model/host-port.ts";
-import { isThisMachine } from "../core/model/loopback.ts";
+import type { ClusterMember, ClusterSummary } from "../replication/cluster-status.ts";
+import { formatDuration } from "../shared/core/duration-text.ts";
+import { withoutPort } from "../shared/core/host-port.ts";
+import { isThisMachine } from "../shared/core/loopback.ts";
 import type { MeshFacts } from "./facts.ts";
 import {
   abbreviateList,

@@ -1,17 +1,17 @@
 import type { AlarmReport } from "../api/alarms.ts";
 import type { ServiceCallers } from "../api/callers.ts";
-import type { ClusterSummary } from "../api/cluster.ts";
-import type { CaExpiryStatus } from "../core/identity/trust.ts";
-import type { CertificateState } from "../core/model/gateway-report.ts";
-import type { BrokenConnections } from "../core/telemetry/recent-connections.ts";
-import type { BadRequests } from "../core/telemetry/service-traffic-stats.ts";
-import type { CertificateFacts } from "../ports/check-probe.ts";
 import type {
   AgentSummary,
   InstanceListing,
   ServerState,
   ServiceSummary,
-} from "../ports/control-plane-api.ts";
+} from "../api/control-plane-api.ts";
+import type { ClusterSummary } from "../replication/cluster-status.ts";
+import type { CertificateState } from "../shared/core/gateway-report.ts";
+import type { CaExpiryStatus } from "../shared/core/trust.ts";
+import type { BrokenConnections } from "../telemetry/core/recent-connections.ts";
+import type { BadRequests } from "../telemetry/core/service-traffic-stats.ts";
+import type { CertificateFacts } from "./check-probe.ts";
 
 /**
  * The input of the diagnosis rules. A replica reads it from memory, and `weir check` through the API. Facts that are

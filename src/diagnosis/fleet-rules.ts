@@ -1,4 +1,4 @@
-import { formatDuration } from "../core/model/duration-text.ts";
+import { formatDuration } from "../shared/core/duration-text.ts";
 import type { AgentFacts, MeshFacts } from "./facts.ts";
 import { instancesOfPods, kubectlFor } from "./pods.ts";
 import {

@@ -1,5 +1,5 @@
-import { isOverdue } from "../core/model/gateway-report.ts";
-import { NEEDS_FILE } from "../core/model/problem-phrases.ts";
+import { isOverdue } from "../shared/core/gateway-report.ts";
+import { NEEDS_FILE } from "../shared/core/problem-phrases.ts";
 import { formatUtcMinute } from "./certificate-rules.ts";
 import type { GatewayCertificateFacts } from "./facts.ts";
 import { type Rule, type RuleViolation, toSentence, weirCommand } from "./rule.ts";

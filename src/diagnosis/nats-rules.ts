@@ -1,7 +1,7 @@
-import type { BusSummary, ClusterSummary } from "../api/cluster.ts";
-import { formatCountOf } from "../core/model/counted.ts";
-import { formatDuration } from "../core/model/duration-text.ts";
-import { natsDefectsOf, RECOMMENDED_NATS } from "../core/model/nats-versions.ts";
+import type { BusSummary, ClusterSummary } from "../replication/cluster-status.ts";
+import { formatCountOf } from "../shared/core/counted.ts";
+import { formatDuration } from "../shared/core/duration-text.ts";
+import { natsDefectsOf, RECOMMENDED_NATS } from "../shared/core/nats-versions.ts";
 import type { MeshFacts } from "./facts.ts";
 import {
   abbreviateList,

@@ -1,4 +1,4 @@
-import { POD_KEY } from "../core/model/kubernetes-metadata.ts";
+import { POD_KEY } from "../shared/core/kubernetes-metadata.ts";
 import type { InstanceFacts, MeshFacts } from "./facts.ts";
 
 /** Builds a kubectl command for an instance's pod; `undefined` if it is not a pod. @param verb such as `describe pod` */

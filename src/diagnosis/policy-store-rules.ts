@@ -1,5 +1,5 @@
-import { formatDuration } from "../core/model/duration-text.ts";
-import type { PolicyProblemKind, PolicyStoreState } from "../ports/policy-store.ts";
+import { formatDuration } from "../shared/core/duration-text.ts";
+import type { PolicyProblemKind, PolicyStoreState } from "../shared/nats/policy-store.ts";
 import type { MeshFacts } from "./facts.ts";
 import { findingIf, isWithoutNats, type Rule, type RuleViolation, toSentence } from "./rule.ts";
 

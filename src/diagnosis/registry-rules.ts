@@ -1,6 +1,6 @@
-import { formatDuration } from "../core/model/duration-text.ts";
-import { withoutPort } from "../core/model/host-port.ts";
-import { isThisMachine } from "../core/model/loopback.ts";
+import { formatDuration } from "../shared/core/duration-text.ts";
+import { withoutPort } from "../shared/core/host-port.ts";
+import { isThisMachine } from "../shared/core/loopback.ts";
 import type { InstanceFacts, MeshFacts } from "./facts.ts";
 import { abbreviateList, findingIf, type Rule, weirCommand } from "./rule.ts";
 import { cliServiceName, idsOf, isLeaseOverdue } from "./service-rules.ts";

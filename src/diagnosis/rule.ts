@@ -1,4 +1,4 @@
-import type { Finding } from "../ports/finding.ts";
+import type { Finding } from "../api/finding.ts";
 import type { MeshFacts } from "./facts.ts";
 
 /** `error`: requests fail or will fail. `warning`: one more fault makes requests fail. `info`: informational. */

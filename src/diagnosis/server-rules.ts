@@ -1,9 +1,9 @@
+import type { ServerState } from "../api/control-plane-api.ts";
 import type { ProcessState } from "../api/server.ts";
-import { formatDuration } from "../core/model/duration-text.ts";
-import { withoutPort } from "../core/model/host-port.ts";
-import { isThisMachine } from "../core/model/loopback.ts";
-import { SET_ASIDE } from "../core/model/problem-phrases.ts";
-import type { ServerState } from "../ports/control-plane-api.ts";
+import { formatDuration } from "../shared/core/duration-text.ts";
+import { withoutPort } from "../shared/core/host-port.ts";
+import { isThisMachine } from "../shared/core/loopback.ts";
+import { SET_ASIDE } from "../shared/core/problem-phrases.ts";
 import type { MeshFacts } from "./facts.ts";
 import { findingIf, NEAR_LIMIT, type Rule, type RuleViolation, weirCommand } from "./rule.ts";
 

@@ -1,10 +1,10 @@
-import { closest } from "../config/closest.ts";
-import { isValidBalancing, policyOf } from "../core/balancing/balancing.ts";
-import { POLICY_NAMES } from "../core/balancing/policy.ts";
-import { formatCountOf } from "../core/model/counted.ts";
-import type { ServiceDefaults } from "../core/model/instance.ts";
-import { POD_KEY } from "../core/model/kubernetes-metadata.ts";
-import { DEFAULT_NAMESPACE } from "../core/model/names.ts";
+import { isValidBalancing, policyOf } from "../balancing/core/balancing.ts";
+import { POLICY_NAMES } from "../balancing/core/policy.ts";
+import { closest } from "../shared/config/closest.ts";
+import { formatCountOf } from "../shared/core/counted.ts";
+import type { ServiceDefaults } from "../shared/core/instance.ts";
+import { POD_KEY } from "../shared/core/kubernetes-metadata.ts";
+import { DEFAULT_NAMESPACE } from "../shared/core/names.ts";
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
 import { kubectlFor } from "./pods.ts";
 import { abbreviateList, type Rule, type RuleViolation, weirCommand } from "./rule.ts";

@@ -1,6 +1,6 @@
-import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../core/model/agent-labels.ts";
-import { speaksMeshTls } from "../core/model/mesh-tls.ts";
-import { echo } from "../core/model/text.ts";
+import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../shared/core/agent-labels.ts";
+import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
+import { echo } from "../shared/core/text.ts";
 import type { InstanceFacts } from "./facts.ts";
 import { abbreviateList, type Rule } from "./rule.ts";
 import { idsOf, perServiceCheck } from "./service-rules.ts";

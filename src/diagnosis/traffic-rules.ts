@@ -1,5 +1,5 @@
-import { resultText } from "../core/model/request-outcome.ts";
-import type { BadRequests } from "../core/telemetry/service-traffic-stats.ts";
+import { resultText } from "../shared/core/request-outcome.ts";
+import type { BadRequests } from "../telemetry/core/service-traffic-stats.ts";
 import type { ServiceMeasures } from "./facts.ts";
 import { abbreviateList, type Rule, weirCommand } from "./rule.ts";
 import { cliServiceName, perServiceCheck } from "./service-rules.ts";

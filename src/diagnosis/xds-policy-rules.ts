@@ -1,7 +1,7 @@
-import { serviceKey } from "../core/model/names.ts";
-import { balancingDeviationsOf } from "../core/xds/client-balancing.ts";
-import { clientKindOf } from "../core/xds/client-kind.ts";
-import { parseResourceName } from "../core/xds/resource-name.ts";
+import { balancingDeviationsOf } from "../discovery/core/xds/client-balancing.ts";
+import { clientKindOf } from "../discovery/core/xds/client-kind.ts";
+import { parseResourceName } from "../routing/core/xds-resource-name.ts";
+import { serviceKey } from "../shared/core/names.ts";
 import type { AgentFacts, ServiceFacts } from "./facts.ts";
 import { abbreviateList, type Rule, type RuleViolation } from "./rule.ts";
 import { cliServiceName } from "./service-rules.ts";

@@ -1,5 +1,5 @@
-import { serviceKey, splitServiceKey } from "../core/model/names.ts";
-import { parseResourceName } from "../core/xds/resource-name.ts";
+import { parseResourceName } from "../routing/core/xds-resource-name.ts";
+import { serviceKey, splitServiceKey } from "../shared/core/names.ts";
 import type { AgentFacts, InstanceFacts, MeshFacts } from "./facts.ts";
 import type { Rule, RuleViolation } from "./rule.ts";
 import { abbreviateList, weirCommand } from "./rule.ts";

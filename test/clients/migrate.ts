@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { connectApi } from "../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../src/client/grpc/api-client.ts";
 import { condaProgram } from "../e2e/harness/conda-program.ts";
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
 import { startEureka } from "../e2e/harness/eureka-server.ts";

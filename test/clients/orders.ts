@@ -1,8 +1,8 @@
-import { NO_METADATA } from "../../src/core/model/instance.ts";
-import type { RegistrationId } from "../../src/core/model/names.ts";
-import { connectApi } from "../../src/io/grpc/client/api-client.ts";
-import type { LeaseName } from "../../src/ports/attach-source.ts";
-import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../src/api/control-plane-api.ts";
+import type { LeaseName } from "../../src/client/attach-source.ts";
+import { connectApi } from "../../src/client/grpc/api-client.ts";
+import { NO_METADATA } from "../../src/shared/core/instance.ts";
+import type { RegistrationId } from "../../src/shared/core/names.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";

@@ -1,7 +1,7 @@
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { NO_METADATA } from "../../src/core/model/instance.ts";
-import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../src/api/control-plane-api.ts";
+import { NO_METADATA } from "../../src/shared/core/instance.ts";
 import { javaProgram } from "../e2e/harness/java-program.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";

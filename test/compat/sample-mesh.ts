@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
-import { NatsServerProcess } from "../support/nats/nats-server.ts";
 import { WeirProcess } from "../support/programs/weir-process.ts";
+import { NatsServerProcess } from "../support/replication/nats-server.ts";
 
 const REQUEST_EVERY_MS = 100;
 

@@ -5,7 +5,7 @@ import { schema as serverSchema } from "../../src/apps/control-plane/config.ts";
 import { RESOURCE_KINDS } from "../../src/apps/control-plane/features.ts";
 import { devConfigFrom } from "../../src/apps/dev/config.ts";
 import { controllerSchema } from "../../src/apps/kubernetes/config.ts";
-import { schema as policySchema } from "../../src/config/policy-document.ts";
+import { schema as policySchema } from "../../src/routing/schema/policy-document.ts";
 import { sourceLiterals } from "./source-literals.ts";
 
 /** Matches the `replicaId` default, which is not recorded because it is the machine's host name. */

@@ -8,15 +8,15 @@ import {
   openFileStore,
   readResourceFile,
 } from "../../src/apps/control-plane/resources/io/file-store.ts";
-import { routeSchema } from "../../src/config/route-schema.ts";
-import { serviceKey } from "../../src/core/model/names.ts";
-import { resourceKey } from "../../src/core/resources/resource.ts";
-import { ALARMS_FILE, CONSUL_FILE } from "../../src/io/file/formats.ts";
-import { lastKnownGoodFile } from "../../src/io/file/last-known-good.ts";
-import { openRegistryStore } from "../../src/io/file/registry-store.ts";
-import { StateFiles } from "../../src/io/file/state-files.ts";
-import { systemClock } from "../../src/io/system-clock.ts";
-import { decodeLeaseToken } from "../../src/io/wire/lease-token.ts";
+import { StateFiles } from "../../src/apps/control-plane/state-files.ts";
+import { lastKnownGoodFile } from "../../src/client/endpoint-file/endpoint-file.ts";
+import { openRegistryStore } from "../../src/registry/store/file-registry-store.ts";
+import { decodeLeaseToken } from "../../src/registry/wire/lease-token.ts";
+import { routeSchema } from "../../src/routing/schema/route-schema.ts";
+import { serviceKey } from "../../src/shared/core/names.ts";
+import { resourceKey } from "../../src/shared/core/resource.ts";
+import { ALARMS_FILE, CONSUL_FILE } from "../../src/shared/files/formats.ts";
+import { systemClock } from "../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../support/control-plane/control-plane.ts";
 import { policiesIn, policyChange } from "../support/control-plane/policy-changes.ts";
 import { freePort } from "../support/harness/free-port.ts";

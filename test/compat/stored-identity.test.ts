@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { natsPinOf } from "../../src/apps/control-plane/identity/io/bus/nats-keys.ts";
 import { parseVerifiedReceipt } from "../../src/apps/control-plane/identity/io/revocation/receipts.ts";
 import { LocalAuthority } from "../../src/apps/control-plane/identity/io/state/local-authority.ts";
-import { identityIn } from "../../src/io/identity/peer-identity.ts";
-import { readIdentity } from "../../src/io/member/identity-folder.ts";
+import { readIdentity } from "../../src/identity/member/identity-folder.ts";
+import { identityIn } from "../../src/identity/tls/peer-identity.ts";
 
 /** The output of `weir init` and `weir ca rotate --state-dir`. Its keys are for tests only. */
 const FOLDER = fileURLToPath(new URL("fixtures/e864216", import.meta.url));

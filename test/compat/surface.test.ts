@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { findNatsServer } from "../support/nats/nats-server.ts";
+import { findNatsServer } from "../support/replication/nats-server.ts";
 import { commandLines } from "./commands.ts";
 import { libraryLines } from "./library.ts";
 import { PROBES, readProbeLines } from "./probes.ts";

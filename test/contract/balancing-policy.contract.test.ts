@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { EndpointLoad } from "../../src/core/balancing/endpoint-load.ts";
-import { newPolicy } from "../../src/core/balancing/new-policy.ts";
-import { POLICY_NAMES, type Policy, type PolicyName } from "../../src/core/balancing/policy.ts";
-import { mix32 } from "../../src/core/model/hash.ts";
-import type { Random } from "../../src/core/model/random.ts";
+import type { EndpointLoad } from "../../src/balancing/core/endpoint-load.ts";
+import { newPolicy } from "../../src/balancing/core/new-policy.ts";
+import { POLICY_NAMES, type Policy, type PolicyName } from "../../src/balancing/core/policy.ts";
+import { mix32 } from "../../src/shared/core/hash.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { equalLoads, loadsWeighing } from "../support/proxy/loads.ts";
 

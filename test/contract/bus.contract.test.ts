@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { BusRequestError } from "../../src/core/replication/bus-request-error.ts";
-import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
-import type { Bus, BusChange, BusMessage } from "../../src/ports/bus.ts";
+import { BusRequestError } from "../../src/replication/core/bus-request-error.ts";
+import type { Bus, BusChange, BusMessage } from "../../src/shared/nats/bus.ts";
+import { ClusterSubjects } from "../../src/shared/nats/core/subjects.ts";
 import { BUS_FIXTURES, type BusFixture, LIMIT_MS } from "../support/replication/bus-fixtures.ts";
 
 const subjects = new ClusterSubjects("contract");

@@ -3,6 +3,7 @@ import { createFileRegistry, type DescMessage, fromBinary } from "@bufbuild/prot
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { loadSync, type MessageTypeDefinition } from "@grpc/proto-loader";
 import { describe, expect, test } from "vitest";
+import { encodeUpdate, updateFromWire } from "../../src/discovery/wire/update.ts";
 import * as replication from "../../src/gen/weir/replication/v1/replication.ts";
 import * as admin from "../../src/gen/weir/v1/admin.ts";
 import * as backup from "../../src/gen/weir/v1/backup.ts";
@@ -19,8 +20,7 @@ import * as tap from "../../src/gen/weir/v1/tap.ts";
 import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
 import * as weight from "../../src/gen/weir/v1/weight.ts";
-import { registeredToWire } from "../../src/io/wire/registration.ts";
-import { encodeUpdate, updateFromWire } from "../../src/io/wire/update.ts";
+import { registeredToWire } from "../../src/registry/wire/registration.ts";
 import { endpoint, removal, snapshot } from "../support/client/endpoint-updates.ts";
 import { choicesOf, filledMessage } from "../support/control-plane/filled-messages.ts";
 import { repositoryFile } from "../support/docs/text-fences.ts";
@@ -113,7 +113,7 @@ describe.each(MESSAGES.map((type) => ({ type, name: type.typeName })))(
   },
 );
 
-/** `src/io/wire` encodes these high-volume messages without the generated code. */
+/** `src/shared/wire` encodes these high-volume messages without the generated code. */
 describe("custom message encoders", () => {
   /** Decodes and re-encodes a message with protobufjs, which drops any field that it does not understand. */
   function throughOthers(name: string, bytes: Uint8Array): Buffer {

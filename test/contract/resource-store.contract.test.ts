@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { MAX_REVISIONS } from "../../src/apps/control-plane/resources/core/revision.ts";
-import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
-import { serviceKey } from "../../src/core/model/names.ts";
-import { resourceKey } from "../../src/core/resources/resource.ts";
+import type { ResourceStore } from "../../src/apps/control-plane/resources/resource-store.ts";
+import { serviceKey } from "../../src/shared/core/names.ts";
+import { resourceKey } from "../../src/shared/core/resource.ts";
 import {
   balancingIn,
   policiesIn,

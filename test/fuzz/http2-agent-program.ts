@@ -1,5 +1,5 @@
 /** The agent that `http2.ts` sends mutated frames to. It runs in its own process, so the fuzzer cannot delay it. */
-import type { Protocol } from "../../src/core/model/instance.ts";
+import type { Protocol } from "../../src/shared/core/instance.ts";
 import { endpointAt, startProxy } from "../support/proxy/proxy.ts";
 
 /** The agent program's configuration, passed as JSON in its only argument. */

@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Random } from "../../src/core/model/random.ts";
-import { PREFACE } from "../../src/io/proxy/http2/frames.ts";
+import { PREFACE } from "../../src/proxy/http2/frames.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { type Frame, type RecordedRequest, recordRequests } from "../support/proxy/http2-frames.ts";
 import { mutatedFrames, pick } from "./http2-mutations.ts";
 

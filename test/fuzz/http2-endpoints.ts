@@ -1,8 +1,8 @@
 import { Agent, request as http1Request } from "node:http";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import type { Random } from "../../src/core/model/random.ts";
-import { HEADERS, PREFACE } from "../../src/io/proxy/http2/frames.ts";
+import { HEADERS, PREFACE } from "../../src/proxy/http2/frames.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { type Frame, framesOf, recordAnswer } from "../support/proxy/http2-frames.ts";
 import { mutatedFrames, pick } from "./http2-mutations.ts";
 

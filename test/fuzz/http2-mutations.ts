@@ -1,4 +1,3 @@
-import type { Random } from "../../src/core/model/random.ts";
 import {
   CONTINUATION,
   DATA,
@@ -13,7 +12,8 @@ import {
   RST_STREAM,
   SETTINGS,
   WINDOW_UPDATE,
-} from "../../src/io/proxy/http2/frames.ts";
+} from "../../src/proxy/http2/frames.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { type Frame, frameBytes } from "../support/proxy/http2-frames.ts";
 
 const NUMBERS = [0, 1, 127, 128, 16_384, 65_535, 65_536, MAX_WINDOW, 2 ** 32 - 1];

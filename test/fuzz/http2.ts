@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import type { Random } from "../../src/core/model/random.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import type { AgentArguments, AgentState } from "./http2-agent-program.ts";
 import { FuzzClient, recordedRequests } from "./http2-clients.ts";

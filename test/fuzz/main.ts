@@ -1,6 +1,6 @@
 /** `npm run fuzz -- http|http2|registries [--seconds N] [--seed N] [--json]`. */
 import { parseArgs } from "node:util";
-import type { Random } from "../../src/core/model/random.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { fuzzHttp, newReport } from "./http.ts";
 import { fuzzHttp2 } from "./http2.ts";

@@ -1,4 +1,4 @@
-import type { Random } from "../../src/core/model/random.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 
 /** Complete, valid requests that serve as seeds for mutation. */
 const REQUESTS = [

@@ -1,8 +1,8 @@
-import type { Random } from "../../src/core/model/random.ts";
-import type { RequestHead } from "../../src/io/http1/request-head.ts";
-import { endpointHead } from "../../src/io/proxy/http1/endpoint-head.ts";
-import { ResponseHeads } from "../../src/io/proxy/http1/response-head.ts";
-import { ResponseRelay } from "../../src/io/proxy/http1/response-relay.ts";
+import { endpointHead } from "../../src/proxy/http1/endpoint-head.ts";
+import { ResponseHeads } from "../../src/proxy/http1/response-head.ts";
+import { ResponseRelay } from "../../src/proxy/http1/response-relay.ts";
+import type { RequestHead } from "../../src/proxy/http1-parser/request-head.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 
 const ENDPOINT = {
   address: { kind: "ip", value: "10.0.0.1" },

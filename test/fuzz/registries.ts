@@ -1,4 +1,4 @@
-import type { Random } from "../../src/core/model/random.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { registryApiFuzzCases } from "./registry-ports.ts";
 import { registryStoreFuzzCases } from "./registry-stores.ts";
 

@@ -1,12 +1,12 @@
 /** Sends mutated requests to a control plane's Consul, Eureka and Nacos APIs, and reads back the accepted data. */
 import { openConsulListener } from "../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import { eurekaApi } from "../../src/apps/control-plane/compat/eureka/eureka-api.ts";
+import type { RegistryApi } from "../../src/apps/control-plane/compat/http/registry-http.ts";
 import { fromPayload } from "../../src/apps/control-plane/compat/nacos/io/nacos-server.ts";
 import { nacosApi } from "../../src/apps/control-plane/compat/nacos/nacos-api.ts";
-import { linearRegExp } from "../../src/config/linear-regexp.ts";
-import { MeshError } from "../../src/core/model/mesh-error.ts";
-import type { Random } from "../../src/core/model/random.ts";
-import type { RegistryApi } from "../../src/ports/registry-http.ts";
+import { linearRegExp } from "../../src/routing/schema/linear-regexp.ts";
+import { MeshError } from "../../src/shared/core/mesh-error.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { aControlPlane, quietLog } from "../support/control-plane/control-plane.ts";
 import { FakeClock } from "../support/determinism/fake-clock.ts";
 import { mutatedJson, oddText, pick } from "./json-mutations.ts";

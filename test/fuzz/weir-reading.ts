@@ -1,5 +1,9 @@
-import { HeadFields } from "../../src/io/http1/head-fields.ts";
-import { headAt, RequestHead, skipLeadingEmptyLines } from "../../src/io/http1/request-head.ts";
+import { HeadFields } from "../../src/proxy/http1-parser/head-fields.ts";
+import {
+  headAt,
+  RequestHead,
+  skipLeadingEmptyLines,
+} from "../../src/proxy/http1-parser/request-head.ts";
 import type { HttpParseResult, Message } from "./reading.ts";
 
 /** Called for each complete request. `body` includes its framing. */

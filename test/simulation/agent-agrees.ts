@@ -1,7 +1,7 @@
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
-import { digestsEqual } from "../../src/core/model/digest.ts";
-import type { Endpoint } from "../../src/core/model/endpoint.ts";
-import type { ServiceKey } from "../../src/core/model/names.ts";
+import { digestsEqual } from "../../src/shared/core/digest.ts";
+import type { Endpoint } from "../../src/shared/core/endpoint.ts";
+import type { ServiceKey } from "../../src/shared/core/names.ts";
 import type { Ledger } from "./ledger.ts";
 import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";

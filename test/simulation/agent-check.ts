@@ -1,9 +1,9 @@
-import type { EndpointsUpdate, Update } from "../../src/core/discovery/update.ts";
-import type { Endpoint, Removal } from "../../src/core/model/endpoint.ts";
-import { type ServiceKey, serviceKey } from "../../src/core/model/names.ts";
-import type { DataPlane } from "../../src/data-plane/data-plane.ts";
-import type { ServiceEntry } from "../../src/data-plane/upstream/service-table.ts";
-import type { WatchListener } from "../../src/ports/watch-source.ts";
+import type { WatchListener } from "../../src/client/watch-source.ts";
+import type { EndpointsUpdate, Update } from "../../src/discovery/core/update.ts";
+import type { DataPlane } from "../../src/proxy/data-plane.ts";
+import type { ServiceEntry } from "../../src/proxy/upstream/service-table.ts";
+import type { Endpoint, Removal } from "../../src/shared/core/endpoint.ts";
+import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
 import { AgentOrder } from "./agent-order.ts";
 import { SeenByAgent } from "./seen-by-agent.ts";
 import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";

@@ -1,11 +1,11 @@
-import { isOlderContent } from "../../src/core/discovery/older-state.ts";
-import type { EndpointsUpdate } from "../../src/core/discovery/update.ts";
-import type { ContentVersion, Endpoint } from "../../src/core/model/endpoint.ts";
+import { isOlderContent } from "../../src/discovery/core/older-state.ts";
+import type { EndpointsUpdate } from "../../src/discovery/core/update.ts";
+import type { ContentVersion, Endpoint } from "../../src/shared/core/endpoint.ts";
 import {
   isBefore,
   type OriginPosition,
   RESOURCES_ORIGIN,
-} from "../../src/core/model/version-vector.ts";
+} from "../../src/shared/core/version-vector.ts";
 
 /** One complete update, and the endpoints that the agent routed to before and after it. */
 interface Applied extends Pick<EndpointsUpdate, "settled" | "positions" | "upserts" | "removals"> {

@@ -1,19 +1,4 @@
-import type { OpenSession } from "../../src/apps/control-plane/registry/attach-sessions.ts";
-import type { AttachSink, NoticeKind } from "../../src/apps/control-plane/registry/attach-sink.ts";
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
-import { MeshError } from "../../src/core/model/mesh-error.ts";
-import {
-  type InstanceId,
-  type RegistrationId,
-  serviceKey,
-  splitServiceKey,
-} from "../../src/core/model/names.ts";
-import type { ValidInstance } from "../../src/core/model/validate-instance.ts";
-import type { RegisterInput } from "../../src/core/registry/admission.ts";
-import { DEFAULT_LEASE_MS, renewIntervalMs } from "../../src/core/registry/lease.ts";
-import type { LeaseKey } from "../../src/core/registry/registry.ts";
-import { grpcCode } from "../../src/io/grpc/status.ts";
-import { decodeLeaseToken } from "../../src/io/wire/lease-token.ts";
 import type {
   AttachListener,
   AttachSession,
@@ -21,7 +6,22 @@ import type {
   LeaseName,
   Registration,
   RegistrationResult,
-} from "../../src/ports/attach-source.ts";
+} from "../../src/client/attach-source.ts";
+import type { OpenSession } from "../../src/registry/attach-sessions.ts";
+import type { AttachSink, NoticeKind } from "../../src/registry/attach-sink.ts";
+import type { RegisterInput } from "../../src/registry/core/admission.ts";
+import { DEFAULT_LEASE_MS, renewIntervalMs } from "../../src/registry/core/lease.ts";
+import type { LeaseKey } from "../../src/registry/core/registry.ts";
+import { decodeLeaseToken } from "../../src/registry/wire/lease-token.ts";
+import { MeshError } from "../../src/shared/core/mesh-error.ts";
+import {
+  type InstanceId,
+  type RegistrationId,
+  serviceKey,
+  splitServiceKey,
+} from "../../src/shared/core/names.ts";
+import type { ValidInstance } from "../../src/shared/core/validate-instance.ts";
+import { grpcCode } from "../../src/shared/grpc/status.ts";
 import { aLeaseToken } from "../support/registry/lease-token.ts";
 import type { Connection, ServerEnd } from "./connection.ts";
 import type { Network } from "./network.ts";

@@ -1,10 +1,10 @@
-import { EndpointSet } from "../../src/core/discovery/endpoint-set.ts";
-import { RetiredRegistrations } from "../../src/core/discovery/retired-registrations.ts";
-import { type ProcessState, servedProcessOf } from "../../src/core/registry/instance-state.ts";
-import { Registry } from "../../src/core/registry/registry.ts";
-import { Tombstones } from "../../src/core/registry/tombstones.ts";
-import { CatchUp } from "../../src/core/replication/catch-up.ts";
-import type { Registration } from "../../src/ports/attach-source.ts";
+import type { Registration } from "../../src/client/attach-source.ts";
+import { EndpointSet } from "../../src/discovery/core/endpoint-set.ts";
+import { RetiredRegistrations } from "../../src/discovery/core/retired-registrations.ts";
+import { type ProcessState, servedProcessOf } from "../../src/registry/core/instance-state.ts";
+import { Registry } from "../../src/registry/core/registry.ts";
+import { Tombstones } from "../../src/registry/core/tombstones.ts";
+import { CatchUp } from "../../src/replication/core/catch-up.ts";
 
 /** A bug that is deliberately injected into the production code, to verify that the simulation detects it. */
 export interface PlantedFault {

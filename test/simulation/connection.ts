@@ -1,6 +1,6 @@
-import type { MeshError } from "../../src/core/model/mesh-error.ts";
-import { grpcCode } from "../../src/io/grpc/status.ts";
-import type { StreamEnd } from "../../src/ports/stream-end.ts";
+import type { MeshError } from "../../src/shared/core/mesh-error.ts";
+import { grpcCode } from "../../src/shared/grpc/status.ts";
+import type { StreamEnd } from "../../src/shared/grpc/stream-end.ts";
 import type { Links } from "./links.ts";
 import { Pipe } from "./pipe.ts";
 import type { SimProcess } from "./sim-process.ts";

@@ -1,17 +1,17 @@
-import { MeshError } from "../../src/core/model/mesh-error.ts";
-import type { Random } from "../../src/core/model/random.ts";
 import type {
   AgentKnownState,
   LastKnownGood,
   SavedAgentKnownState,
-} from "../../src/ports/last-known-good.ts";
+} from "../../src/client/last-known-good.ts";
 import type {
   JournalEntry,
   RegistryStore,
   SavedPeerCopies,
   SnapshotHeader,
   SnapshotRecord,
-} from "../../src/ports/registry-store.ts";
+} from "../../src/registry/store/registry-store.ts";
+import { MeshError } from "../../src/shared/core/mesh-error.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 

@@ -1,5 +1,5 @@
-import type { Endpoint } from "../../src/core/model/endpoint.ts";
-import { type ServiceKey, serviceKey } from "../../src/core/model/names.ts";
+import type { Endpoint } from "../../src/shared/core/endpoint.ts";
+import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
 import { whyAgentDisagrees } from "./agent-agrees.ts";
 import { whyReplicasDiffer } from "./replicas-agree.ts";
 import type { SimAgent } from "./sim-agent.ts";

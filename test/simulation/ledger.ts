@@ -1,4 +1,4 @@
-import type { ServiceKey } from "../../src/core/model/names.ts";
+import type { ServiceKey } from "../../src/shared/core/names.ts";
 import type { AttachServerEnd } from "./attach-link.ts";
 import type { ReplicaDisk } from "./disks.ts";
 

@@ -1,4 +1,4 @@
-import type { Random } from "../../src/core/model/random.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** The state of one direction of a network link. */

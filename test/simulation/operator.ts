@@ -1,9 +1,9 @@
-import { ANSWER_AGE_MS } from "../../src/apps/control-plane/drains/drain-polls.ts";
-import { LOST_AGENT_MS } from "../../src/core/drains/drain-barrier.ts";
-import { MeshError } from "../../src/core/model/mesh-error.ts";
-import type { InstanceId, RegistrationId, ServiceKey } from "../../src/core/model/names.ts";
-import type { InstanceRecord } from "../../src/core/registry/record.ts";
-import type { LeaseKey } from "../../src/core/registry/registry.ts";
+import { LOST_AGENT_MS } from "../../src/discovery/core/drain-state/drain-barrier.ts";
+import { ANSWER_AGE_MS } from "../../src/drains/drain-polls.ts";
+import type { InstanceRecord } from "../../src/registry/core/record.ts";
+import type { LeaseKey } from "../../src/registry/core/registry.ts";
+import { MeshError } from "../../src/shared/core/mesh-error.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../src/shared/core/names.ts";
 import { isEligibleForRequests } from "./agent-check.ts";
 import type { Step } from "./plan.ts";
 import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";

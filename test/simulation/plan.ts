@@ -1,4 +1,4 @@
-import type { Random } from "../../src/core/model/random.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 
 /** The base fault kinds. Each seed enables a random subset. */

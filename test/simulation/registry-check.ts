@@ -1,10 +1,10 @@
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
-import type { ServiceView } from "../../src/core/discovery/service-view.ts";
-import type { Endpoint, RemovalReason } from "../../src/core/model/endpoint.ts";
-import type { InstanceId, ServiceKey } from "../../src/core/model/names.ts";
-import { DEFAULT_PRESERVATION } from "../../src/core/registry/self-preservation.ts";
-import { UNREACHABLE_AFTER_MS } from "../../src/core/registry/unowned.ts";
-import type { Follower } from "../../src/ports/follower.ts";
+import type { ServiceView } from "../../src/discovery/core/service-view.ts";
+import type { Follower } from "../../src/discovery/follower.ts";
+import { DEFAULT_PRESERVATION } from "../../src/registry/core/self-preservation.ts";
+import { UNREACHABLE_AFTER_MS } from "../../src/registry/core/unowned.ts";
+import type { Endpoint, RemovalReason } from "../../src/shared/core/endpoint.ts";
+import type { InstanceId, ServiceKey } from "../../src/shared/core/names.ts";
 import type { LedgerEntry } from "./ledger.ts";
 import type { SimWorld } from "./sim-world.ts";
 

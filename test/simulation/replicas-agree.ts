@@ -1,7 +1,7 @@
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
-import { digestsEqual } from "../../src/core/model/digest.ts";
-import type { ServiceKey } from "../../src/core/model/names.ts";
-import type { InstanceRecord } from "../../src/core/registry/record.ts";
+import type { InstanceRecord } from "../../src/registry/core/record.ts";
+import { digestsEqual } from "../../src/shared/core/digest.ts";
+import type { ServiceKey } from "../../src/shared/core/names.ts";
 import { SERVICE_KEYS } from "./services.ts";
 import type { SimReplica } from "./sim-replica.ts";
 

@@ -1,5 +1,5 @@
 import { ResourceHistory } from "../../src/apps/control-plane/resources/core/resource-history.ts";
-import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { ResourceStore } from "../../src/apps/control-plane/resources/resource-store.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** The delay before a store change reaches a replica's memory. */

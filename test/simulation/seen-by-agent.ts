@@ -1,6 +1,6 @@
-import { isOlderProcess } from "../../src/core/discovery/older-state.ts";
-import type { Endpoint, Removal } from "../../src/core/model/endpoint.ts";
-import type { ServiceKey } from "../../src/core/model/names.ts";
+import { isOlderProcess } from "../../src/discovery/core/older-state.ts";
+import type { Endpoint, Removal } from "../../src/shared/core/endpoint.ts";
+import type { ServiceKey } from "../../src/shared/core/names.ts";
 
 /**
  * The drains and removals that one agent process has received. Tracked independently of the agent's own state, so that

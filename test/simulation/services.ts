@@ -1,4 +1,4 @@
-import { type ServiceKey, serviceKey } from "../../src/core/model/names.ts";
+import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
 
 export const NAMESPACE = "default";
 

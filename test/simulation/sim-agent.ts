@@ -1,4 +1,4 @@
-import { DataPlane } from "../../src/data-plane/data-plane.ts";
+import { DataPlane } from "../../src/proxy/data-plane.ts";
 import { quietLog } from "../support/control-plane/control-plane.ts";
 import { dataPlaneConfig } from "../support/mesh/data-plane-config.ts";
 import { AgentCheck } from "./agent-check.ts";

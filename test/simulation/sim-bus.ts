@@ -1,4 +1,10 @@
-import type { Bus, BusChange, BusMessage, BusState, BusSubscription } from "../../src/ports/bus.ts";
+import type {
+  Bus,
+  BusChange,
+  BusMessage,
+  BusState,
+  BusSubscription,
+} from "../../src/shared/nats/bus.ts";
 import type { FakeBus } from "../support/replication/fake-bus.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";

@@ -1,8 +1,8 @@
 import type { LocalInstance } from "../../src/client/local-instance.ts";
 import type { RegistrationView } from "../../src/client/local-registration.ts";
-import { DEFAULT_WEIGHT, NO_LOCALITY } from "../../src/core/model/instance.ts";
-import { type InstanceId, serviceKey } from "../../src/core/model/names.ts";
-import { DataPlane } from "../../src/data-plane/data-plane.ts";
+import { DataPlane } from "../../src/proxy/data-plane.ts";
+import { DEFAULT_WEIGHT, NO_LOCALITY } from "../../src/shared/core/instance.ts";
+import { type InstanceId, serviceKey } from "../../src/shared/core/names.ts";
 import { quietLog } from "../support/control-plane/control-plane.ts";
 import { dataPlaneConfig } from "../support/mesh/data-plane-config.ts";
 import { simAttachSource } from "./attach-link.ts";

@@ -1,4 +1,4 @@
-import type { ProbeResult, Prober, TcpProbeTarget } from "../../src/ports/prober.ts";
+import type { ProbeResult, Prober, TcpProbeTarget } from "../../src/shared/probe/prober.ts";
 import type { Links } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../src/ports/clock.ts";
+import type { Clock } from "../../src/shared/timing/clock.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** The arbitrary wall-clock time at which a simulation starts, in milliseconds since 1970. */

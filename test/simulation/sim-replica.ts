@@ -1,11 +1,11 @@
 import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
-import type { OpenSession } from "../../src/apps/control-plane/registry/attach-sessions.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
-import { LOST_AGENT_MS } from "../../src/core/drains/drain-barrier.ts";
-import type { ServiceKey } from "../../src/core/model/names.ts";
-import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
-import { ReplicationWire } from "../../src/io/wire/replication.ts";
-import { updateEncoder } from "../../src/io/wire/update.ts";
+import { LOST_AGENT_MS } from "../../src/discovery/core/drain-state/drain-barrier.ts";
+import { updateEncoder } from "../../src/discovery/wire/update.ts";
+import type { OpenSession } from "../../src/registry/attach-sessions.ts";
+import { ReplicationWire } from "../../src/replication/wire/replication.ts";
+import type { ServiceKey } from "../../src/shared/core/names.ts";
+import { ClusterSubjects } from "../../src/shared/nats/core/subjects.ts";
 import { quietHost, quietLog, testResolver } from "../support/control-plane/control-plane.ts";
 import { AttachServerEnd } from "./attach-link.ts";
 import { createSimRegistryStore, ReplicaDisk } from "./disks.ts";

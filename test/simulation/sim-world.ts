@@ -1,8 +1,8 @@
 import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
-import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { ResourceStore } from "../../src/apps/control-plane/resources/resource-store.ts";
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
-import type { Random } from "../../src/core/model/random.ts";
-import type { InstanceRecord } from "../../src/core/registry/record.ts";
+import type { InstanceRecord } from "../../src/registry/core/record.ts";
+import type { Random } from "../../src/shared/core/random.ts";
 import type { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
 import type { PlantedFault } from "./breaks.ts";
 import type { Ledger } from "./ledger.ts";

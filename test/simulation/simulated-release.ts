@@ -1,9 +1,13 @@
-import type { Endpoint } from "../../src/core/model/endpoint.ts";
-import type { Random } from "../../src/core/model/random.ts";
-import { ABANDONED, isAnswered, type RequestResult } from "../../src/core/model/request-outcome.ts";
-import { resultOfStatus } from "../../src/core/resilience/outcome.ts";
-import { RequestCounter } from "../../src/core/telemetry/request-counter.ts";
-import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
+import { resultOfStatus } from "../../src/proxy/core/outcome.ts";
+import type { Endpoint } from "../../src/shared/core/endpoint.ts";
+import type { Random } from "../../src/shared/core/random.ts";
+import {
+  ABANDONED,
+  isAnswered,
+  type RequestResult,
+} from "../../src/shared/core/request-outcome.ts";
+import { RequestCounter } from "../../src/telemetry/core/request-counter.ts";
+import type { ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
 import { aReport } from "../support/telemetry/traffic-reports.ts";
 
 /** The faults of one version, on top of the service's baseline failures. */

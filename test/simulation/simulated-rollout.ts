@@ -6,7 +6,7 @@ import {
 } from "../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { toStartedRollout } from "../../src/apps/control-plane/rollouts/core/transitions.ts";
 import { FollowedRollout } from "../../src/apps/control-plane/rollouts/followed-rollout.ts";
-import { newFastRandom } from "../../src/core/model/fast-random.ts";
+import { newFastRandom } from "../../src/shared/core/fast-random.ts";
 import { RELEASES, type ReleaseKind, SimulatedService } from "./simulated-release.ts";
 
 /** Simulates rollouts in virtual time, using the production decision logic and request counters. */

@@ -1,6 +1,6 @@
-import type { EndpointsUpdate } from "../../src/core/discovery/update.ts";
-import type { Endpoint, Removal } from "../../src/core/model/endpoint.ts";
-import type { ServiceKey } from "../../src/core/model/names.ts";
+import type { EndpointsUpdate } from "../../src/discovery/core/update.ts";
+import type { Endpoint, Removal } from "../../src/shared/core/endpoint.ts";
+import type { ServiceKey } from "../../src/shared/core/names.ts";
 
 /** An update reassembled from its chunks. */
 export interface WholeUpdate {

@@ -1,18 +1,18 @@
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
-import type { Update } from "../../src/core/discovery/update.ts";
-import type { LimitShares } from "../../src/core/limits/limit-spec.ts";
-import { AGENT_CAPABILITIES } from "../../src/core/model/capabilities.ts";
-import { MeshError } from "../../src/core/model/mesh-error.ts";
-import { type ServiceKey, serviceKey } from "../../src/core/model/names.ts";
-import { WatchResponse } from "../../src/gen/weir/v1/discovery.ts";
-import { updateFromWire } from "../../src/io/wire/update.ts";
-import type { WatchSession, WatchSink } from "../../src/ports/watch-service.ts";
 import type {
   AgentHello,
   WatchListener,
   WatchSource,
   WatchStream,
-} from "../../src/ports/watch-source.ts";
+} from "../../src/client/watch-source.ts";
+import type { Update } from "../../src/discovery/core/update.ts";
+import type { WatchSession, WatchSink } from "../../src/discovery/watch-service.ts";
+import { updateFromWire } from "../../src/discovery/wire/update.ts";
+import { WatchResponse } from "../../src/gen/weir/v1/discovery.ts";
+import type { LimitShares } from "../../src/routing/core/limits/limit-spec.ts";
+import { AGENT_CAPABILITIES } from "../../src/shared/core/capabilities.ts";
+import { MeshError } from "../../src/shared/core/mesh-error.ts";
+import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
 import type { Connection, ServerEnd } from "./connection.ts";
 import type { Network } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";

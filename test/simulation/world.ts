@@ -1,6 +1,6 @@
 import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
-import type { Random } from "../../src/core/model/random.ts";
-import type { Clock } from "../../src/ports/clock.ts";
+import type { Random } from "../../src/shared/core/random.ts";
+import type { Clock } from "../../src/shared/timing/clock.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
 import type { PlantedFault } from "./breaks.ts";

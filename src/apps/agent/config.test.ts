@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import { serviceKey } from "../../core/model/names.ts";
-import type { InboundInstance } from "../../data-plane/inbound-address.ts";
-import { InboundPorts } from "../../data-plane/inbound-ports.ts";
-import { settingsFor } from "../../data-plane/settings.ts";
-import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
+import type { InboundInstance } from "../../proxy/inbound-address.ts";
+import { InboundPorts } from "../../proxy/inbound-ports.ts";
+import { settingsFor } from "../../proxy/settings.ts";
+import { AccessLog } from "../../proxy/telemetry/access-log.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { serviceKey } from "../../shared/core/names.ts";
 import { agentConfigFrom } from "./config.ts";
 
 function fromFile(fileText: string) {

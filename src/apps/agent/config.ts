@@ -1,4 +1,4 @@
-import { withTokenAddresses } from "../../config/identity-fields.ts";
+import { withTokenAddresses } from "../../identity/identity-fields.ts";
 import { applicationConfig } from "./application/config.ts";
 import { type AgentConfigInput, parseInput } from "./config/input.ts";
 import {

@@ -1,11 +1,11 @@
 /** The entry points of `weir agent` and `weir capture`. README.md describes the roles and their lifecycle. */
-import { MeshError } from "../../core/model/mesh-error.ts";
-import { startWithCleanup } from "../../lifecycle/cleanup-stack.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { startWithCleanup } from "../../shared/process/cleanup-stack.ts";
 import type { RunningAgent as Running } from "./application/running-agent.ts";
 import type { AgentConfig } from "./config.ts";
 import { applyProcessLimits } from "./runtime/io/process-limits.ts";
-import { openRuntime } from "./runtime/main.ts";
-import { type AgentStartOptions, startStandalone } from "./standalone/main.ts";
+import { openRuntime } from "./runtime/open-runtime.ts";
+import { type AgentStartOptions, startStandalone } from "./standalone/start-standalone.ts";
 
 export type RunningAgent = Running;
 
@@ -24,7 +24,11 @@ export function runAgent(
     const agent =
       config.role === "standalone"
         ? await startStandalone(config, runtime, options, cleanup)
-        : await (await import("./sidecar/main.ts")).startPodAgent(config, runtime, cleanup);
+        : await (await import("./sidecar/start-sidecar.ts")).startPodAgent(
+            config,
+            runtime,
+            cleanup,
+          );
     applyProcessLimits(runtime);
     return agent;
   });
@@ -32,7 +36,7 @@ export function runAgent(
 
 /** Installs the nftables rules of `--capture` for an agent that runs without privileges. @throws MeshError */
 export async function runCapture(config: AgentConfig): Promise<void> {
-  const { installPermanentCapture: captureFor } = await import("./upstreams/main.ts");
+  const { installPermanentCapture: captureFor } = await import("./upstreams/upstreams.ts");
   for (const one of config.role === "machine" ? config.programs : [config])
     await captureFor(one, config.role === "sidecar");
 }

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import type { ClusterSummary } from "../../api/cluster.ts";
-import { formatCountOf } from "../../core/model/counted.ts";
-import { formatDuration } from "../../core/model/duration-text.ts";
-import type { AgentSummary, ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import type { AgentSummary, ControlPlaneApi } from "../../api/control-plane-api.ts";
+import type { ClusterSummary } from "../../replication/cluster-status.ts";
+import { formatCountOf } from "../../shared/core/counted.ts";
+import { formatDuration } from "../../shared/core/duration-text.ts";
 import { clusterOf } from "./cluster-of.ts";
 import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";

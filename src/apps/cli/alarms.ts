@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { SendResult } from "../control-plane/alarms/ports/alarm-channel.ts";
+import type { SendResult } from "../control-plane/alarms/alarm-channel.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { printable } from "./table.ts";

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import type { z } from "zod";
-import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
+import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
 import { accessOf, type ConnectionOptions, parseHostPort } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 

@@ -1,6 +1,6 @@
-import type { ClusterSummary } from "../../api/cluster.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import type { ClusterSummary } from "../../replication/cluster-status.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 
 /** @returns `undefined` when the server is too old to report its cluster. */
 export function clusterOf(api: ControlPlaneApi): Promise<ClusterSummary | undefined> {

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { errorMessage } from "../../core/model/mesh-error.ts";
+import { errorMessage } from "../../shared/core/mesh-error.ts";
 import { withOutput } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
@@ -11,7 +11,7 @@ import {
   readSettings,
   type Setting,
 } from "./programs/programs.ts";
-import type { UnitSettings } from "./systemd/ports/systemd.ts";
+import type { UnitSettings } from "./systemd/systemd.ts";
 import { type Column, printable, table } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 

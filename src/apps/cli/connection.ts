@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
 import { withElectionRetries } from "../../client/election-retries.ts";
 import { withFailover } from "../../client/failover.ts";
-import { NO_IDENTITY } from "../../core/identity/trust.ts";
-import { parseHostPort as readHostPort } from "../../core/model/host-port.ts";
-import { DEFAULT_NAMESPACE } from "../../core/model/names.ts";
-import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import { parseHostPort as readHostPort } from "../../shared/core/host-port.ts";
+import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
+import { NO_IDENTITY } from "../../shared/core/trust.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 

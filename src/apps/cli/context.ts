@@ -1,17 +1,17 @@
+import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
 import type { ControlPlaneClient } from "../../client/control-plane-client.ts";
-import type { StopSignal } from "../../core/model/signals.ts";
-import type { CheckProbe } from "../../ports/check-probe.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
-import type { KubernetesApi } from "../../ports/kubernetes-api.ts";
-import type { LocalNetwork } from "../../ports/local-network.ts";
-import type { SendResult } from "../control-plane/alarms/ports/alarm-channel.ts";
+import type { CheckProbe } from "../../diagnosis/check-probe.ts";
+import type { StopSignal } from "../../shared/core/signals.ts";
+import type { KubernetesApi } from "../../shared/kubernetes/kubernetes-api-types.ts";
+import type { LocalNetwork } from "../../shared/network/local-network-types.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import type { SendResult } from "../control-plane/alarms/alarm-channel.ts";
 import type { Revision } from "../control-plane/resources/core/revision.ts";
-import type { BackupFolder } from "./backup/ports/backup-folder.ts";
-import type { MethodCaller } from "./call/ports/method-caller.ts";
-import type { LocalIdentity } from "./identity/ports/local-identity.ts";
-import type { Systemd } from "./systemd/ports/systemd.ts";
+import type { BackupFolder } from "./backup/backup-folder.ts";
+import type { MethodCaller } from "./call/method-caller.ts";
+import type { LocalIdentity } from "./identity/local-identity.ts";
+import type { Systemd } from "./systemd/systemd.ts";
 
 /**
  * The external dependencies of CLI commands. Only main.ts creates a real context; tests run commands with a fake

@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { formatCountOf } from "../../core/model/counted.ts";
-import { durationText, formatDuration, parseDuration } from "../../core/model/duration-text.ts";
-import type { LeaseName } from "../../ports/attach-source.ts";
-import type { DrainReport, PendingDrain } from "../../ports/control-plane-api.ts";
+import type { DrainReport, PendingDrain } from "../../api/control-plane-api.ts";
+import type { LeaseName } from "../../client/attach-source.ts";
+import { formatCountOf } from "../../shared/core/counted.ts";
+import { durationText, formatDuration, parseDuration } from "../../shared/core/duration-text.ts";
 import {
   type ConnectionOptions,
   parseServiceArgument,

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { formatDuration } from "../../core/model/duration-text.ts";
-import { formatAddress, type Metadata, NO_METADATA } from "../../core/model/instance.ts";
-import type { InstanceListing } from "../../ports/control-plane-api.ts";
+import type { InstanceListing } from "../../api/control-plane-api.ts";
+import { formatDuration } from "../../shared/core/duration-text.ts";
+import { formatAddress, type Metadata, NO_METADATA } from "../../shared/core/instance.ts";
 import {
   type ConnectionOptions,
   parseServiceArgument,

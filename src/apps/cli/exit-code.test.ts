@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
+import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
 import { exitCodeOf, UsageError } from "./exit-code.ts";
 
 test.each<[MeshErrorCode, number]>([

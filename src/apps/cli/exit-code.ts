@@ -1,6 +1,6 @@
-import { isIdentityMismatchError } from "../../core/identity/token-text.ts";
-import { LaterFormatError } from "../../core/model/later-format.ts";
-import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
+import { isIdentityMismatchError } from "../../identity/core/token-text.ts";
+import { LaterFormatError } from "../../shared/core/later-format.ts";
+import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
 
 /** Exit codes of `weir`. Servers and agents exit with `config` if their settings are invalid. Source: BSD sysexits. */
 export const EXIT = {

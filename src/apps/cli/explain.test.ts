@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 import { endpoint } from "../../../test/support/client/endpoint-updates.ts";
-import type { ResponseOf } from "../../ports/control-plane-api.ts";
-import type { EndpointExplanation, ServiceExplanation } from "../../ports/service-explanation.ts";
+import type { ResponseOf } from "../../api/control-plane-api.ts";
+import type { EndpointExplanation, ServiceExplanation } from "../../api/service-explanation.ts";
 
 let cli: FakeCli;
 

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { z } from "zod";
-import { formatAddress } from "../../core/model/instance.ts";
-import { serviceKey } from "../../core/model/names.ts";
+import type { ResponseOf } from "../../api/control-plane-api.ts";
+import type { ServiceExplanation } from "../../api/service-explanation.ts";
 import type { ExplainRouteResponse } from "../../gen/weir/v1/route.ts";
-import type { ResponseOf } from "../../ports/control-plane-api.ts";
-import type { ServiceExplanation } from "../../ports/service-explanation.ts";
+import { formatAddress } from "../../shared/core/instance.ts";
+import { serviceKey } from "../../shared/core/names.ts";
 import { fetchAgentPage, withAgentOption } from "./ask-agent.ts";
 import {
   type ConnectionOptions,

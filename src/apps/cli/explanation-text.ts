@@ -1,9 +1,9 @@
-import { formatDuration } from "../../core/model/duration-text.ts";
 import type {
   EndpointExplanation,
   ListSource,
   ServiceExplanation,
-} from "../../ports/service-explanation.ts";
+} from "../../api/service-explanation.ts";
+import { formatDuration } from "../../shared/core/duration-text.ts";
 import { type Column, printable, table } from "./table.ts";
 
 type ExplanationColumn = Column<EndpointExplanation>;

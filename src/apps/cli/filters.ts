@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from "commander";
-import type { Metadata } from "../../core/model/instance.ts";
+import type { Metadata } from "../../shared/core/instance.ts";
 
 /** Collects the `key=value` pairs of a repeatable option. A value may contain equals signs. */
 export function collectPair(text: string, former: Metadata = new Map()): Metadata {

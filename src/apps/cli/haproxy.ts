@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { isName } from "../../core/model/names.ts";
+import { isName } from "../../shared/core/names.ts";
 import type { HaproxySettings } from "../haproxy/main.ts";
 import {
   type AccessOptions,

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { formatCountOf } from "../../core/model/counted.ts";
-import { formatDuration } from "../../core/model/duration-text.ts";
-import type { ServerState } from "../../ports/control-plane-api.ts";
+import type { ServerState } from "../../api/control-plane-api.ts";
+import { formatCountOf } from "../../shared/core/counted.ts";
+import { formatDuration } from "../../shared/core/duration-text.ts";
 import { withAgentOption } from "./ask-agent.ts";
 import { accessOf, type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";

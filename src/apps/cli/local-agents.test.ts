@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 import { FakeControlPlaneApi } from "../../../test/support/cli/fake-control-plane-api.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 
 let cli: FakeCli;
 

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { parseHostPort } from "../../core/model/host-port.ts";
-import type { CheckProbe } from "../../ports/check-probe.ts";
+import type { CheckProbe } from "../../diagnosis/check-probe.ts";
+import { parseHostPort } from "../../shared/core/host-port.ts";
 import { DEFAULT_AGENT, parseJsonOrUndefined } from "./ask-agent.ts";
 import { type AccessOptions, accessOf, configuredServers, DEFAULT_SERVER } from "./connection.ts";
 import type { CliContext } from "./context.ts";

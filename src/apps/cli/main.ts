@@ -1,23 +1,23 @@
 #!/usr/bin/env node
-import { readTextFile } from "../../io/text-file.ts";
-import "../../io/no-debugger.ts";
+import { readTextFile } from "../../shared/files/text-file.ts";
+import "../../shared/process/no-debugger.ts";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { isatty } from "node:tty";
-import { NO_IDENTITY } from "../../core/identity/trust.ts";
-import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
-import { STOP_SIGNALS } from "../../core/model/signals.ts";
-import { keepNextTickFast } from "../../io/fast-next-tick.ts";
-import { makePerformanceGlobalFast } from "../../io/fast-performance-global.ts";
-import { ensureReaper, originalEnvironment } from "../../io/first-process.ts";
-import { stopSignal } from "../../io/stop-signals.ts";
-import { systemClock } from "../../io/system-clock.ts";
-import { isJournal, journalText } from "../../io/systemd-journal.ts";
-import { hasTerminal, isInForeground, isTerminalGone } from "../../io/terminal.ts";
-import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
-import type { MethodCaller } from "./call/ports/method-caller.ts";
+import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
+import { errorMessage, MeshError } from "../../shared/core/mesh-error.ts";
+import { STOP_SIGNALS } from "../../shared/core/signals.ts";
+import { NO_IDENTITY } from "../../shared/core/trust.ts";
+import { keepNextTickFast } from "../../shared/process/fast-next-tick.ts";
+import { makePerformanceGlobalFast } from "../../shared/process/fast-performance-global.ts";
+import { stopSignal } from "../../shared/process/stop-signals.ts";
+import { isJournal, journalText } from "../../shared/process/systemd-journal.ts";
+import { hasTerminal, isInForeground, isTerminalGone } from "../../shared/process/terminal.ts";
+import { systemClock } from "../../shared/timing/system-clock.ts";
+import type { MethodCaller } from "./call/method-caller.ts";
 import type { CliContext } from "./context.ts";
+import { ensureReaper, originalEnvironment } from "./first-process.ts";
 import { joinedServers } from "./identity/io/joined-servers.ts";
 import { loadablePrograms } from "./programs/loadable-programs.ts";
 import { runCli } from "./programs/program.ts";
@@ -55,8 +55,8 @@ async function connect(
   settings: ControlPlaneAccessSettings,
 ): Promise<ControlPlaneApi> {
   const [{ connectApi }, { controlPlaneAccess }] = await Promise.all([
-    import("../../io/grpc/client/api-client.ts"),
-    import("../../io/control-plane-access.ts"),
+    import("../../client/grpc/api-client.ts"),
+    import("../../client/open-control-plane-access.ts"),
   ]);
   const access = await withIdentity([address], settings);
   return connectApi(address, controlPlaneAccess(access, systemClock, await log()));
@@ -75,7 +75,7 @@ async function withIdentity(addresses: readonly string[], settings: ControlPlane
 async function client(addresses: readonly string[], settings: ControlPlaneAccessSettings) {
   const [{ ControlPlaneClient }, { clientDependencies }] = await Promise.all([
     import("../../client/control-plane-client.ts"),
-    import("../../io/client-dependencies.ts"),
+    import("../../client/system-dependencies.ts"),
   ]);
   const dependencies = clientDependencies(
     await withIdentity(addresses, settings),
@@ -120,8 +120,8 @@ async function openMethods(
 async function agentPage(address: string, path: string, settings: ControlPlaneAccessSettings) {
   const { ca, cert, key, serverName } = settings;
   const [{ fetchAgentPage: ask }, { ClientCertificateFiles }] = await Promise.all([
-    import("../../io/http/agent-page.ts"),
-    import("../../io/tls/client-certificates.ts"),
+    import("./agent-page.ts"),
+    import("../../shared/tls/client-certificates.ts"),
   ]);
   const isTls = ca !== undefined || cert !== undefined;
   const files = isTls && new ClientCertificateFiles({ ca, cert, key }, systemClock, await log());
@@ -133,7 +133,7 @@ async function agentPage(address: string, path: string, settings: ControlPlaneAc
 /** Returns the Authorization header. A token is not sent to another machine in plaintext unless `insecure` is set. */
 async function authorizationFor(address: string, settings: ControlPlaneAccessSettings) {
   if (settings.token === undefined && settings.tokenFile === undefined) return undefined;
-  const { controlPlaneAccess } = await import("../../io/control-plane-access.ts");
+  const { controlPlaneAccess } = await import("../../client/open-control-plane-access.ts");
   const { metadata } = controlPlaneAccess(settings, systemClock, await log());
   return metadata(address).get("authorization")[0]?.toString();
 }
@@ -147,7 +147,7 @@ async function readText(path: string, maxMib?: number): Promise<string> {
 }
 
 async function log(level = "warn") {
-  const { textLog } = await import("../../io/text-log.ts");
+  const { textLog } = await import("../../shared/log/text-log.ts");
   const write = (line: string): void => void process.stderr.write(`${line}\n`);
   return textLog({ level, name: "weir", hasColours: false, now: () => new Date(), write });
 }
@@ -157,7 +157,7 @@ const context: CliContext = {
   env: { HOSTNAME: hostname(), ...originalEnvironment(process.env) },
   clock: systemClock,
   version: readVersion(),
-  commit: async () => (await import("../../io/build-commit.ts")).buildCommit(),
+  commit: async () => (await import("./build-commit.ts")).buildCommit(),
   newId: () => crypto.randomUUID(),
   terminal: {
     hasColours: hasColours(),
@@ -181,13 +181,13 @@ const context: CliContext = {
   joinedServers,
   localIdentity: async () =>
     (await import("./identity/io/local-identity.ts")).localIdentity(systemClock, await log()),
-  checkProbe: async () => (await import("../../io/probe/check-probe.ts")).socketCheckProbe,
+  checkProbe: async () => (await import("./check/system-check-probe.ts")).socketCheckProbe,
   kubernetes: async (choice) =>
-    (await import("../../io/kubernetes/kubernetes-api.ts")).openKubernetes(
+    (await import("../../shared/kubernetes/kubernetes-api.ts")).openKubernetes(
       { ...choice, env: process.env },
       { clock: systemClock, random: Math.random, log: await log() },
     ),
-  network: async () => (await import("../../io/local-network.ts")).systemNetwork,
+  network: async () => (await import("../../shared/network/local-network.ts")).systemNetwork,
   testAlarms: async (path) =>
     (await import("../control-plane/alarms/io/alarm-channels.ts")).testAlarms({
       path,
@@ -226,7 +226,8 @@ process.on("uncaughtException", (error) => {
 
 keepNextTickFast();
 makePerformanceGlobalFast();
-if (process.argv[2] === "kubernetes") (await import("../../io/release-memory.ts")).keepHeapSmall();
+if (process.argv[2] === "kubernetes")
+  (await import("../../shared/process/release-memory.ts")).keepHeapSmall();
 
 const programs = loadablePrograms({
   context,

@@ -3,7 +3,7 @@ import { aBus, aCluster, aMember } from "../../../test/support/check/cluster.ts"
 import { anAgent } from "../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 import { FakeControlPlaneApi } from "../../../test/support/cli/fake-control-plane-api.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 
 let cli: FakeCli;
 

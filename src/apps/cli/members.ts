@@ -1,8 +1,12 @@
 import type { Command } from "commander";
-import type { BusSummary, ClusterMember, ClusterSummary } from "../../api/cluster.ts";
-import { formatCountOf } from "../../core/model/counted.ts";
-import { formatDuration } from "../../core/model/duration-text.ts";
-import { describeIncompatibleReplica } from "../../core/replication/strays.ts";
+import type {
+  BusSummary,
+  ClusterMember,
+  ClusterSummary,
+} from "../../replication/cluster-status.ts";
+import { describeIncompatibleReplica } from "../../replication/core/incompatible-replicas.ts";
+import { formatCountOf } from "../../shared/core/counted.ts";
+import { formatDuration } from "../../shared/core/duration-text.ts";
 import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { DEFAULT_NAMESPACE } from "../../core/model/names.ts";
+import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
 import type { FormerRegistry, MigrationConfig } from "../mirror/config.ts";
 import type { ServicePlan } from "../mirror/core/service-move.ts";
 import type { MigrationPlan } from "../mirror/main.ts";

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { isName } from "../../core/model/names.ts";
+import { isName } from "../../shared/core/names.ts";
 import type { MirrorConfig, MirroredPair, StoreConfig } from "../mirror/config.ts";
 import { ENTRY_FORMATS, type EntryFormatName } from "../mirror/core/entry-formats.ts";
 import {

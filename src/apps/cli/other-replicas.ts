@@ -1,6 +1,6 @@
-import type { ClusterMember, ClusterSummary } from "../../api/cluster.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import type { ClusterMember, ClusterSummary } from "../../replication/cluster-status.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 import { accessOf, type ConnectionOptions } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 

@@ -1,6 +1,6 @@
 import type { ConnectionChange } from "../../client/connection-loop.ts";
-import type { MeshError } from "../../core/model/mesh-error.ts";
-import { combineReplicaFailures } from "../../core/model/transient-error.ts";
+import type { MeshError } from "../../shared/core/mesh-error.ts";
+import { combineReplicaFailures } from "../../shared/core/transient-error.ts";
 import type { Terminal } from "./context.ts";
 import { printable } from "./table.ts";
 

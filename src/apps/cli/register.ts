@@ -1,8 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { readBalancing } from "../../balancing/core/balancing.ts";
+import { POLICY_NAMES } from "../../balancing/core/policy.ts";
+import type { Registration } from "../../client/attach-source.ts";
 import { AUTO, chooseOwnAddress } from "../../client/own-address.ts";
-import { readBalancing } from "../../core/balancing/balancing.ts";
-import { POLICY_NAMES } from "../../core/balancing/policy.ts";
-import { durationText, formatDuration, parseDuration } from "../../core/model/duration-text.ts";
+import { durationText, formatDuration, parseDuration } from "../../shared/core/duration-text.ts";
 import {
   DEFAULT_WEIGHT,
   formatAddress,
@@ -10,12 +11,11 @@ import {
   NO_LOCALITY,
   NO_METADATA,
   type Protocol,
-} from "../../core/model/instance.ts";
-import { isLoopback, isThisMachine } from "../../core/model/loopback.ts";
-import { errorMessage } from "../../core/model/mesh-error.ts";
-import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
-import { DEFAULT_LEASE_MS } from "../../core/model/validate-instance.ts";
-import type { Registration } from "../../ports/attach-source.ts";
+} from "../../shared/core/instance.ts";
+import { isLoopback, isThisMachine } from "../../shared/core/loopback.ts";
+import { errorMessage } from "../../shared/core/mesh-error.ts";
+import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
+import { DEFAULT_LEASE_MS } from "../../shared/core/validate-instance.ts";
 import {
   type ConnectionOptions,
   parseServiceArgument,

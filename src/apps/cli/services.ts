@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { ControlPlaneApi, ServiceSummary } from "../../ports/control-plane-api.ts";
+import type { ControlPlaneApi, ServiceSummary } from "../../api/control-plane-api.ts";
 import { type ConnectionOptions, namespaceOf, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { NO_SERVICES, printJson } from "./output.ts";

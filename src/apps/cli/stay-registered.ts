@@ -1,9 +1,9 @@
+import type { Registration } from "../../client/attach-source.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
-import { formatAddress } from "../../core/model/instance.ts";
-import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
-import type { RegistrationWarning } from "../../core/model/registration-warning.ts";
-import { renewIntervalMs } from "../../core/registry/lease.ts";
-import type { Registration } from "../../ports/attach-source.ts";
+import { renewIntervalMs } from "../../registry/core/lease.ts";
+import { formatAddress } from "../../shared/core/instance.ts";
+import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
+import type { RegistrationWarning } from "../../shared/core/registration-warning.ts";
 import { type AccessOptions, accessOf, serversOf } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isInstanceId } from "../../core/model/names.ts";
+import { isInstanceId } from "../../shared/core/names.ts";
 import { idFromTarget, parseTarget } from "./target.ts";
 
 test.each([

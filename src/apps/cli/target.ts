@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { InvalidArgumentError } from "commander";
-import type { Address } from "../../core/model/instance.ts";
+import type { Address } from "../../shared/core/instance.ts";
 
 /** The address of an instance, from the command line. */
 export interface Target {

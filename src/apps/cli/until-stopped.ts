@@ -1,4 +1,4 @@
-import { pause } from "../../timing/pause.ts";
+import { pause } from "../../shared/timing/pause.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 

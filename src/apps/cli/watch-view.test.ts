@@ -1,10 +1,10 @@
 import { beforeEach, expect, test } from "vitest";
-import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
-import type { EndpointsUpdate } from "../../core/discovery/update.ts";
-import { EMPTY_DIGEST } from "../../core/model/digest.ts";
-import type { Endpoint, Removal } from "../../core/model/endpoint.ts";
-import { type Metadata, NO_LOCALITY } from "../../core/model/instance.ts";
-import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
+import { EndpointSet } from "../../discovery/core/endpoint-set.ts";
+import type { EndpointsUpdate } from "../../discovery/core/update.ts";
+import { EMPTY_DIGEST } from "../../shared/core/digest.ts";
+import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import { type Metadata, NO_LOCALITY } from "../../shared/core/instance.ts";
+import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import { type WatchEvent, WatchView } from "./watch-view.ts";
 
 let view: { apply(update: EndpointsUpdate): WatchEvent[] };

@@ -1,6 +1,6 @@
-import type { EndpointsUpdate } from "../../core/discovery/update.ts";
-import type { Endpoint } from "../../core/model/endpoint.ts";
-import { formatAddress, type Metadata } from "../../core/model/instance.ts";
+import type { EndpointsUpdate } from "../../discovery/core/update.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { formatAddress, type Metadata } from "../../shared/core/instance.ts";
 import { hasPairs } from "./filters.ts";
 
 /** One event, as `weir watch` prints it. */

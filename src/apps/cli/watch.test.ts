@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 import { streamEnd } from "../../../test/support/client/fake-streams.ts";
-import type { Endpoint } from "../../core/model/endpoint.ts";
-import { NO_LOCALITY } from "../../core/model/instance.ts";
-import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
-import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { NO_LOCALITY } from "../../shared/core/instance.ts";
+import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
+import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 
 let cli: FakeCli;
 

@@ -5,8 +5,8 @@ import {
   type CacheListener,
   EndpointCache,
 } from "../../client/endpoint-cache.ts";
-import { type Metadata, NO_METADATA } from "../../core/model/instance.ts";
-import { serviceKey } from "../../core/model/names.ts";
+import { type Metadata, NO_METADATA } from "../../shared/core/instance.ts";
+import { serviceKey } from "../../shared/core/names.ts";
 import {
   accessOf,
   type ConnectionOptions,

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import { formatCountOf } from "../../core/model/counted.ts";
-import type { Metadata } from "../../core/model/instance.ts";
-import { echo } from "../../core/model/text.ts";
-import { MAX_WEIGHT } from "../../core/model/validate-instance.ts";
+import type { WeightChange } from "../../api/weight-service.ts";
 import type { SetWeightResponse } from "../../gen/weir/v1/weight.ts";
-import type { WeightChange } from "../../ports/weight-service.ts";
+import { formatCountOf } from "../../shared/core/counted.ts";
+import type { Metadata } from "../../shared/core/instance.ts";
+import { echo } from "../../shared/core/text.ts";
+import { MAX_WEIGHT } from "../../shared/core/validate-instance.ts";
 import {
   type ConnectionOptions,
   parseServiceArgument,

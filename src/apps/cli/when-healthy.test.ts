@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Clock } from "../../ports/clock.ts";
-import type { InstanceListing } from "../../ports/control-plane-api.ts";
+import type { InstanceListing } from "../../api/control-plane-api.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
 import { waitForHealthyInstances } from "./when-healthy.ts";
 
 test("waitForHealthyInstances ignores an instance that other replicas have not received, and its error explains why", async () => {

@@ -1,8 +1,8 @@
-import { MeshError } from "../../core/model/mesh-error.ts";
-import { isTransient } from "../../core/model/transient-error.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { InstanceListing } from "../../ports/control-plane-api.ts";
-import { pause } from "../../timing/pause.ts";
+import type { InstanceListing } from "../../api/control-plane-api.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { isTransient } from "../../shared/core/transient-error.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { pause } from "../../shared/timing/pause.ts";
 
 /** Most programs start and pass their first probe within seconds. */
 const WAIT_MS = 60_000;

@@ -1,34 +1,34 @@
 import { isIPv6 } from "node:net";
 import { hostname } from "node:os";
 import { z } from "zod";
-import { address, duration, flag, words } from "../../config/fields.ts";
-import { joinToken } from "../../config/identity-fields.ts";
-import { logShape } from "../../config/log-fields.ts";
-import { natsShape, natsViolations } from "../../config/nats-fields.ts";
+import { DEFAULT_SETTLE_AFTER_MS } from "../../discovery/core/settling.ts";
+import { parseJoinToken } from "../../identity/core/token-text.ts";
+import { joinToken } from "../../identity/identity-fields.ts";
+import { DEFAULT_RETENTION_MS } from "../../registry/core/retention.ts";
+import { address, duration, flag, words } from "../../shared/config/fields.ts";
+import { logShape } from "../../shared/config/log-fields.ts";
 import {
   type ParsedSettings,
   parseSettings,
   type RawSettings,
   type SettingViolation,
   settingsError,
-} from "../../config/parse-settings.ts";
+} from "../../shared/config/parse-settings.ts";
 import {
   filePath,
   openPortViolations,
   securityShape,
   securityViolations,
-} from "../../config/security-fields.ts";
-import { LIVE, setting } from "../../config/setting.ts";
-import { idField } from "../../config/word-fields.ts";
-import { DEFAULT_SETTLE_AFTER_MS } from "../../core/discovery/settling.ts";
-import { parseJoinToken } from "../../core/identity/token-text.ts";
-import { DEFAULT_CLUSTER_STATE } from "../../core/identity/trust.ts";
-import { hostOf, joinHostPort, splitHostPort } from "../../core/model/host-port.ts";
-import { isLoopback } from "../../core/model/loopback.ts";
-import { hostPartOfId } from "../../core/model/names.ts";
-import { DEFAULT_RETENTION_MS } from "../../core/registry/retention.ts";
+} from "../../shared/config/security-fields.ts";
+import { LIVE, setting } from "../../shared/config/setting.ts";
+import { idField } from "../../shared/config/word-fields.ts";
+import { hostOf, joinHostPort, splitHostPort } from "../../shared/core/host-port.ts";
+import { isLoopback } from "../../shared/core/loopback.ts";
+import { hostPartOfId } from "../../shared/core/names.ts";
+import { DEFAULT_CLUSTER_STATE } from "../../shared/core/trust.ts";
 import { whyNoNatsMemberAddress, whyNotAdvertised } from "./identity/core/nats-members.ts";
 import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
+import { natsShape, natsViolations } from "./nats-fields.ts";
 
 const DEFAULT_PORT = 7400;
 const LISTEN = "<host:port> listen address for the gRPC API";

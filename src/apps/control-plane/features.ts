@@ -1,7 +1,7 @@
-import type { GrpcService } from "../../io/grpc/server/server.ts";
-import type { CleanupStack } from "../../lifecycle/cleanup-stack.ts";
-import type { AdminRoutes } from "../../ports/admin-http.ts";
-import type { Log } from "../../ports/log.ts";
+import type { GrpcService } from "../../shared/grpc/server/server.ts";
+import type { AdminRoutes } from "../../shared/http/admin-http.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { CleanupStack } from "../../shared/process/cleanup-stack.ts";
 import { alarms } from "./alarms/feature.ts";
 import { backups } from "./backup/feature.ts";
 import { compat } from "./compat/feature.ts";

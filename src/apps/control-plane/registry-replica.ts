@@ -1,23 +1,23 @@
-import type { ServiceView } from "../../core/discovery/service-view.ts";
-import type { Metadata } from "../../core/model/instance.ts";
-import type { ServiceKey } from "../../core/model/names.ts";
-import type { RegisterInput } from "../../core/registry/admission.ts";
-import type { InstanceRecord, RegisteredService } from "../../core/registry/record.ts";
-import type { LeaseKey, LeaseResult, Registry } from "../../core/registry/registry.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { Contact } from "./contact.ts";
-import type { Discovery } from "./discovery/discovery.ts";
-import type { DrainResult, DrainWaits } from "./drains/drain-waits.ts";
-import type { OperatorDrains } from "./drains/operator-drains.ts";
-import type { Page, PageRequest } from "./page.ts";
-import type { Peers } from "./peers.ts";
-import type { AttachSessions, OpenSession } from "./registry/attach-sessions.ts";
-import type { AttachSink } from "./registry/attach-sink.ts";
-import { findRecord, notSynced } from "./registry/find-record.ts";
-import type { JournaledRegistry } from "./registry/journaled-registry.ts";
-import { LateDeregistrations } from "./registry/late-deregistrations.ts";
-import { instancesOf, servicesOf, unknownService } from "./registry/listing.ts";
-import type { Renewals } from "./registry/renewals.ts";
+import type { ServiceView } from "../../discovery/core/service-view.ts";
+import type { Discovery } from "../../discovery/discovery.ts";
+import type { DrainResult, DrainWaits } from "../../drains/drain-waits.ts";
+import type { OperatorDrains } from "../../drains/operator-drains.ts";
+import type { AttachSessions, OpenSession } from "../../registry/attach-sessions.ts";
+import type { AttachSink } from "../../registry/attach-sink.ts";
+import type { Contact } from "../../registry/contact.ts";
+import type { RegisterInput } from "../../registry/core/admission.ts";
+import type { InstanceRecord, RegisteredService } from "../../registry/core/record.ts";
+import type { LeaseKey, LeaseResult, Registry } from "../../registry/core/registry.ts";
+import { findRecord, notSynced } from "../../registry/find-record.ts";
+import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
+import { LateDeregistrations } from "../../registry/late-deregistrations.ts";
+import { instancesOf, servicesOf, unknownService } from "../../registry/listing.ts";
+import type { Page, PageRequest } from "../../registry/page.ts";
+import type { Renewals } from "../../registry/renewals.ts";
+import type { Peers } from "../../replication/peers.ts";
+import type { Metadata } from "../../shared/core/instance.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
 
 export interface RegistryReplicaOptions {
   /** A clock whose wall time is the cluster's agreed time. */

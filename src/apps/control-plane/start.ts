@@ -1,32 +1,32 @@
 import {
   DEFAULT_SETTLE_AFTER_MS,
   settlesAtMs as settleTimeOf,
-} from "../../core/discovery/settling.ts";
-import { SelfPreservation } from "../../core/registry/self-preservation.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { Log } from "../../ports/log.ts";
-import type { LoadedState } from "../../ports/registry-store.ts";
-import { pause } from "../../timing/pause.ts";
+} from "../../discovery/core/settling.ts";
+import type { Discovery } from "../../discovery/discovery.ts";
+import type { WatchSessions } from "../../discovery/watch/watch-sessions.ts";
+import type { Contact } from "../../registry/contact.ts";
+import { SelfPreservation } from "../../registry/core/self-preservation.ts";
+import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
+import { LeaseReaper } from "../../registry/lease-reaper.ts";
+import { newRefusalTally } from "../../registry/registry-errors.ts";
+import { longestLeaseMs, nextEpoch, restore } from "../../registry/restore.ts";
+import { SnapshotScheduler } from "../../registry/snapshot-scheduler.ts";
+import type { LoadedState } from "../../registry/store/registry-store.ts";
+import { Rebalancer } from "../../replication/rebalancer.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { pause } from "../../shared/timing/pause.ts";
 import { type GuardedPorts, openAccess } from "./access/access.ts";
 import { AdminViews } from "./admin/admin-views.ts";
 import { assembleReplica, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
-import type { Contact } from "./contact.ts";
-import type { Discovery } from "./discovery/discovery.ts";
 import { type Features, openFeatures, type StepResults } from "./features.ts";
-import { startLeaderWork } from "./leader/leader-work.ts";
-import { Rebalancer } from "./rebalancer.ts";
-import type { JournaledRegistry } from "./registry/journaled-registry.ts";
-import { LeaseReaper } from "./registry/lease-reaper.ts";
-import { newRefusalTally } from "./registry/registry-errors.ts";
-import { longestLeaseMs, nextEpoch, restore } from "./registry/restore.ts";
-import { SnapshotScheduler } from "./registry/snapshot-scheduler.ts";
 import type { RegistryReplica } from "./registry-replica.ts";
+import { startLeaderWork } from "./resources/leader-work.ts";
 import type { Resources } from "./resources/resources.ts";
 import { Guard, type GuardOptions } from "./rights/guard.ts";
 import type { Rights } from "./rights/rights.ts";
-import type { StreamTurnover } from "./stream-turnover.ts";
 import type { Traffic } from "./traffic/traffic.ts";
-import type { WatchSessions } from "./watch/watch-sessions.ts";
 
 /** Agents are asked to leave this long before streams end, so that they do not all reconnect at once. */
 const DRAIN_NOTICE_MS = 500;

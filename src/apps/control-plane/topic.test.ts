@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
-import { ClusterSubjects } from "../../core/replication/subjects.ts";
-import type { Bus } from "../../ports/bus.ts";
+import type { Bus } from "../../shared/nats/bus.ts";
+import { ClusterSubjects } from "../../shared/nats/core/subjects.ts";
 import { Topic } from "./topic.ts";
 
 test("a message that cannot be read is reported, and an empty permission test is not", () => {

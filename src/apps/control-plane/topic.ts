@@ -1,6 +1,6 @@
 import type { z } from "zod";
-import type { ClusterSubjects, SubjectKind } from "../../core/replication/subjects.ts";
-import type { Bus } from "../../ports/bus.ts";
+import type { Bus } from "../../shared/nats/bus.ts";
+import type { ClusterSubjects, SubjectKind } from "../../shared/nats/core/subjects.ts";
 
 export interface TopicPeers {
   readonly bus: Bus;

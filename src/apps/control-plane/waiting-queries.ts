@@ -1,4 +1,4 @@
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 
 /** Limits the long-polling queries on one port, because each holds a connection that heartbeats and probes also need. */
 export class WaitingQueries {

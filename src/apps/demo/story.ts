@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { DrainReport } from "../../ports/control-plane-api.ts";
+import type { DrainReport } from "../../api/control-plane-api.ts";
 import { DemoLoadGenerator, type Tally } from "./shopper.ts";
 
 /** A running process of a service, registered with the mesh. */

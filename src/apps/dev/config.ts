@@ -1,7 +1,7 @@
 import { z } from "zod";
-import type { SettingSource } from "../../config/parse-settings.ts";
-import { setting } from "../../config/setting.ts";
-import { COMPAT_LISTENER_NAMES } from "../../core/model/compat-listeners.ts";
+import type { SettingSource } from "../../shared/config/parse-settings.ts";
+import { setting } from "../../shared/config/setting.ts";
+import { COMPAT_LISTENER_NAMES } from "../../shared/core/compat-listeners.ts";
 import { type AgentConfig, agentConfigFrom, SCHEMAS } from "../agent/config.ts";
 import {
   type ServerConfig,

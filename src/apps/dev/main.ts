@@ -1,5 +1,5 @@
-import type { SettingsReloadResult } from "../../config/reload.ts";
-import type { CompatListenerAddresses } from "../../core/model/compat-listeners.ts";
+import type { SettingsReloadResult } from "../../shared/config/reload.ts";
+import type { CompatListenerAddresses } from "../../shared/core/compat-listeners.ts";
 import { runAgent } from "../agent/main.ts";
 import { runServer } from "../control-plane/main.ts";
 import type { DevConfig } from "./config.ts";

@@ -2,11 +2,11 @@ import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { LOST_AGENT_MS } from "../../core/drains/drain-barrier.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { LOST_AGENT_MS } from "../../discovery/core/drain-state/drain-barrier.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 import { BackendReconciler } from "./backend-reconciler.ts";
 import type { HaproxyServer, PresentServer } from "./core/server.ts";
-import type { Haproxy } from "./ports/haproxy.ts";
+import type { Haproxy } from "./haproxy.ts";
 
 const A: HaproxyServer = { name: "weir:a", address: "10.0.0.1", port: 80, weight: 100 };
 const B: HaproxyServer = { ...A, name: "weir:b", address: "10.0.0.2" };

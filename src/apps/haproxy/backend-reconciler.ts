@@ -1,10 +1,10 @@
-import { LOST_AGENT_MS } from "../../core/drains/drain-barrier.ts";
-import { errorMessage } from "../../core/model/mesh-error.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { Log } from "../../ports/log.ts";
+import { LOST_AGENT_MS } from "../../discovery/core/drain-state/drain-barrier.ts";
+import { errorMessage } from "../../shared/core/mesh-error.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
 import { planChanges, type ServerChange } from "./core/plan-changes.ts";
 import { type HaproxyServer, isOwnServer, type PresentServer } from "./core/server.ts";
-import type { Haproxy } from "./ports/haproxy.ts";
+import type { Haproxy } from "./haproxy.ts";
 
 /** The backend polling interval. A restarted HAProxy has no servers for up to this long. */
 const POLL_MS = 100;

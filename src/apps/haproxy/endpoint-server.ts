@@ -1,9 +1,9 @@
-import type { Endpoint } from "../../core/model/endpoint.ts";
-import type { Address } from "../../core/model/instance.ts";
-import { isForeignLoopback } from "../../core/model/machine-tag.ts";
-import { choosePort } from "../../core/routing/port-choice.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { NameResolver } from "../../ports/name-resolver.ts";
+import { choosePort } from "../../routing/core/port-choice.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { Address } from "../../shared/core/instance.ts";
+import { isForeignLoopback } from "../../shared/core/machine-tag.ts";
+import type { NameResolver } from "../../shared/network/name-resolver.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
 import type { HaproxyServer } from "./core/server.ts";
 import { serverName } from "./core/server.ts";
 import type { ServingEndpoint } from "./core/serving-endpoints.ts";

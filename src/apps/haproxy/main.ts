@@ -1,14 +1,14 @@
 import { hostname } from "node:os";
-import { isLoopback } from "../../core/model/loopback.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import { hostPartOfId } from "../../core/model/names.ts";
-import { clientDependencies } from "../../io/client-dependencies.ts";
-import { systemNetwork } from "../../io/local-network.ts";
-import { programLog } from "../../io/program-log.ts";
-import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
-import type { Log } from "../../ports/log.ts";
+import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
+import { clientDependencies } from "../../client/system-dependencies.ts";
+import { isLoopback } from "../../shared/core/loopback.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { hostPartOfId } from "../../shared/core/names.ts";
+import type { Log } from "../../shared/log/log.ts";
+import { programLog } from "../../shared/log/program-log.ts";
+import { systemNetwork } from "../../shared/network/local-network.ts";
+import type { Haproxy } from "./haproxy.ts";
 import { createHaproxyClient } from "./io/runtime-api.ts";
-import type { Haproxy } from "./ports/haproxy.ts";
 import { type HaproxyOptions, startHaproxySync } from "./start.ts";
 
 export interface HaproxySettings extends HaproxyOptions {

@@ -1,14 +1,14 @@
 import type { CachedService } from "../../client/endpoint-cache.ts";
-import { readRollout } from "../../config/route-documents.ts";
-import type { RejectedEndpoint } from "../../core/discovery/update.ts";
-import type { Endpoint } from "../../core/model/endpoint.ts";
-import type { ServiceRules } from "../../core/routing/service-rules.ts";
-import type { Log } from "../../ports/log.ts";
+import type { RejectedEndpoint } from "../../discovery/core/update.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import { readRollout } from "../../routing/schema/route-documents.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { Log } from "../../shared/log/log.ts";
 import { BackendReconciler, type WantedServers } from "./backend-reconciler.ts";
 import { serverName } from "./core/server.ts";
 import { servingEndpoints } from "./core/serving-endpoints.ts";
 import { type ServerDependencies, serverOf, whyUnusableByHaproxy } from "./endpoint-server.ts";
-import type { Haproxy } from "./ports/haproxy.ts";
+import type { Haproxy } from "./haproxy.ts";
 
 /** A service, and the backend that gets its instances as servers. */
 export interface ServedBackend {

@@ -1,9 +1,9 @@
+import type { StreamDependencies } from "../../client/client-dependencies.ts";
 import { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import { EndpointCache } from "../../client/endpoint-cache.ts";
 import type { InFlightRequestSource } from "../../client/endpoint-watch.ts";
-import type { Endpoint } from "../../core/model/endpoint.ts";
-import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
-import type { StreamDependencies } from "../../ports/client-dependencies.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import {
   HaproxyServiceSync,
   type ServedBackend,

@@ -1,20 +1,24 @@
 import { z } from "zod";
-import { address, addresses } from "../../config/fields.ts";
 import {
   type ControlPlaneOrigin,
   controlPlaneAccessShape,
   identityShape,
   withTokenAddresses,
-} from "../../config/identity-fields.ts";
-import { logShape } from "../../config/log-fields.ts";
+} from "../../identity/identity-fields.ts";
+import { address, addresses } from "../../shared/config/fields.ts";
+import { logShape } from "../../shared/config/log-fields.ts";
 import {
   parseSettings,
   type RawSettings,
   type SettingSource,
   settingsError,
-} from "../../config/parse-settings.ts";
-import { filePath, securityShape, securityViolations } from "../../config/security-fields.ts";
-import { setting } from "../../config/setting.ts";
+} from "../../shared/config/parse-settings.ts";
+import {
+  filePath,
+  securityShape,
+  securityViolations,
+} from "../../shared/config/security-fields.ts";
+import { setting } from "../../shared/config/setting.ts";
 import { gatewayApiShape, gatewayApiViolations } from "./gateways/settings.ts";
 import { agentShape, injectionShape, injectionViolations } from "./injection/settings.ts";
 import { servicesShape } from "./services/settings.ts";

@@ -1,6 +1,6 @@
-import type { MetricsText } from "../../core/model/metrics-text.ts";
-import type { ClientDependencies } from "../../ports/client-dependencies.ts";
-import type { KubernetesApi } from "../../ports/kubernetes-api.ts";
+import type { ClientDependencies } from "../../client/client-dependencies.ts";
+import type { MetricsText } from "../../shared/core/metrics-text.ts";
+import type { KubernetesApi } from "../../shared/kubernetes/kubernetes-api-types.ts";
 import type { CertificateCheck } from "./gateways/core/listeners.ts";
 import type { ControlPlaneOfPods } from "./injection/core/pod-access.ts";
 

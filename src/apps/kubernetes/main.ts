@@ -1,14 +1,14 @@
-import { clientDependencies } from "../../io/client-dependencies.ts";
-import { startAdmin } from "../../io/http/admin-listener.ts";
-import { openJoinedIdentity } from "../../io/joined-identity.ts";
-import { openKubernetes } from "../../io/kubernetes/kubernetes-api.ts";
-import { openListenerSecurity } from "../../io/listener-security.ts";
-import { programLog } from "../../io/program-log.ts";
-import { systemClock as clock } from "../../io/system-clock.ts";
+import { clientDependencies } from "../../client/system-dependencies.ts";
+import { openJoinedIdentity } from "../../identity/joined-identity.ts";
+import { startAdmin } from "../../shared/http/admin-listener.ts";
+import { openKubernetes } from "../../shared/kubernetes/kubernetes-api.ts";
+import { openListenerSecurity } from "../../shared/listener/open-listener-security.ts";
+import { programLog } from "../../shared/log/program-log.ts";
+import { systemClock as clock } from "../../shared/timing/system-clock.ts";
 import type { ControllerConfig } from "./config.ts";
-import { certificateCheck } from "./gateways/main.ts";
+import { certificateCheck } from "./gateways/certificate-check.ts";
 import type { InjectionOptions } from "./injection/core/inject.ts";
-import { openWebhook } from "./injection/main.ts";
+import { openWebhook } from "./injection/open-webhook.ts";
 import { startController } from "./start.ts";
 
 /** How long to retry joining the mesh. The controller is often installed together with its control plane. */

@@ -1,5 +1,5 @@
-import { METRICS_CONTENT_TYPE, MetricsText } from "../../core/model/metrics-text.ts";
-import type { PlainRoutes } from "../../ports/admin-http.ts";
+import { METRICS_CONTENT_TYPE, MetricsText } from "../../shared/core/metrics-text.ts";
+import type { PlainRoutes } from "../../shared/http/admin-http.ts";
 import type { ControllerConfig } from "./config.ts";
 import type { ControllerDependencies, ControllerPart } from "./controller-part.ts";
 import { startGateways } from "./gateways/start.ts";

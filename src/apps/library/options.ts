@@ -1,26 +1,26 @@
 import { z } from "zod";
-import { flag } from "../../config/fields.ts";
 import {
   type ControlPlaneOrigin,
   controlPlaneAccessShape,
   identityShape,
   withTokenAddresses,
-} from "../../config/identity-fields.ts";
-import { parseSettings, settingsError } from "../../config/parse-settings.ts";
-import { filePath } from "../../config/security-fields.ts";
-import { idField, nameField } from "../../config/word-fields.ts";
-import type { Locality } from "../../core/model/instance.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import type { InboundInstance } from "../../data-plane/inbound-address.ts";
+} from "../../identity/identity-fields.ts";
+import type { InboundInstance } from "../../proxy/inbound-address.ts";
 import {
   behindInbound,
   inboundInstanceSchema,
   inboundViolations,
   withAdvertisedAddress,
-} from "../../data-plane/inbound-settings.ts";
-import { localInstances } from "../../data-plane/local-instances.ts";
-import { type DataPlaneConfig, watchPlan } from "../../data-plane/settings.ts";
-import { dataPlaneShape } from "../../data-plane/settings-schema.ts";
+} from "../../proxy/inbound-settings.ts";
+import { localInstances } from "../../proxy/local-instances.ts";
+import { type DataPlaneConfig, watchPlan } from "../../proxy/settings.ts";
+import { dataPlaneShape } from "../../proxy/settings-schema.ts";
+import { flag } from "../../shared/config/fields.ts";
+import { parseSettings, settingsError } from "../../shared/config/parse-settings.ts";
+import { filePath } from "../../shared/config/security-fields.ts";
+import { idField, nameField } from "../../shared/config/word-fields.ts";
+import type { Locality } from "../../shared/core/instance.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 
 const meshSchema = z.strictObject({
   ...dataPlaneShape,

@@ -1,12 +1,12 @@
-import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
-import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
-import type { AttemptTarget } from "../../core/model/attempt-target.ts";
-import { formatAddress, type Metadata } from "../../core/model/instance.ts";
-import { RESULT_OF_ATTEMPT } from "../../core/model/request-outcome.ts";
-import type { RequestRouting } from "../../data-plane/request/request-routing.ts";
-import type { OwnRequest } from "../../data-plane/request/router.ts";
-import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
-import type { Clock } from "../../ports/clock.ts";
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { RequestRouting } from "../../proxy/request/request-routing.ts";
+import type { OwnRequest } from "../../proxy/request/router.ts";
+import type { UpstreamService } from "../../proxy/upstream/upstream-service.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { formatAddress, type Metadata } from "../../shared/core/instance.ts";
+import { RESULT_OF_ATTEMPT } from "../../shared/core/request-outcome.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
 
 /**
  * An endpoint for one request that the program sends itself. It counts as in flight until `end` is called.

@@ -1,19 +1,15 @@
-import { hash32 } from "../../core/model/hash.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import { serviceKey } from "../../core/model/names.ts";
-import type { Random } from "../../core/model/random.ts";
-import { NO_INSTANCE } from "../../core/model/request-outcome.ts";
-import { RequestRouting } from "../../data-plane/request/request-routing.ts";
-import {
-  createInProcessRouter,
-  type OwnRequest,
-  type Router,
-} from "../../data-plane/request/router.ts";
-import { RoutedEntries } from "../../data-plane/upstream/routed-entries.ts";
-import type { ServiceTable } from "../../data-plane/upstream/service-table.ts";
-import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
-import { whyNoEndpoint } from "../../data-plane/upstream/why-empty.ts";
-import type { Clock } from "../../ports/clock.ts";
+import { RequestRouting } from "../../proxy/request/request-routing.ts";
+import { createInProcessRouter, type OwnRequest, type Router } from "../../proxy/request/router.ts";
+import { RoutedEntries } from "../../proxy/upstream/routed-entries.ts";
+import type { ServiceTable } from "../../proxy/upstream/service-table.ts";
+import type { UpstreamService } from "../../proxy/upstream/upstream-service.ts";
+import { whyNoEndpoint } from "../../proxy/upstream/why-empty.ts";
+import { hash32 } from "../../shared/core/hash.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import type { Random } from "../../shared/core/random.ts";
+import { NO_INSTANCE } from "../../shared/core/request-outcome.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
 import { Pick } from "./pick.ts";
 import { abortable } from "./waiting.ts";
 

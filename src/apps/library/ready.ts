@@ -1,7 +1,7 @@
 import type { ConnectionChange } from "../../client/connection-loop.ts";
-import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
-import type { DataPlane } from "../../data-plane/data-plane.ts";
-import type { Clock } from "../../ports/clock.ts";
+import type { DataPlane } from "../../proxy/data-plane.ts";
+import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
 import type { MeshConfig } from "./options.ts";
 import { abortable } from "./waiting.ts";
 

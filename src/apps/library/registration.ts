@@ -1,7 +1,7 @@
+import type { DrainReport } from "../../api/control-plane-api.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { RegistrationStatus, RegistrationView } from "../../client/local-registration.ts";
-import type { DataPlane } from "../../data-plane/data-plane.ts";
-import type { DrainReport } from "../../ports/control-plane-api.ts";
+import type { DataPlane } from "../../proxy/data-plane.ts";
 
 /** How long `close` waits for agents to stop sending requests to the instance. */
 const DRAIN_BUDGET_MS = 10_000;

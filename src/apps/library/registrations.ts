@@ -1,10 +1,10 @@
+import type { DrainReport } from "../../api/control-plane-api.ts";
 import { type DrainDependencies, drainInstance } from "../../client/drain-instance.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
-import type { DataPlane } from "../../data-plane/data-plane.ts";
-import type { DrainReport } from "../../ports/control-plane-api.ts";
+import type { DataPlane } from "../../proxy/data-plane.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 import { Registration } from "./registration.ts";
 import type { ServedInstance } from "./served-instance.ts";
 import type { ServedPorts } from "./served-ports.ts";

@@ -1,10 +1,10 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
-import type { DataPlane, DataPlaneDependencies } from "../../data-plane/data-plane.ts";
-import { type InboundInstance, withInboundAddress } from "../../data-plane/inbound-address.ts";
-import { InboundPorts } from "../../data-plane/inbound-ports.ts";
-import type { DataPlaneConfig } from "../../data-plane/settings.ts";
-import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
-import type { InboundListenerSpec, OpenListeners } from "../../ports/inbound-listener-spec.ts";
+import type { DataPlane, DataPlaneDependencies } from "../../proxy/data-plane.ts";
+import { type InboundInstance, withInboundAddress } from "../../proxy/inbound-address.ts";
+import type { InboundListenerSpec, OpenListeners } from "../../proxy/inbound-listener-spec.ts";
+import { InboundPorts } from "../../proxy/inbound-ports.ts";
+import type { DataPlaneConfig } from "../../proxy/settings.ts";
+import { AccessLog } from "../../proxy/telemetry/access-log.ts";
 
 export interface ServingDependencies extends DataPlaneDependencies {
   readonly openListeners: (listeners: readonly InboundListenerSpec[]) => Promise<OpenListeners>;

@@ -1,7 +1,7 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
-import { ServedCounter } from "../../core/telemetry/served-counter.ts";
-import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
-import { servedTraffic } from "../../data-plane/telemetry/traffic-reporter.ts";
+import { servedTraffic } from "../../proxy/telemetry/traffic-reporter.ts";
+import { ServedCounter } from "../../telemetry/core/served-counter.ts";
+import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 
 /** Request counters by server port. The port is the only link between `reportLoad` and a registration. */
 export class ServedPorts {

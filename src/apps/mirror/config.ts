@@ -1,4 +1,4 @@
-import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
+import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
 import type { EntryFormat } from "./core/stored-instance.ts";
 import type { MirrorDirection } from "./service-mirror.ts";
 

@@ -1,15 +1,15 @@
-import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
-import { clientDependencies } from "../../io/client-dependencies.ts";
-import { controlPlaneAccess } from "../../io/control-plane-access.ts";
-import { programLog } from "../../io/program-log.ts";
-import { systemClock } from "../../io/system-clock.ts";
-import { readTextFile } from "../../io/text-file.ts";
-import { ClientCertificateFiles } from "../../io/tls/client-certificates.ts";
-import type { Log } from "../../ports/log.ts";
+import { controlPlaneAccess } from "../../client/open-control-plane-access.ts";
+import { clientDependencies } from "../../client/system-dependencies.ts";
+import { errorMessage, MeshError } from "../../shared/core/mesh-error.ts";
+import { readTextFile } from "../../shared/files/text-file.ts";
+import type { Log } from "../../shared/log/log.ts";
+import { programLog } from "../../shared/log/program-log.ts";
+import { systemClock } from "../../shared/timing/system-clock.ts";
+import { ClientCertificateFiles } from "../../shared/tls/client-certificates.ts";
 import type { FormerRegistry, MigrationConfig, MirrorConfig, StoreConfig } from "./config.ts";
+import type { EntryStore, ServiceRegistry } from "./entry-store.ts";
 import { etcdStore } from "./io/etcd/etcd-store.ts";
 import { Migration, type MigrationPlan, planMigration, REGISTRY_NAMES } from "./migration.ts";
-import type { EntryStore, ServiceRegistry } from "./ports/entry-store.ts";
 import { Mirror } from "./start.ts";
 
 export type { MigrationPlan };

@@ -1,15 +1,15 @@
+import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import { withFailover } from "../../client/failover.ts";
-import { serviceNameOf } from "../../core/consul/names.ts";
-import { type Instance, NO_METADATA } from "../../core/model/instance.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import { serviceNameOf } from "../../shared/core/consul-names.ts";
+import { type Instance, NO_METADATA } from "../../shared/core/instance.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 import type { MigrationConfig, MirrorTask } from "./config.ts";
 import { consulNameOf } from "./core/consul-format.ts";
 import { ENTRY_FORMATS } from "./core/entry-formats.ts";
 import { eurekaNameOf } from "./core/eureka-format.ts";
 import { planServiceMigration, progressText, type ServicePlan } from "./core/service-move.ts";
 import { pairServices, type ServicePair } from "./core/service-pairs.ts";
-import type { ServiceRegistry, StoreFolder } from "./ports/entry-store.ts";
+import type { ServiceRegistry, StoreFolder } from "./entry-store.ts";
 import { Mirror, type MirrorDependencies, mirroredServices } from "./start.ts";
 
 /** How often both registries are polled for new services. */

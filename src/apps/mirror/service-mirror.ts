@@ -1,19 +1,19 @@
+import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import type { LeaseName } from "../../client/attach-source.ts";
 import {
   leaseOf,
   registerImportedInstance,
   renewImportedLeases,
   rethrowUnlessNotFound,
 } from "../../client/copied-instances.ts";
+import { type DesiredEntries, OneWayMirror } from "../../client/core/one-way.ts";
 import { OneWayCopy } from "../../client/one-way-copy.ts";
-import { type DesiredEntries, OneWayMirror } from "../../core/mirroring/one-way.ts";
-import type { Endpoint } from "../../core/model/endpoint.ts";
-import type { Instance } from "../../core/model/instance.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import { serviceKey } from "../../core/model/names.ts";
-import type { LeaseName } from "../../ports/attach-source.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
-import type { Log } from "../../ports/log.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { Instance } from "../../shared/core/instance.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
 import {
   endpointsFromStore,
   entriesForStore,
@@ -24,7 +24,7 @@ import {
   type StoredEntries,
 } from "./core/mirrored-service.ts";
 import { type ServiceMigrationProgress, serviceMigrationProgress } from "./core/service-move.ts";
-import type { StoreSession } from "./ports/entry-store.ts";
+import type { StoreSession } from "./entry-store.ts";
 
 /** `to` copies Weir's instances to the external registry, `from` imports into Weir, and `both` does both. */
 export type MirrorDirection = "to" | "from" | "both";

@@ -1,15 +1,15 @@
+import type { ClientDependencies } from "../../client/client-dependencies.ts";
 import { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import { EndpointCache } from "../../client/endpoint-cache.ts";
 import type { EndpointWatch } from "../../client/endpoint-watch.ts";
 import { WatchedReplica } from "../../client/watched-replica.ts";
-import { serviceKey } from "../../core/model/names.ts";
-import type { ClientDependencies } from "../../ports/client-dependencies.ts";
-import { pause } from "../../timing/pause.ts";
-import { repeat } from "../../timing/repeat.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import { pause } from "../../shared/timing/pause.ts";
+import { repeat } from "../../shared/timing/repeat.ts";
 import type { MirrorTask } from "./config.ts";
 import { type MirroredService, mirrorEntryPrefix } from "./core/mirrored-service.ts";
 import type { ServiceMigrationProgress } from "./core/service-move.ts";
-import type { EntryStore } from "./ports/entry-store.ts";
+import type { EntryStore } from "./entry-store.ts";
 import { ServiceMirror } from "./service-mirror.ts";
 import { StoreLink } from "./store-link.ts";
 

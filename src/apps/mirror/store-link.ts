@@ -1,8 +1,8 @@
-import type { Random } from "../../core/model/random.ts";
-import { Backoff } from "../../core/resilience/backoff.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { Log } from "../../ports/log.ts";
-import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "./ports/entry-store.ts";
+import { Backoff } from "../../shared/core/backoff.ts";
+import type { Random } from "../../shared/core/random.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "./entry-store.ts";
 
 /** The reconnect backoff is short, because removed instances stay listed while disconnected. */
 const BACKOFF = { baseMs: 200, capMs: 3_000 };

@@ -1,4 +1,4 @@
-import type * as admin from "../../ports/admin-pages.ts";
+import type * as admin from "../../api/admin-pages.ts";
 
 /** The admin port's response types, imported from the server so that a renamed field fails the type check. */
 export type Pages = admin.JsonDecoded<admin.AdminPages>;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Program, Stage } from "../../e2e/harness/stage.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { TestCa } from "../../support/security/certificates.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { Api, type ApiAccess } from "./api.ts";
 import { builtInImages, type Image } from "./images.ts";
 import { containerFiles, type KubeletSettings, type RunningContainer } from "./kubelet/files.ts";

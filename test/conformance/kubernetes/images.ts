@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { MAIN } from "../../support/programs/weir-process.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 

@@ -9,7 +9,7 @@ import {
   serviceFaults,
 } from "./alarm-faults.ts";
 import { startAlarmMesh, startLoneServer } from "./alarm-mesh.ts";
-import { type AlertTracker, prometheusAlerts, weirAlarms } from "./told-alerts.ts";
+import { type AlertTracker, prometheusAlerts, weirAlarms } from "./alert-trackers.ts";
 
 /** The target time from a fault to its alert. */
 const FIRES_WITHIN_MS = 30_000;

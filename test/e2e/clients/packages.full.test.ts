@@ -8,10 +8,10 @@ import { skipWithout } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { secureCluster } from "../../support/identity/secure-cluster.ts";
 import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { secureCluster } from "../../support/security/secure-cluster.ts";
 import { pythonPackage } from "./programs.ts";
 
 const PAGE = "docs/tasks/clients.md";

@@ -1,14 +1,14 @@
 /** A worker process that runs many watchers. Each is a real watch client with its own connection, but no proxy. */
 
 import { EndpointWatch } from "../../../src/client/endpoint-watch.ts";
+import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
 import { ReplicaList } from "../../../src/client/replica-list.ts";
-import type { Endpoint } from "../../../src/core/model/endpoint.ts";
-import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import { splitServiceKey } from "../../../src/core/model/names.ts";
-import { type ServiceEntry, ServiceTable } from "../../../src/data-plane/upstream/service-table.ts";
-import type { ServiceSettings } from "../../../src/data-plane/upstream/upstream-service.ts";
-import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { type ServiceEntry, ServiceTable } from "../../../src/proxy/upstream/service-table.ts";
+import type { ServiceSettings } from "../../../src/proxy/upstream/upstream-service.ts";
+import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
+import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
+import { splitServiceKey } from "../../../src/shared/core/names.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type {

@@ -1,13 +1,13 @@
 /** The fleet's worker process. Each instance is an HTTP server on its own port, and a few clients register them all. */
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { grpcAttachSource } from "../../../src/client/grpc/attach-client.ts";
 import type { LocalInstance } from "../../../src/client/local-instance.ts";
 import { RegistrationClient } from "../../../src/client/registration-client.ts";
 import { ReplicaList } from "../../../src/client/replica-list.ts";
-import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
-import type { InstanceId } from "../../../src/core/model/names.ts";
-import { grpcAttachSource } from "../../../src/io/grpc/client/attach-client.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
+import type { InstanceId } from "../../../src/shared/core/names.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type { FleetCommand, FleetEvent, FleetReport, Registration } from "./fleet-protocol.ts";

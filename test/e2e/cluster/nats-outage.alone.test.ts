@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { natsOutage } from "./nats-outage.ts";
 

@@ -3,7 +3,7 @@ import type {
   AttachSession,
   AttachSource,
   LeaseName,
-} from "../../../src/ports/attach-source.ts";
+} from "../../../src/client/attach-source.ts";
 
 /** Wraps `source` to report attachments and confirmed deregistrations, which the client does not expose. */
 export function observedAttach(

@@ -1,5 +1,5 @@
-import type { EndpointsUpdate } from "../../../src/core/discovery/update.ts";
-import type { WatchListener, WatchSource } from "../../../src/ports/watch-source.ts";
+import type { WatchListener, WatchSource } from "../../../src/client/watch-source.ts";
+import type { EndpointsUpdate } from "../../../src/discovery/core/update.ts";
 
 /** Records the latest update on a watch stream, to explain changes in the watcher's lists. */
 export class LastUpdate {

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { keyOf } from "../../support/registry/mesh-truth.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { type Replica, startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
 import type { Run, Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";

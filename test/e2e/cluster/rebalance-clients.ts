@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { credentials } from "@grpc/grpc-js";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { AggregatedDiscoveryServiceClient } from "../../../src/gen/envoy/service/discovery/v3/ads.ts";
-import type { Log } from "../../../src/ports/log.ts";
+import type { Log } from "../../../src/shared/log/log.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** Tracks the replica of each client of one kind, and counts reconnections. */

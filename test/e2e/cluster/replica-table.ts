@@ -4,7 +4,7 @@ import type {
   ListInstancesResponse,
   ListServicesResponse,
 } from "../../../src/gen/weir/v1/registry.ts";
-import { endpointStateFromWire } from "../../../src/io/wire/endpoint.ts";
+import { endpointStateFromWire } from "../../../src/shared/wire/endpoint.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { promisifyUnaryCall } from "../harness/control-plane.ts";
 

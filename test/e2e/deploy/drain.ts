@@ -7,7 +7,7 @@ import {
 } from "../../../src/gen/weir/v1/registry.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { Load } from "../../support/load/load.ts";
-import { TcpRelay } from "../../support/tcp/tcp-relay.ts";
+import { TcpRelay } from "../../support/proxy/tcp-relay.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
 import {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { findProgram, GRPCURL } from "../../../scripts/pinned-programs.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { grpcurl } from "./grpcurl.ts";
 import { matchesDocumentedOutput } from "./grpcurl-shell.ts";
 

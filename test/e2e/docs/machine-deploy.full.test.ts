@@ -7,10 +7,10 @@ import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { secureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 test("the manual's deploy procedure replaces a version without a failed request", async () => {
   const recipe = markedCodeBlocksIn("docs/tasks/machine.md", "deploy");

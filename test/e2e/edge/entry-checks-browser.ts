@@ -1,5 +1,5 @@
 import { chromium } from "playwright-core";
-import { bearer } from "../../support/security/token-issuer.ts";
+import { bearer } from "../../support/identity/token-issuer.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 import type { Stage } from "../harness/stage.ts";
 import { type EntrySite, startStageHttpServer } from "./entry-checks-site.ts";

@@ -3,13 +3,13 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { SignJWT, UnsecuredJWT } from "jose";
 import { WebSocket } from "ws";
-import { askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.ts";
 import {
   aKeyServer,
   aSigningKey,
   bearer,
   validClaims,
-} from "../../support/security/token-issuer.ts";
+} from "../../support/identity/token-issuer.ts";
+import { askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.ts";
 import type { Stage } from "../harness/stage.ts";
 import { browserChecks } from "./entry-checks-browser.ts";
 import { type EntrySite, startEntrySite, startStageHttpServer } from "./entry-checks-site.ts";

@@ -1,8 +1,8 @@
 import { setTimeout } from "node:timers/promises";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { BoulderMock, ORDER_STEPS } from "../../support/identity/boulder-mock.ts";
 import { askHttp1 } from "../../support/mesh/routed-mesh.ts";
-import { BoulderMock, ORDER_STEPS } from "../../support/security/boulder-mock.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Agent, request } from "undici";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { TestCa } from "../../support/security/certificates.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** Resolves to an address at which no program listens. */

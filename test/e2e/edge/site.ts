@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { findHaproxy } from "../../support/third-party/haproxy.ts";
 import { startReplica } from "../harness/cluster.ts";
 import type { Program, Stage } from "../harness/stage.ts";

@@ -2,9 +2,9 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Mesh } from "../../../src/apps/library/main.ts";
-import type { PolicyName } from "../../../src/core/balancing/policy.ts";
-import type { RegistrationId } from "../../../src/core/model/names.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import type { PolicyName } from "../../../src/balancing/core/policy.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anInstance } from "../../support/registry/builders.ts";

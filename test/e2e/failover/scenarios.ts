@@ -1,5 +1,5 @@
 /** Generates the failover scenarios, with pairwise coverage of the factors. */
-import { POLICY_NAMES, type PolicyName } from "../../../src/core/balancing/policy.ts";
+import { POLICY_NAMES, type PolicyName } from "../../../src/balancing/core/policy.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 
 /** Instance counts per layout. `failing` counts primaries; backups have priority 1; fallbacks are another service. */

@@ -9,8 +9,8 @@ import { AdminServiceClient, type GetStatusResponse } from "../../../src/gen/wei
 import { RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
-import { TcpRelay } from "../../support/tcp/tcp-relay.ts";
+import { TcpRelay } from "../../support/proxy/tcp-relay.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { promisifyUnaryCall, waitUntilClientsReady } from "./control-plane.ts";
 import { restartMuteServers, withNatsState } from "./nats-meta-group.ts";
 import type { Program, Stage } from "./stage.ts";

@@ -1,7 +1,7 @@
 /** JetStream's meta group: the Raft group of all NATS servers, which places streams. The servers need `hasMonitor`. */
 
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import type { NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** Two elections of at most 9 s each. A restart that a slow machine causes does no harm. */
 const JOIN_WITHIN_MS = 20_000;

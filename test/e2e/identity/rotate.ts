@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { certificatesIn } from "../../../src/io/identity/keys.ts";
+import { certificatesIn } from "../../../src/identity/tls/keys.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";

@@ -10,7 +10,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { testAuthority } from "../../support/security/test-identity.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { Random } from "../../../src/core/model/random.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 import { type Instance, startInstance } from "./instance.ts";
 import { type Mesh, SERVICES } from "./mesh.ts";
 import { pick, ZONES } from "./schedule.ts";

@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { errorCode } from "../../../src/io/file/storage-error.ts";
+import { errorCode } from "../../../src/shared/files/storage-error.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** Larger than the storage limit of a replica's NATS server. A tmpfs uses only the memory that its files need. */

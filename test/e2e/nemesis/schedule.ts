@@ -1,4 +1,4 @@
-import type { Random } from "../../../src/core/model/random.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { PROPAGATION_ALLOWANCE_MS, RECOVERY_MS } from "./checker/timeline.ts";
 

@@ -1,6 +1,6 @@
 import { cp, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { FakedTime } from "../alarms/faked-time.ts";
 import type { Machine, Network } from "../cluster/network.ts";
 import type { Program, Stage } from "../harness/stage.ts";

@@ -1,6 +1,6 @@
 import { Client, credentials, status } from "@grpc/grpc-js";
 import { type Dispatcher, Pool, request } from "undici";
-import { MeshError } from "../../../src/core/model/mesh-error.ts";
+import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import type { Behaviour, OutcomeTestCase } from "./situations.ts";
 
 /** The client timeout for hanging requests, longer than the 1 s Route timeout. Other requests get 60 s. */

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { weirAlarms } from "../alarms/told-alerts.ts";
+import { weirAlarms } from "../alarms/alert-trackers.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Listeners } from "./counting-client.ts";

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Prometheus } from "../../support/third-party/prometheus.ts";
-import { prometheusWithAlerts } from "../alarms/told-alerts.ts";
+import { prometheusWithAlerts } from "../alarms/alert-trackers.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { CountingClient } from "./counting-client.ts";

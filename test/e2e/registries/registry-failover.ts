@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { Load } from "../../support/load/load.ts";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
 import { condaProgram } from "../harness/conda-program.ts";
 import { measureWithRetries } from "../harness/measure.ts";

@@ -1,5 +1,5 @@
 /** A model of an agent's settings, with random mutations and conversion to a settings file. */
-import type { Random } from "../../../src/core/model/random.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 
 export const ROLES = ["standalone", "workers", "sidecar", "gateway", "machine"] as const;
 export type Role = (typeof ROLES)[number];

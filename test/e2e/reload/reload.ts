@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { Random } from "../../../src/core/model/random.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { request } from "undici";
-import type { RegistrationId } from "../../../src/core/model/names.ts";
-import { SERVICE_WAIT_MS } from "../../../src/data-plane/request/request-path.ts";
 import type { AttachRequest, AttachResponse } from "../../../src/gen/weir/v1/registry.ts";
-import { instanceToWire } from "../../../src/io/wire/instance.ts";
+import { SERVICE_WAIT_MS } from "../../../src/proxy/request/request-path.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
+import { instanceToWire } from "../../../src/shared/wire/instance.ts";
 import { Load } from "../../support/load/load.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";

@@ -1,5 +1,5 @@
 import { repositoryFile } from "../../support/docs/text-fences.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 import {
   appendToFileScript,
   recipe,

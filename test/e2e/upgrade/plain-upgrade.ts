@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { MAIN } from "../../support/programs/weir-process.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { type Run, type Scale, SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { Ledger } from "./upgrade-ledger.ts";

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { findHaproxy } from "../../support/third-party/haproxy.ts";
 import { findNginx } from "../../support/third-party/nginx.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";

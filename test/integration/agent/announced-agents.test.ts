@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { announceAgent, announcedAgents } from "../../../src/io/announced-agents.ts";
+import { announceAgent, announcedAgents } from "../../../src/shared/process/announced-agents.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";

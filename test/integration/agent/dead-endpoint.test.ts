@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
-import type { Protocol } from "../../../src/core/model/instance.ts";
+import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { textServer } from "../../support/control-plane/text-server.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
@@ -12,9 +12,9 @@ import {
   type TestProxy,
 } from "../../support/proxy/proxy.ts";
 import { clientOf } from "../../support/proxy/relayed-grpc.ts";
+import { readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import { openListener } from "../../support/proxy/tcp-test-listener.ts";
 import { connectThrough } from "../../support/proxy/tunnel.ts";
-import { readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
-import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
 /** A protocol's client and the service that it calls. Every service responds with "alive". */
 interface ProtocolCase {

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { secureCluster } from "../../support/security/secure-cluster.ts";
+import { secureCluster } from "../../support/identity/secure-cluster.ts";
 
 const PROGRAM = join(import.meta.dirname, "failing-starts-program.ts");
 

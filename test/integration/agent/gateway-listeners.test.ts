@@ -4,16 +4,16 @@ import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-import { TestCa } from "../../support/security/certificates.ts";
 
 async function aGateway(controlPlane: string, settings: object) {
   const own = { controlPlane: [controlPlane], admin: "127.0.0.1:0", stateDir: scratchFolder() };

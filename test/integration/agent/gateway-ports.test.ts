@@ -9,15 +9,15 @@ import { expect, onTestFinished, test } from "vitest";
 import { AcmeFolder } from "../../../src/apps/agent/gateway/certificates/io/acme-folder.ts";
 import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
-import { proxyHeader } from "../../../src/io/proxy/tcp/proxy-protocol.ts";
+import { proxyHeader } from "../../../src/proxy/tcp/proxy-protocol.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
-import { TestCa } from "../../support/security/certificates.ts";
 
 const HOST = "shop.example.com";
 const RSA = { sigalgs: "rsa_pss_rsae_sha256" };

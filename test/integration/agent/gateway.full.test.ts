@@ -11,12 +11,12 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
 import { aJoinedMesh, clientSocket, idOf, waitForClose } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 import { ask, echo, type TestRequestOptions } from "../../support/proxy/http-client.ts";
-import { TestCa } from "../../support/security/certificates.ts";
-import { testAuthority } from "../../support/security/test-identity.ts";
 
 const HOST = "shop.example.com";
 const ROUTE = {

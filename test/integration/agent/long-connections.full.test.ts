@@ -5,8 +5,8 @@ import { status } from "@grpc/grpc-js";
 import { WebSocket as UndiciWebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import type { Protocol } from "../../../src/core/model/instance.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import type { Protocol } from "../../../src/shared/core/instance.ts";
 import {
   aControlPlane,
   aRegisterInput,
@@ -18,8 +18,8 @@ import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
+import { tcpService } from "../../support/proxy/tcp-service.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-import { tcpService } from "../../support/tcp/tcp-service.ts";
 
 async function aRegistry() {
   const { address } = await aControlPlaneServer();

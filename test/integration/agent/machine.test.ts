@@ -6,10 +6,10 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { secureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 const at = (port: number) => `127.0.0.1:${port}`;
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { httpProber } from "../../../src/io/probe/http-prober.ts";
-import { tcpProber } from "../../../src/io/probe/tcp-prober.ts";
+import { httpProber } from "../../../src/shared/probe/http-prober.ts";
+import { tcpProber } from "../../../src/shared/probe/tcp-prober.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 
 const TIMEOUT_MS = 1_000;

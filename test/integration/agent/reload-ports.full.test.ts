@@ -6,15 +6,15 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
-import { listen } from "../../../src/io/listener/listen.ts";
+import { listen } from "../../../src/shared/listener/listen.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { testAuthority } from "../../support/security/test-identity.ts";
 import { aCollector } from "../../support/telemetry/collector.ts";
 
 const anAddress = async () => `127.0.0.1:${await freePort()}`;

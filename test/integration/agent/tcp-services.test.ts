@@ -7,11 +7,11 @@ import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
 import { AS_TCP, aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { testAuthority } from "../../support/security/test-identity.ts";
-import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/tcp/tcp-service.ts";
+import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
 
 const ca = await testAuthority();
 const [web, orders] = [await ca.identity("web"), await ca.identity("orders")];

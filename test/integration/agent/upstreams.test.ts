@@ -11,7 +11,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
-import { readUntilEnd, tcpService } from "../../support/tcp/tcp-service.ts";
+import { readUntilEnd, tcpService } from "../../support/proxy/tcp-service.ts";
 
 const tried = createPrivateHostsFile(new Map([["127.200.0.1", ["weir-test"]]]));
 const hasOwnHosts = typeof tried === "object";

@@ -6,11 +6,11 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { secureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { aRoutedMesh, askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { Http2Client } from "../../support/proxy/http2-programs.ts";
-import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 const test = anyTest.runIf(IS_LINUX);
 

@@ -2,12 +2,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
-import { natsServer } from "../../support/nats/nats-bus.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { natsServer } from "../../support/replication/nats-bus.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 interface Alert {
   readonly status: string;

@@ -1,16 +1,16 @@
 import { join } from "node:path";
 import { request } from "undici";
 import { beforeEach, expect, test } from "vitest";
+import type { ServiceExplanation } from "../../../src/api/service-explanation.ts";
 import type { RunningAgent } from "../../../src/apps/agent/main.ts";
 import { reportLoad } from "../../../src/apps/library/main.ts";
-import type { ServiceExplanation } from "../../../src/ports/service-explanation.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
+import { writeTokens } from "../../support/identity/secure-server.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { TestCa } from "../../support/security/certificates.ts";
-import { writeTokens } from "../../support/security/secure-server.ts";
 
 /** Tests `weir explain` and `weir top` as processes, against a real control plane and agent. */
 

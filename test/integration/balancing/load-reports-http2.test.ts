@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from "node:http2";
 import { Metadata, type ServerOptions } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { reportLoadInterceptor } from "../../../src/apps/library/main.ts";
-import type { Protocol } from "../../../src/core/model/instance.ts";
+import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { textServer } from "../../support/control-plane/text-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";

@@ -2,7 +2,7 @@ import type { RequestListener } from "node:http";
 import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { reportLoad } from "../../../src/apps/library/main.ts";
-import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
+import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";

@@ -2,7 +2,7 @@ import { request } from "undici";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
-import { sessionSigner } from "../../../src/io/tls/session-signer.ts";
+import { sessionSigner } from "../../../src/shared/tls/session-signer.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";

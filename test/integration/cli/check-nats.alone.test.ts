@@ -4,11 +4,11 @@ import { type RunningServer, runServer } from "../../../src/apps/control-plane/m
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsServer } from "../../support/nats/nats-bus.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { VERSION } from "../../support/programs/version.ts";
 import { type CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { natsServer } from "../../support/replication/nats-bus.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 /** The findings that may appear for a single, newly started server when NATS is healthy. */
 const SINGLE_SERVER_FINDINGS = [

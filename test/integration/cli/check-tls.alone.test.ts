@@ -9,10 +9,10 @@ import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { type PairFiles, TestCa } from "../../support/identity/certificates.ts";
 import { VERSION } from "../../support/programs/version.ts";
 import { type CheckFinding, CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { type PairFiles, TestCa } from "../../support/security/certificates.ts";
 
 /** Tests `weir check` with real certificate and token faults. */
 let folder: string;

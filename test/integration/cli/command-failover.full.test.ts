@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsServer } from "../../support/nats/nats-bus.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { natsServer } from "../../support/replication/nats-bus.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const LIMIT_MS = 60_000;
 

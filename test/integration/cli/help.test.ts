@@ -8,7 +8,7 @@ import type { Flags } from "../../../src/apps/cli/programs/programs.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { devConfigFrom } from "../../../src/apps/dev/config.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
-import { joinTokenText } from "../../../src/core/identity/token-text.ts";
+import { joinTokenText } from "../../../src/identity/core/token-text.ts";
 import { commandTree, wholeProgram } from "../../support/cli/command-tree.ts";
 import { FakeCli } from "../../support/cli/fake-cli.ts";
 

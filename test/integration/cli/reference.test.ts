@@ -5,7 +5,7 @@ import { commandPath, examplesText } from "../../../src/apps/cli/help/help.ts";
 import { groupSettings, INTERNAL } from "../../../src/apps/cli/help/setting-groups.ts";
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
 import { VERB_GROUPS } from "../../../src/apps/cli/verbs.ts";
-import { type DeclaredSetting, settingsOf } from "../../../src/config/setting.ts";
+import { type DeclaredSetting, settingsOf } from "../../../src/shared/config/setting.ts";
 import { readSnapshotLines } from "../../compat/snapshot.ts";
 import { commandTree, wholeProgram } from "../../support/cli/command-tree.ts";
 import { declaredMetrics } from "../../support/telemetry/declared-metrics.ts";

@@ -1,12 +1,12 @@
 import { get } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { apiAt, secureCluster } from "../../support/identity/secure-cluster.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
 function weir(...args: string[]): WeirProcess {
   const running = new WeirProcess(args);

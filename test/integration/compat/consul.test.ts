@@ -3,8 +3,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { writeTokens } from "../../support/identity/secure-server.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { writeTokens } from "../../support/security/secure-server.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 

@@ -1,11 +1,11 @@
 import { credentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import {
   BiRequestStreamClient,
   type Payload,
   RequestClient,
 } from "../../../src/gen/nacos/nacos_grpc_service.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";

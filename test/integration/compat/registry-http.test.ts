@@ -5,16 +5,16 @@ import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
+import type { RegistryRequest } from "../../../src/apps/control-plane/compat/http/registry-http.ts";
 import {
   type RegistryListenerOptions,
   startRegistryHttp,
-} from "../../../src/io/http/registry/registry-listener.ts";
-import type { HttpAnswer } from "../../../src/ports/http-answer.ts";
-import type { RegistryRequest } from "../../../src/ports/registry-http.ts";
+} from "../../../src/apps/control-plane/compat/http/registry-listener.ts";
+import type { HttpAnswer } from "../../../src/shared/http/http-answer.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { ask } from "../../support/proxy/http-client.ts";
-import { TestCa } from "../../support/security/certificates.ts";
 
 /** Larger than the kernel's socket buffers. */
 const LARGE = Buffer.alloc(32 * 1_024 ** 2, "x");

@@ -5,8 +5,8 @@ import { test as anyTest, expect, onTestFinished } from "vitest";
 import { backupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
-import { apiAt, secureCluster, startReplicaIn } from "../../support/security/secure-cluster.ts";
+import { apiAt, secureCluster, startReplicaIn } from "../../support/identity/secure-cluster.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const test = anyTest.skipIf(!findNatsServer());
 

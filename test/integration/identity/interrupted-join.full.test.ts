@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { joinTokenText } from "../../../src/core/identity/token-text.ts";
+import { joinTokenText } from "../../../src/identity/core/token-text.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";

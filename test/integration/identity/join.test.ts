@@ -2,17 +2,17 @@ import { X509Certificate } from "node:crypto";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readJoinToken } from "../../../src/core/identity/token-text.ts";
-import { conditionDetail } from "../../../src/core/model/error-condition.ts";
-import { MeshError } from "../../../src/core/model/mesh-error.ts";
-import { callWith, GRPC_TRANSPORT } from "../../../src/io/grpc/client/identity-client.ts";
-import { newKey, publicKeyOf, signText } from "../../../src/io/identity/keys.ts";
-import { identityIn } from "../../../src/io/identity/peer-identity.ts";
-import { redeemJoinCredential } from "../../../src/io/member/enrol.ts";
-import { tokenCredential } from "../../../src/io/member/join-credential.ts";
-import { loadIdentity, openIdentity } from "../../../src/io/member/open-identity.ts";
+import { readJoinToken } from "../../../src/identity/core/token-text.ts";
+import { redeemJoinCredential } from "../../../src/identity/member/enrol.ts";
+import { callWith, GRPC_TRANSPORT } from "../../../src/identity/member/identity-client.ts";
+import { tokenCredential } from "../../../src/identity/member/join-credential.ts";
+import { loadIdentity, openIdentity } from "../../../src/identity/member/open-identity.ts";
+import { newKey, publicKeyOf, signText } from "../../../src/identity/tls/keys.ts";
+import { identityIn } from "../../../src/identity/tls/peer-identity.ts";
+import { conditionDetail } from "../../../src/shared/core/error-condition.ts";
+import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
+import { apiAt, secureCluster } from "../../support/identity/secure-cluster.ts";
 
 const ORDERS = ["default/orders"];
 

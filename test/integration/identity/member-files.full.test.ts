@@ -3,18 +3,18 @@ import { chmodSync, chownSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { joinedServers } from "../../../src/apps/cli/identity/io/joined-servers.ts";
-import { withTokenAddresses } from "../../../src/config/identity-fields.ts";
-import { readJoinToken } from "../../../src/core/identity/token-text.ts";
-import { openLastKnownGood } from "../../../src/io/file/last-known-good.ts";
-import { openJoinedIdentity } from "../../../src/io/joined-identity.ts";
-import { idAndHolderOf, readIdentity } from "../../../src/io/member/identity-folder.ts";
-import { joinReplacingIdentity, loadIdentity } from "../../../src/io/member/open-identity.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { openLastKnownGood } from "../../../src/client/endpoint-file/endpoint-file.ts";
+import { readJoinToken } from "../../../src/identity/core/token-text.ts";
+import { withTokenAddresses } from "../../../src/identity/identity-fields.ts";
+import { openJoinedIdentity } from "../../../src/identity/joined-identity.ts";
+import { idAndHolderOf, readIdentity } from "../../../src/identity/member/identity-folder.ts";
+import { joinReplacingIdentity, loadIdentity } from "../../../src/identity/member/open-identity.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import {
   SILENT_LOG,
   secureCluster,
   startReplicaIn,
-} from "../../support/security/secure-cluster.ts";
+} from "../../support/identity/secure-cluster.ts";
 
 const WEB = ["default/web"];
 

@@ -2,8 +2,8 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { joinedServers } from "../../../src/apps/cli/identity/io/joined-servers.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 test.skipIf(!findNatsServer())(
   "the operator's identity follows its own cluster to a new address, and no other cluster",

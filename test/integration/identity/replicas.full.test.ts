@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { connect } from "nats";
 import { test as anyTest, expect, onTestFinished } from "vitest";
 import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/state/local-authority.ts";
-import { refreshIdentityOnce } from "../../../src/io/member/catch-up.ts";
-import { loadIdentity } from "../../../src/io/member/open-identity.ts";
+import { refreshIdentityOnce } from "../../../src/identity/member/catch-up.ts";
+import { loadIdentity } from "../../../src/identity/member/open-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
-import { apiAt, secureCluster, startReplicaIn } from "../../support/security/secure-cluster.ts";
+import { apiAt, secureCluster, startReplicaIn } from "../../support/identity/secure-cluster.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const test = anyTest.skipIf(!findNatsServer());
 

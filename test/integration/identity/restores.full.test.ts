@@ -7,9 +7,9 @@ import {
   type ReplicaFiles,
   readReplicaFiles,
 } from "../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
-import { readJoinToken } from "../../../src/core/identity/token-text.ts";
-import { refreshIdentityOnce } from "../../../src/io/member/catch-up.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { readJoinToken } from "../../../src/identity/core/token-text.ts";
+import { refreshIdentityOnce } from "../../../src/identity/member/catch-up.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
@@ -17,7 +17,7 @@ import {
   SILENT_LOG,
   secureCluster,
   startReplicaIn,
-} from "../../support/security/secure-cluster.ts";
+} from "../../support/identity/secure-cluster.ts";
 
 const ONLY = { all: false, validateOnly: false };
 

@@ -6,14 +6,14 @@ import { join } from "node:path";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { expect, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
-import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
-import { refreshIdentityOnce } from "../../../src/io/member/catch-up.ts";
-import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
+import { refreshIdentityOnce } from "../../../src/identity/member/catch-up.ts";
+import type { MeshIdentity } from "../../../src/identity/mesh-identity.ts";
+import { newKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { TestCa } from "../../support/security/certificates.ts";
-import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
+import { apiAt, secureCluster } from "../../support/identity/secure-cluster.ts";
 
 const ORDERS = "default/orders";
 

@@ -2,13 +2,13 @@ import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
-import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
+import { newKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const RUNBOOKS = markedCodeBlocksIn("docs/tasks/security.md", "runbook");
 

@@ -1,8 +1,8 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { trustFromWire } from "../../../src/io/grpc/client/identity-client.ts";
-import { secureCluster, startReplicaIn } from "../../support/security/secure-cluster.ts";
+import { trustFromWire } from "../../../src/identity/member/identity-client.ts";
+import { secureCluster, startReplicaIn } from "../../support/identity/secure-cluster.ts";
 
 /** Creates a member that knows of a rotation, and whose first address is a stale replica that does not. */
 async function afterRotation() {

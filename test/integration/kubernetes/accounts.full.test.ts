@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { watchPodReadiness } from "../../../src/apps/agent/sidecar/io/follow-pod.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { identityIn } from "../../../src/io/identity/peer-identity.ts";
-import type { ManagedIdentity } from "../../../src/io/member/kept-identity.ts";
-import { loadIdentity } from "../../../src/io/member/open-identity.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import type { ManagedIdentity } from "../../../src/identity/member/managed-identity.ts";
+import { loadIdentity } from "../../../src/identity/member/open-identity.ts";
+import { identityIn } from "../../../src/identity/tls/peer-identity.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { apiAt, secureCluster } from "../../support/identity/secure-cluster.ts";
 import { statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
 async function aMesh(flags: Record<string, unknown> = {}) {
   const kubernetes = await aClusterWithAccounts();

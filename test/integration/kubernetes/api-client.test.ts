@@ -7,16 +7,16 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { KubernetesObject } from "../../../src/core/kubernetes/object.ts";
-import { openKubernetes } from "../../../src/io/kubernetes/kubernetes-api.ts";
-import { proxyFromEnvironment } from "../../../src/io/kubernetes/proxy-tunnel.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import type { KubernetesObject } from "../../../src/shared/kubernetes/core/object.ts";
+import { openKubernetes } from "../../../src/shared/kubernetes/kubernetes-api.ts";
+import { proxyFromEnvironment } from "../../../src/shared/kubernetes/proxy-tunnel.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
-import { TestCa } from "../../support/security/certificates.ts";
 
 const PODS = { apiVersion: "v1", kind: "Pod", plural: "pods" };
 const pod = (name: string, app = "a") => ({

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { POD } from "../../../src/core/kubernetes/pod-readiness.ts";
+import { POD } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
 import { FakeCli } from "../../support/cli/fake-cli.ts";
 import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod } from "../../support/kubernetes/service-objects.ts";

@@ -3,9 +3,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { activeRoot } from "../../../src/apps/control-plane/identity/core/authority.ts";
 import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { freePort } from "../../support/harness/free-port.ts";
+import { startReplicaIn } from "../../support/identity/secure-cluster.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
-import { NatsServerProcess } from "../../support/nats/nats-server.ts";
-import { startReplicaIn } from "../../support/security/secure-cluster.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const MAPS = { plural: "configmaps" };
 

@@ -1,17 +1,18 @@
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
+import { certificateCheck } from "../../../src/apps/kubernetes/gateways/certificate-check.ts";
 import { KINDS } from "../../../src/apps/kubernetes/gateways/core/kinds.ts";
 import type { Gateway, Route, Secret } from "../../../src/apps/kubernetes/gateways/core/objects.ts";
-import { certificateCheck } from "../../../src/apps/kubernetes/gateways/main.ts";
 import { startGateways } from "../../../src/apps/kubernetes/gateways/start.ts";
-import { clientDependencies } from "../../../src/io/client-dependencies.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import type { Clock } from "../../../src/ports/clock.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import { clientDependencies } from "../../../src/client/system-dependencies.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import {
   aGateway,
@@ -24,7 +25,6 @@ import {
   ruleToServices,
 } from "../../support/kubernetes/gateway-api.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
-import { TestCa } from "../../support/security/certificates.ts";
 
 const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
 

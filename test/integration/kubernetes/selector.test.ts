@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
 import { holderOfPod } from "../../../src/apps/control-plane/identity/io/enrolment/names.ts";
 import { PodStates } from "../../../src/apps/control-plane/identity/io/kubernetes/pod-states.ts";
-import { POD } from "../../../src/core/kubernetes/pod-readiness.ts";
-import { SERVICE } from "../../../src/core/kubernetes/service-selector.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { POD } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
+import { SERVICE } from "../../../src/shared/kubernetes/core/service-selector.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 

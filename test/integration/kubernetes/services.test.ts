@@ -6,14 +6,14 @@ import {
   type SliceObject,
 } from "../../../src/apps/kubernetes/services/core/objects.ts";
 import { startServices } from "../../../src/apps/kubernetes/services/start.ts";
-import { POD } from "../../../src/core/kubernetes/pod-readiness.ts";
-import { SERVICE } from "../../../src/core/kubernetes/service-selector.ts";
-import type { Instance } from "../../../src/core/model/instance.ts";
-import { MetricsText } from "../../../src/core/model/metrics-text.ts";
-import { clientDependencies } from "../../../src/io/client-dependencies.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import type { Clock } from "../../../src/ports/clock.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import { clientDependencies } from "../../../src/client/system-dependencies.ts";
+import type { Instance } from "../../../src/shared/core/instance.ts";
+import { MetricsText } from "../../../src/shared/core/metrics-text.ts";
+import { POD } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
+import { SERVICE } from "../../../src/shared/kubernetes/core/service-selector.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import {
   aControlPlane,
   aRegisterInput,
@@ -21,11 +21,11 @@ import {
 } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aCaller } from "../../support/identity/rights.ts";
 import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod, aService, aSlice } from "../../support/kubernetes/service-objects.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-import { aCaller } from "../../support/security/rights.ts";
 
 /**
  * Tests the controller with a real control plane and a fake API server. `test:conformance -- kubernetes-services` uses

@@ -2,13 +2,13 @@ import { Agent, request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { agentSettingsProblem } from "../../../src/apps/cli/inject/agent-settings.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
-import { openWebhook } from "../../../src/apps/kubernetes/injection/main.ts";
+import { openWebhook } from "../../../src/apps/kubernetes/injection/open-webhook.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
-import { TestCa } from "../../support/security/certificates.ts";
 
 test("the webhook patches a pod that is created before its Service, and rejects invalid requests", async () => {
   const ca = new TestCa(scratchFolder());

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { Mesh } from "../../../src/apps/library/main.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";

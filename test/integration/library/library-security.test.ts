@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
-import { TestCa } from "../../support/security/certificates.ts";
 
 const TOKEN = "a-token-of-a-test-that-is-long-enough";
 

@@ -13,7 +13,7 @@ const { engines, dependencies } = JSON.parse(readFileSync(join(ROOT, "package.js
 const lowest = (range: string) => [...(range.match(/\d+/g) ?? []), 0, 0].slice(0, 3).join(".");
 
 /** The tests of the code that uses private interfaces of Node, undici and grpc-js. */
-const TESTS = ["test/integration/library", "src/apps/library", "src/io/proxy/endpoint"];
+const TESTS = ["test/integration/library", "src/apps/library", "src/proxy/connections"];
 
 /** Installs the given Node and undici versions into a temporary folder that later runs reuse. */
 async function installRuntime(node: string, undici: string) {

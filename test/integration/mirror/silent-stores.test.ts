@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import type { EntryStore } from "../../../src/apps/mirror/entry-store.ts";
 import { etcdStore } from "../../../src/apps/mirror/io/etcd/etcd-store.ts";
 import { int } from "../../../src/apps/mirror/io/zookeeper/jute.ts";
 import { zookeeperStore } from "../../../src/apps/mirror/io/zookeeper/zookeeper-store.ts";
-import type { EntryStore } from "../../../src/apps/mirror/ports/entry-store.ts";
-import { controlPlaneAccess } from "../../../src/io/control-plane-access.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";

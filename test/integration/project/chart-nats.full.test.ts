@@ -6,16 +6,16 @@ import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { findProgram, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.ts";
-import { authenticatorFor } from "../../../src/io/nats/nats-authenticator.ts";
-import { parseServers } from "../../../src/io/nats/nats-settings.ts";
+import { authenticatorFor } from "../../../src/shared/nats/nats-authenticator.ts";
+import { parseServers } from "../../../src/shared/nats/nats-settings.ts";
 import { condaProgram } from "../../e2e/harness/conda-program.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
-import { TestCa } from "../../support/security/certificates.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const helm = hasTool("helm")
   ? "helm"

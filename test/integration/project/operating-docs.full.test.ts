@@ -4,14 +4,14 @@ import { connect, nkeys } from "nats";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsCredentials } from "../../support/nats/nats-credentials.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
-import { TestCa } from "../../support/security/certificates.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
+import { natsCredentials } from "../../support/replication/nats-credentials.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** Tests every NATS configuration shown in docs/tasks/nats.md with real replicas. */
 

@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ALL_RULES } from "../../../src/apps/cli/check/rules.ts";
 import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
-import { NATS_DEFECTS } from "../../../src/core/model/nats-versions.ts";
-import { CALLERS, type Caller, ROUTE_FIELDS } from "../../../src/core/routing/route-fields.ts";
 import { CATALOGUE } from "../../../src/diagnosis/catalogue.ts";
+import { CALLERS, type Caller, ROUTE_FIELDS } from "../../../src/routing/core/route-fields.ts";
+import { NATS_DEFECTS } from "../../../src/shared/core/nats-versions.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 
 const MARKER = "<!-- Generated from the sources: npx vitest run reference.test -u -->\n\n";

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsServer } from "../../support/nats/nats-bus.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
+import { natsServer } from "../../support/replication/nats-bus.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const policy = (balancing: string) =>
   `kind: Policy\nname: orders\nspec: { balancing: ${balancing} }\n`;

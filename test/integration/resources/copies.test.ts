@@ -3,13 +3,13 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { lastGoodFile } from "../../../src/apps/control-plane/resources/io/file-store.ts";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
 import { balancingIn, policyChange } from "../../support/control-plane/policy-changes.ts";
 import { policyKv } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsCluster } from "../../support/nats/nats-cluster.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { natsCluster } from "../../support/replication/nats-cluster.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** Tests a damaged local copy of the policies, and a JetStream stream restored from an old backup. */
 

@@ -2,10 +2,10 @@ import { join } from "node:path";
 import { connect, NatsError } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import { ignoreRevisionConflict } from "../../../src/io/nats/kv-bucket.ts";
-import { natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
+import { ignoreRevisionConflict } from "../../../src/shared/nats/kv-bucket.ts";
+import { natsLeaseCell } from "../../../src/shared/nats/lease-cell.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { dumpBucket, loadBucket } from "../../compat/jetstream.ts";
 import {
   balancingIn,
@@ -15,8 +15,8 @@ import {
 import { policyKv } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { INBOX_PREFIX, natsServer } from "../../support/nats/nats-bus.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { INBOX_PREFIX, natsServer } from "../../support/replication/nats-bus.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const BUCKET = "weir-policies-test";
 const STREAM = `KV_${BUCKET}`;

@@ -1,18 +1,18 @@
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { LeaderLease } from "../../../src/apps/control-plane/leader/leader-lease.ts";
 import { KEEP_HISTORY_MS } from "../../../src/apps/control-plane/resources/core/clearable.ts";
 import type { Revision } from "../../../src/apps/control-plane/resources/core/revision.ts";
 import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { openNatsStream } from "../../../src/apps/control-plane/resources/io/nats-stream.ts";
 import { Janitor } from "../../../src/apps/control-plane/resources/janitor.ts";
-import { type ServiceKey, serviceKey } from "../../../src/core/model/names.ts";
-import { natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
-import { dialNats } from "../../../src/io/nats/nats-dial.ts";
-import { parseServers } from "../../../src/io/nats/nats-settings.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import type { Clock } from "../../../src/ports/clock.ts";
+import { LeaderLease } from "../../../src/replication/leader/leader-lease.ts";
+import { type ServiceKey, serviceKey } from "../../../src/shared/core/names.ts";
+import { natsLeaseCell } from "../../../src/shared/nats/lease-cell.ts";
+import { dialNats } from "../../../src/shared/nats/nats-dial.ts";
+import { parseServers } from "../../../src/shared/nats/nats-settings.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import {
   balancingIn,
@@ -23,8 +23,8 @@ import {
 import { writableKv } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { INBOX_PREFIX, natsServer } from "../../support/nats/nats-bus.ts";
-import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { INBOX_PREFIX, natsServer } from "../../support/replication/nats-bus.ts";
+import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const TTL_MS = 600;
 const INTERVAL_MS = 50;

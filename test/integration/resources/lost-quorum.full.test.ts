@@ -2,13 +2,13 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { serviceKey } from "../../../src/core/model/names.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
 import { policyChange } from "../../support/control-plane/policy-changes.ts";
 import { policyKv } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsCluster } from "../../support/nats/nats-cluster.ts";
-import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { natsCluster } from "../../support/replication/nats-cluster.ts";
+import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** Allows for elections, and for NATS to retry the removal of a consumer after up to 60 s and then 120 s. */
 const LIMIT_MS = 240_000;

@@ -2,15 +2,15 @@ import { join } from "node:path";
 import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
 import { balancingIn, policyChange } from "../../support/control-plane/policy-changes.ts";
 import { policyKv, writableKv } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { smallJetStream } from "../../support/nats/full-jetstream.ts";
-import { natsServer } from "../../support/nats/nats-bus.ts";
-import { natsCluster } from "../../support/nats/nats-cluster.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { smallJetStream } from "../../support/replication/full-jetstream.ts";
+import { natsServer } from "../../support/replication/nats-bus.ts";
+import { natsCluster } from "../../support/replication/nats-cluster.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** Allows for a slow leader election after the NATS servers have lost contact with each other. */
 const ELECTION_LIMIT_MS = 120_000;

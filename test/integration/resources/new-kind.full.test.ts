@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
+import { weirServices } from "../../../src/api/grpc/weir-services.ts";
 import { RESOURCE_KINDS } from "../../../src/apps/control-plane/features.ts";
 import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
-import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
-import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import { updateEncoder } from "../../../src/io/wire/update.ts";
+import { updateEncoder } from "../../../src/discovery/wire/update.ts";
+import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { aControlPlane, aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";

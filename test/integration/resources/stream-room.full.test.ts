@@ -6,16 +6,16 @@ import type {
   NatsStoreOptions,
 } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { revisionToJson } from "../../../src/apps/control-plane/resources/io/stored-json.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import { resourceKey } from "../../../src/core/resources/resource.ts";
-import { ensureBucket } from "../../../src/io/nats/kv-bucket.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
+import { resourceKey } from "../../../src/shared/core/resource.ts";
+import { ensureBucket } from "../../../src/shared/nats/kv-bucket.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { policyChange } from "../../support/control-plane/policy-changes.ts";
 import { policyKv } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsServer } from "../../support/nats/nats-bus.ts";
-import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { natsServer } from "../../support/replication/nats-bus.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const BUCKET = "weir-policies-test";
 const SPEC_BYTES = 10_000;

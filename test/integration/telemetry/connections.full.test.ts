@@ -5,13 +5,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { serviceMeshDetail } from "../../../src/apps/cli/traffic/mesh-rates.ts";
 import { detailText } from "../../../src/apps/cli/traffic/stat-table.ts";
-import type { Protocol } from "../../../src/core/model/instance.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { tcpService } from "../../support/proxy/tcp-service.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-import { tcpService } from "../../support/tcp/tcp-service.ts";
 
 /** Starts a control plane with the service `orders`, and an agent that calls the service. */
 async function aCalledService(port: number, protocol: Protocol) {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
-import { ecsLog } from "../../../src/io/ecs-log.ts";
+import { ecsLog } from "../../../src/shared/log/ecs-log.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 
 const { processors } = parse(

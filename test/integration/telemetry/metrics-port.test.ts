@@ -1,9 +1,9 @@
 import { get } from "node:https";
 import { expect, test } from "vitest";
-import type { Svid } from "../../../src/ports/mesh-identity.ts";
+import type { Svid } from "../../../src/identity/mesh-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
 import { aJoinedMesh, idOf } from "../../support/mesh/joined-mesh.ts";
-import { testAuthority } from "../../support/security/test-identity.ts";
 
 const READER = "spiffe://weir/reader/prometheus";
 

@@ -7,23 +7,23 @@ import { Client, type ServiceError, status } from "@grpc/grpc-js";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
-import type { RegistrationId } from "../../../src/core/model/names.ts";
 import {
   type HealthCheckRequest,
   HealthClient,
   HealthService,
 } from "../../../src/gen/grpc/health/v1/health.ts";
 import { type RegisterRequest, RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
-import { FinishedCalls } from "../../../src/io/grpc/server/finished-calls.ts";
-import { unary } from "../../../src/io/grpc/server/handler.ts";
-import { startGrpcServer } from "../../../src/io/grpc/server/server.ts";
-import { Admission } from "../../../src/io/listener/admission.ts";
-import { instanceToWire } from "../../../src/io/wire/instance.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
+import { FinishedCalls } from "../../../src/shared/grpc/server/finished-calls.ts";
+import { unary } from "../../../src/shared/grpc/server/handler.ts";
+import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
+import { Admission } from "../../../src/shared/listener/admission.ts";
+import { instanceToWire } from "../../../src/shared/wire/instance.ts";
 import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-import { TestCa } from "../../support/security/certificates.ts";
 
 /** Tests the metrics of a real server after real calls. */
 

@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
-import { refreshIdentityOnce } from "../../../src/io/member/catch-up.ts";
+import { refreshIdentityOnce } from "../../../src/identity/member/catch-up.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { secureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { secureCluster } from "../../support/security/secure-cluster.ts";
 import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
 /** The timeout for each wait. Members renew their certificates within 30 s of a rotation. */

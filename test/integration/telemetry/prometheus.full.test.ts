@@ -1,20 +1,20 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
-import type { RegistrationId } from "../../../src/core/model/names.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { anInstance } from "../../support/registry/builders.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 import {
   dashboardsIn,
   emptyPanels,

@@ -1,7 +1,7 @@
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { startReplicaIn } from "../../support/security/secure-cluster.ts";
+import { startReplicaIn } from "../../support/identity/secure-cluster.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 
 const WIDE = "wmwmwmwmwmwmwmwmwmwm";

@@ -1,14 +1,14 @@
-import type { EndpointLoad } from "../../../src/core/balancing/endpoint-load.ts";
-import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
-import type { PolicyName } from "../../../src/core/balancing/policy.ts";
-import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
-import type { Endpoint } from "../../../src/core/model/endpoint.ts";
-import type { ServiceKey } from "../../../src/core/model/names.ts";
-import type { Random } from "../../../src/core/model/random.ts";
+import type { EndpointLoad } from "../../../src/balancing/core/endpoint-load.ts";
+import type { LoadReport } from "../../../src/balancing/core/load-report.ts";
+import type { PolicyName } from "../../../src/balancing/core/policy.ts";
 import {
   type ServiceSettings,
   UpstreamService,
-} from "../../../src/data-plane/upstream/upstream-service.ts";
+} from "../../../src/proxy/upstream/upstream-service.ts";
+import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts";
+import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
+import type { ServiceKey } from "../../../src/shared/core/names.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 import type { SimHost } from "./sim-host.ts";
 
 export type EndRequestCallback = (

@@ -1,9 +1,9 @@
-import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
-import type { PolicyName } from "../../../src/core/balancing/policy.ts";
-import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
-import { newFastRandom } from "../../../src/core/model/fast-random.ts";
-import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import type { Random } from "../../../src/core/model/random.ts";
+import type { LoadReport } from "../../../src/balancing/core/load-report.ts";
+import type { PolicyName } from "../../../src/balancing/core/policy.ts";
+import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts";
+import { newFastRandom } from "../../../src/shared/core/fast-random.ts";
+import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 import { exponential, lognormal } from "../../support/determinism/random-times.ts";
 import { endpointNamed } from "../../support/proxy/loads.ts";
 import { Timeline } from "../timeline.ts";

@@ -1,6 +1,6 @@
 /** A random fleet generated from a seed, used to test the laws in docs/reference/balancing.md. */
-import { newFastRandom } from "../../../src/core/model/fast-random.ts";
-import type { Random } from "../../../src/core/model/random.ts";
+import { newFastRandom } from "../../../src/shared/core/fast-random.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 
 export interface GeneratedFleet {
   readonly seed: number;

@@ -1,8 +1,8 @@
-import type { PolicyName } from "../../../src/core/balancing/policy.ts";
-import { ServedLoad } from "../../../src/core/balancing/served-load.ts";
-import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
-import { newFastRandom } from "../../../src/core/model/fast-random.ts";
-import type { Random } from "../../../src/core/model/random.ts";
+import type { PolicyName } from "../../../src/balancing/core/policy.ts";
+import { ServedLoad } from "../../../src/balancing/core/served-load.ts";
+import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts";
+import { newFastRandom } from "../../../src/shared/core/fast-random.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 import { exponential, lognormal } from "../../support/determinism/random-times.ts";
 import { endpointNamed } from "../../support/proxy/loads.ts";
 import { Timeline } from "../timeline.ts";

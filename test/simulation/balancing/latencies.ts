@@ -1,4 +1,4 @@
-import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
+import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts";
 
 export interface BalancingResults {
   readonly p50Ms: number;

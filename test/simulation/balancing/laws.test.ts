@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { PolicyName } from "../../../src/core/balancing/policy.ts";
+import type { PolicyName } from "../../../src/balancing/core/policy.ts";
 import {
   type BalancingLaw,
   errorsAreNotRewarded,

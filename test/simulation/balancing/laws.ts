@@ -1,6 +1,6 @@
 /** A law from docs/reference/balancing.md. Returns the violations found in the fleet generated from `seed`. */
-import type { PolicyName } from "../../../src/core/balancing/policy.ts";
-import { newFastRandom } from "../../../src/core/model/fast-random.ts";
+import type { PolicyName } from "../../../src/balancing/core/policy.ts";
+import { newFastRandom } from "../../../src/shared/core/fast-random.ts";
 import type { Timeline } from "../timeline.ts";
 import { type GeneratedFleet, generateFleet, oneOf, randomLogUniform } from "./generated-fleet.ts";
 import { type Incident, type RunOptions, type RunRecord, runFleet } from "./generated-run.ts";

@@ -1,5 +1,5 @@
-import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
-import type { Random } from "../../../src/core/model/random.ts";
+import type { LoadReport } from "../../../src/balancing/core/load-report.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 
 /** The most attractive load report that an endpoint can send. */
 export const ALWAYS_IDLE: LoadReport = { inFlight: 0, idleMs: 1, errorRate: 0 };

@@ -1,6 +1,6 @@
-import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
-import { ServedLoad } from "../../../src/core/balancing/served-load.ts";
-import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
+import type { LoadReport } from "../../../src/balancing/core/load-report.ts";
+import { ServedLoad } from "../../../src/balancing/core/served-load.ts";
+import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts";
 import type { Timeline } from "../timeline.ts";
 import { LatenciesByLoad, type Probe } from "./prequal-server.ts";
 import { ALWAYS_IDLE, type Scenario } from "./scenarios.ts";

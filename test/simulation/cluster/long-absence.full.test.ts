@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LOG_ENTRIES } from "../../../src/core/replication/change-log.ts";
+import { LOG_ENTRIES } from "../../../src/replication/core/change-log.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import type { OpenSession } from "../../../src/apps/control-plane/registry/attach-sessions.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import type { RegistrationId } from "../../../src/core/model/names.ts";
+import type { OpenSession } from "../../../src/registry/attach-sessions.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";

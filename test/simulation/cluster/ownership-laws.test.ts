@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { Replicator } from "../../../src/apps/control-plane/replication/replicator.ts";
-import type { RegistrationId } from "../../../src/core/model/names.ts";
-import { LeaseGroup } from "../../../src/core/registry/lease.ts";
-import type { InstanceRecord } from "../../../src/core/registry/record.ts";
-import type { Registry } from "../../../src/core/registry/registry.ts";
-import { ClusterSubjects } from "../../../src/core/replication/subjects.ts";
-import { ReplicationWire } from "../../../src/io/wire/replication.ts";
+import { LeaseGroup } from "../../../src/registry/core/lease.ts";
+import type { InstanceRecord } from "../../../src/registry/core/record.ts";
+import type { Registry } from "../../../src/registry/core/registry.ts";
+import { Replicator } from "../../../src/replication/replicator.ts";
+import { ReplicationWire } from "../../../src/replication/wire/replication.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
+import { ClusterSubjects } from "../../../src/shared/nats/core/subjects.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { MOVE_GRACE_MS } from "../../../src/apps/control-plane/registry/attach-sessions.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
+import { MOVE_GRACE_MS } from "../../../src/registry/attach-sessions.ts";
+import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { registerOrders, XdsTestClient } from "../../support/control-plane/xds-client.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";

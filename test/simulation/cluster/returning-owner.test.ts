@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import type { LeaseKey } from "../../../src/core/registry/registry.ts";
+import type { LeaseKey } from "../../../src/registry/core/registry.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
-import type { MeshError } from "../../../src/core/model/mesh-error.ts";
-import type { OriginPosition } from "../../../src/core/model/version-vector.ts";
-import type { SimpleMode } from "../../../src/ports/watch-service.ts";
+import type { SimpleMode } from "../../../src/discovery/watch-service.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
+import type { MeshError } from "../../../src/shared/core/mesh-error.ts";
+import type { OriginPosition } from "../../../src/shared/core/version-vector.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 

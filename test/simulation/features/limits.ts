@@ -1,7 +1,7 @@
 import { LimitDivider } from "../../../src/apps/control-plane/limits/limit-divider.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import { resourceKey } from "../../../src/core/resources/resource.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
+import { resourceKey } from "../../../src/shared/core/resource.ts";
 import { patchMember } from "../breaks.ts";
 import { NAMESPACE, SERVICES } from "../services.ts";
 import type { SimAgent } from "../sim-agent.ts";

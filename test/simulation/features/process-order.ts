@@ -1,7 +1,7 @@
-import { ClusterMembers } from "../../../src/apps/control-plane/replication/cluster-members.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { RegistrationDates } from "../../../src/core/registry/registration-dates.ts";
-import { Member } from "../../../src/core/replication/member.ts";
+import { RegistrationDates } from "../../../src/registry/core/registration-dates.ts";
+import { ClusterMembers } from "../../../src/replication/cluster-members.ts";
+import { Member } from "../../../src/replication/core/member.ts";
 import { NO_LINK_FAULTS } from "../../support/replication/fake-bus-network.ts";
 import { patchGetter, patchMember } from "../breaks.ts";
 import type { LedgerEntry } from "../ledger.ts";

@@ -1,7 +1,7 @@
-import { STANDALONE_CONTACT } from "../../../src/apps/control-plane/contact.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import type { InstanceRecord } from "../../../src/core/registry/record.ts";
+import { STANDALONE_CONTACT } from "../../../src/registry/contact.ts";
+import type { InstanceRecord } from "../../../src/registry/core/record.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
 import type { PlantedFault } from "../breaks.ts";
 import type { Step } from "../plan.ts";
 import type { World } from "../world.ts";

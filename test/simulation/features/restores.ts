@@ -1,6 +1,6 @@
 import { ResourceHistory } from "../../../src/apps/control-plane/resources/core/resource-history.ts";
 import { NatsFollower } from "../../../src/apps/control-plane/resources/io/nats-follower.ts";
-import { HOLD_MS } from "../../../src/data-plane/upstream/older-resources.ts";
+import { HOLD_MS } from "../../../src/proxy/upstream/older-resources.ts";
 import { patchMember } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
 import type { StreamContent } from "../jetstream/sim-stream.ts";

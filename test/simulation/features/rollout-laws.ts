@@ -2,11 +2,11 @@ import {
   isRolloutFinished,
   type RolloutSpec,
 } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
-import { readRules } from "../../../src/config/route-documents.ts";
-import type { ServiceKey } from "../../../src/core/model/names.ts";
-import { decideRoute } from "../../../src/core/routing/decide.ts";
-import { isInSubset } from "../../../src/core/routing/label-subset.ts";
-import type { ServiceRules } from "../../../src/core/routing/service-rules.ts";
+import { decideRoute } from "../../../src/routing/core/decide.ts";
+import { isInSubset } from "../../../src/routing/core/label-subset.ts";
+import type { ServiceRules } from "../../../src/routing/core/service-rules.ts";
+import { readRules } from "../../../src/routing/schema/route-documents.ts";
+import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { isEligibleForRequests } from "../agent-check.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { World } from "../world.ts";

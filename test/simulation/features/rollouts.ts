@@ -5,8 +5,8 @@ import {
 } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { roleOf } from "../../../src/apps/control-plane/rollouts/core/versions.ts";
 import { FollowedRollout } from "../../../src/apps/control-plane/rollouts/followed-rollout.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import { trafficCodec } from "../../../src/io/wire/traffic.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
+import { trafficCodec } from "../../../src/telemetry/wire/traffic.ts";
 import { isEligibleForRequests } from "../agent-check.ts";
 import { patchMember } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";

@@ -9,7 +9,7 @@ import type { World } from "../world.ts";
 import type { Feature, FeatureRun } from "./feature.ts";
 import { PROCESS_ORDER } from "./process-order.ts";
 import { whyNotSecure } from "./security/access-laws.ts";
-import { MachineFaults } from "./security/mishaps.ts";
+import { MachineFaults } from "./security/machine-faults.ts";
 import { SecureMesh } from "./security/secure-mesh.ts";
 import { seedCrypto } from "./security/seeded-crypto.ts";
 import { TrustChanges } from "./security/trust-changes.ts";

@@ -1,7 +1,7 @@
 import { StreamUsage } from "../../../src/apps/control-plane/resources/core/stream-usage.ts";
 import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
-import { MeshError } from "../../../src/core/model/mesh-error.ts";
-import type { Leadership } from "../../../src/ports/leadership.ts";
+import { MeshError } from "../../../src/shared/core/mesh-error.ts";
+import type { Leadership } from "../../../src/shared/nats/leadership.ts";
 import { patchMember } from "../breaks.ts";
 import { jetStreamOf, type SimJetStream } from "../jetstream/sim-jetstream.ts";
 import { withJetStream } from "../jetstream/sim-store.ts";
@@ -43,7 +43,9 @@ export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release"
   faults: FAULTS,
   breaks: {
     /** Only replicas forget old revisions; NATS keeps 20 of each resource. */
-    "old-revisions": { plant: () => patchMember(StreamUsage.prototype, "revisionsBeyondDepth", () => []) },
+    "old-revisions": {
+      plant: () => patchMember(StreamUsage.prototype, "revisionsBeyondDepth", () => []),
+    },
     /** No storage is reserved for deletions in a full store. */
     "store-reserve": {
       plant: () => patchMember(NatsBucket.prototype, "reserve", async () => undefined),

@@ -1,6 +1,6 @@
 import { ResourceDelivery } from "../../../src/apps/control-plane/resources/delivery.ts";
-import { NO_METADATA } from "../../../src/core/model/instance.ts";
-import { splitServiceKey } from "../../../src/core/model/names.ts";
+import { NO_METADATA } from "../../../src/shared/core/instance.ts";
+import { splitServiceKey } from "../../../src/shared/core/names.ts";
 import { patchMember } from "../breaks.ts";
 import { chooseInstance, runOperatorCall } from "../operator.ts";
 import type { Step } from "../plan.ts";

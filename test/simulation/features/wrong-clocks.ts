@@ -1,4 +1,4 @@
-import { ReceivedChanges } from "../../../src/core/replication/received-changes.ts";
+import { ReceivedChanges } from "../../../src/replication/core/received-changes.ts";
 import { patchMember } from "../breaks.ts";
 import { replicaOf } from "../replica-actions.ts";
 import { WALL_START_MS } from "../sim-process.ts";

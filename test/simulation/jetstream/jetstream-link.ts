@@ -1,18 +1,18 @@
+import type { BucketStream } from "../../../src/apps/control-plane/resources/bucket-stream.ts";
 import type {
   StreamEvents,
   StreamLink,
 } from "../../../src/apps/control-plane/resources/io/stream-link.ts";
-import type { BucketStream } from "../../../src/apps/control-plane/resources/ports/bucket-stream.ts";
+import type { Bus } from "../../../src/shared/nats/bus.ts";
 import {
   disconnectedTrouble,
   isStorageFull,
   natsStorageFullError,
   type PolicyTrouble,
   policyTrouble,
-} from "../../../src/io/nats/jetstream-trouble.ts";
-import { TimedOutError } from "../../../src/io/nats/within-time.ts";
-import type { Bus } from "../../../src/ports/bus.ts";
-import type { LeaseCell } from "../../../src/ports/leadership.ts";
+} from "../../../src/shared/nats/jetstream-trouble.ts";
+import type { LeaseCell } from "../../../src/shared/nats/leadership.ts";
+import { TimedOutError } from "../../../src/shared/nats/within-time.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";
 import { jetStreamOf, type SimJetStream } from "./sim-jetstream.ts";

@@ -1,4 +1,4 @@
-import type { StreamMessage } from "../../../src/apps/control-plane/resources/ports/bucket-stream.ts";
+import type { StreamMessage } from "../../../src/apps/control-plane/resources/bucket-stream.ts";
 import type { World } from "../world.ts";
 import { bytesOf, type StreamContent } from "./sim-stream.ts";
 

@@ -1,5 +1,4 @@
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
-import { LeaderLease } from "../../../src/apps/control-plane/leader/leader-lease.ts";
 import { KEEP_HISTORY_MS } from "../../../src/apps/control-plane/resources/core/clearable.ts";
 import { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { Janitor } from "../../../src/apps/control-plane/resources/janitor.ts";
@@ -7,7 +6,8 @@ import type {
   LastGoodCopy,
   SavedResources,
   ValueSigner,
-} from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
+} from "../../../src/apps/control-plane/resources/resource-store.ts";
+import { LeaderLease } from "../../../src/replication/leader/leader-lease.ts";
 import type { ReplicaDisk } from "../disks.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";

@@ -1,9 +1,9 @@
-import { MAX_REVISIONS } from "../../../src/apps/control-plane/resources/core/revision.ts";
 import type {
   PublishOptions,
   StreamFacts,
   StreamMessage,
-} from "../../../src/apps/control-plane/resources/ports/bucket-stream.ts";
+} from "../../../src/apps/control-plane/resources/bucket-stream.ts";
+import { MAX_REVISIONS } from "../../../src/apps/control-plane/resources/core/revision.ts";
 
 /** An immutable snapshot of a stream, also used as a backup. */
 export interface StreamContent {

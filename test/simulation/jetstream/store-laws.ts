@@ -1,7 +1,7 @@
 import type { Revision } from "../../../src/apps/control-plane/resources/core/revision.ts";
-import type { ResourceStore } from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
-import type { ServiceKey } from "../../../src/core/model/names.ts";
-import { type ResourceKey, resourceKey } from "../../../src/core/resources/resource.ts";
+import type { ResourceStore } from "../../../src/apps/control-plane/resources/resource-store.ts";
+import type { ServiceKey } from "../../../src/shared/core/names.ts";
+import { type ResourceKey, resourceKey } from "../../../src/shared/core/resource.ts";
 import { SERVICE_KEYS } from "../services.ts";
 import type { World } from "../world.ts";
 import { jetStreamOf } from "./sim-jetstream.ts";

@@ -1,6 +1,6 @@
-import { STANDALONE_CLUSTER_SUMMARY } from "../../../src/api/cluster.ts";
-import type { Port, Protocol } from "../../../src/core/model/instance.ts";
-import type { AgentSummary } from "../../../src/ports/control-plane-api.ts";
+import type { AgentSummary } from "../../../src/api/control-plane-api.ts";
+import { STANDALONE_CLUSTER_SUMMARY } from "../../../src/replication/cluster-status.ts";
+import type { Port, Protocol } from "../../../src/shared/core/instance.ts";
 import type { anInstance } from "../registry/builders.ts";
 import {
   type FactsChange,

@@ -1,10 +1,14 @@
-import type { BusSummary, ClusterMember, ClusterSummary } from "../../../src/api/cluster.ts";
 import type { ProcessState, StateDirectoryState } from "../../../src/api/server.ts";
 import type { AgentPages, CheckFacts, TargetFacts } from "../../../src/apps/cli/check/facts.ts";
-import type { MeshErrorCode } from "../../../src/core/model/mesh-error.ts";
+import type { PortAnswer } from "../../../src/diagnosis/check-probe.ts";
 import type { NatsServerFacts } from "../../../src/diagnosis/facts.ts";
-import type { PortAnswer } from "../../../src/ports/check-probe.ts";
-import type { PolicyStoreState } from "../../../src/ports/policy-store.ts";
+import type {
+  BusSummary,
+  ClusterMember,
+  ClusterSummary,
+} from "../../../src/replication/cluster-status.ts";
+import type { MeshErrorCode } from "../../../src/shared/core/mesh-error.ts";
+import type { PolicyStoreState } from "../../../src/shared/nats/policy-store.ts";
 import { aBus, aCluster, aMember } from "./cluster.ts";
 import {
   aCertificate,

@@ -1,4 +1,8 @@
-import type { BusSummary, ClusterMember, ClusterSummary } from "../../../src/api/cluster.ts";
+import type {
+  BusSummary,
+  ClusterMember,
+  ClusterSummary,
+} from "../../../src/replication/cluster-status.ts";
 
 /** A replica that is alive and up to date. */
 export function aMember(of: Partial<ClusterMember> = {}): ClusterMember {

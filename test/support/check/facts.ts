@@ -1,13 +1,13 @@
-import type { AgentPages, CheckFacts } from "../../../src/apps/cli/check/facts.ts";
-import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import type { NatsServerFacts, ServiceFacts } from "../../../src/diagnosis/facts.ts";
-import type { CertificateFacts } from "../../../src/ports/check-probe.ts";
 import type {
   AgentSummary,
   InstanceListing,
   ServerState,
-} from "../../../src/ports/control-plane-api.ts";
-import type { PolicyStoreState } from "../../../src/ports/policy-store.ts";
+} from "../../../src/api/control-plane-api.ts";
+import type { AgentPages, CheckFacts } from "../../../src/apps/cli/check/facts.ts";
+import type { CertificateFacts } from "../../../src/diagnosis/check-probe.ts";
+import type { NatsServerFacts, ServiceFacts } from "../../../src/diagnosis/facts.ts";
+import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
+import type { PolicyStoreState } from "../../../src/shared/nats/policy-store.ts";
 import { FakeControlPlaneApi } from "../cli/fake-control-plane-api.ts";
 import { anInstance } from "../registry/builders.ts";
 import { aCluster } from "./cluster.ts";

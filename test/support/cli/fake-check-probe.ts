@@ -1,4 +1,8 @@
-import type { CertificateFacts, CheckProbe, PortAnswer } from "../../../src/ports/check-probe.ts";
+import type {
+  CertificateFacts,
+  CheckProbe,
+  PortAnswer,
+} from "../../../src/diagnosis/check-probe.ts";
 
 /** A fake probe that returns the ports, pages and certificates set by the test. Other ports are closed. */
 export class FakeCheckProbe implements CheckProbe {

@@ -1,6 +1,6 @@
-import type { CallEnd, MethodCall } from "../../../src/apps/cli/call/ports/method-caller.ts";
+import type { CallEnd, MethodCall } from "../../../src/apps/cli/call/method-caller.ts";
 import type { CliContext } from "../../../src/apps/cli/context.ts";
-import type { LocalIdentity } from "../../../src/apps/cli/identity/ports/local-identity.ts";
+import type { LocalIdentity } from "../../../src/apps/cli/identity/local-identity.ts";
 import { runCli } from "../../../src/apps/cli/programs/program.ts";
 import type {
   ConfiguredProgram,
@@ -8,15 +8,15 @@ import type {
   Programs,
 } from "../../../src/apps/cli/programs/programs.ts";
 import { VERBS } from "../../../src/apps/cli/verbs.ts";
-import type { SendResult } from "../../../src/apps/control-plane/alarms/ports/alarm-channel.ts";
+import type { SendResult } from "../../../src/apps/control-plane/alarms/alarm-channel.ts";
 import type { MigrationConfig, MirrorConfig } from "../../../src/apps/mirror/config.ts";
 import type { MigrationPlan } from "../../../src/apps/mirror/main.ts";
+import type { ControlPlaneAccessSettings } from "../../../src/client/control-plane-access.ts";
 import { ControlPlaneClient } from "../../../src/client/control-plane-client.ts";
-import type { StopSignal } from "../../../src/core/model/signals.ts";
-import type { ServicePolicy } from "../../../src/core/policies/service-policy.ts";
-import { keyOfName } from "../../../src/core/resources/resource.ts";
-import type { ControlPlaneAccessSettings } from "../../../src/ports/control-plane-access.ts";
-import type { KubernetesApi } from "../../../src/ports/kubernetes-api.ts";
+import type { ServicePolicy } from "../../../src/routing/core/service-policy.ts";
+import { keyOfName } from "../../../src/shared/core/resource.ts";
+import type { StopSignal } from "../../../src/shared/core/signals.ts";
+import type { KubernetesApi } from "../../../src/shared/kubernetes/kubernetes-api-types.ts";
 import { fakeNetwork } from "../client/fake-network.ts";
 import { FakeAttachSource, FakeLog, FakeWatchSource } from "../client/fake-streams.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";

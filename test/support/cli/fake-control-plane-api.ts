@@ -1,8 +1,4 @@
 import type { AlarmReport } from "../../../src/api/alarms.ts";
-import { type ClusterSummary, STANDALONE_CLUSTER_SUMMARY } from "../../../src/api/cluster.ts";
-import type { TrafficDetail } from "../../../src/api/traffic.ts";
-import { MeshError } from "../../../src/core/model/mesh-error.ts";
-import type { Registration } from "../../../src/ports/attach-source.ts";
 import type {
   AgentSummary,
   ControlPlaneApi,
@@ -11,7 +7,14 @@ import type {
   ResponseOf,
   ServerState,
   ServiceSummary,
-} from "../../../src/ports/control-plane-api.ts";
+} from "../../../src/api/control-plane-api.ts";
+import type { TrafficDetail } from "../../../src/api/traffic.ts";
+import type { Registration } from "../../../src/client/attach-source.ts";
+import {
+  type ClusterSummary,
+  STANDALONE_CLUSTER_SUMMARY,
+} from "../../../src/replication/cluster-status.ts";
+import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import { FakePolicyApi } from "./fake-policy-api.ts";
 
 type Writable<T> = { -readonly [Name in keyof T]: T[Name] };

@@ -1,7 +1,7 @@
-import { MeshError } from "../../../src/core/model/mesh-error.ts";
-import type { ServicePolicy } from "../../../src/core/policies/service-policy.ts";
+import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
 import type { Policy } from "../../../src/gen/weir/v1/policy.ts";
-import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
+import type { ServicePolicy } from "../../../src/routing/core/service-policy.ts";
+import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 
 type Api = ControlPlaneApi["policies"];
 

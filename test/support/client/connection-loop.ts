@@ -1,7 +1,7 @@
 import { type ConnectionEvents, ConnectionLoop } from "../../../src/client/connection-loop.ts";
 import { ReplicaList } from "../../../src/client/replica-list.ts";
-import type { Random } from "../../../src/core/model/random.ts";
-import type { NameResolver } from "../../../src/ports/name-resolver.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
+import type { NameResolver } from "../../../src/shared/network/name-resolver.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { FakeLog } from "./fake-streams.ts";
 

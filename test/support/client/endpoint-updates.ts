@@ -1,15 +1,15 @@
-import { EndpointSet } from "../../../src/core/discovery/endpoint-set.ts";
-import type { EndpointsUpdate } from "../../../src/core/discovery/update.ts";
-import { type Digest, digestAdd, EMPTY_DIGEST } from "../../../src/core/model/digest.ts";
+import { EndpointSet } from "../../../src/discovery/core/endpoint-set.ts";
+import type { EndpointsUpdate } from "../../../src/discovery/core/update.ts";
+import { type Digest, digestAdd, EMPTY_DIGEST } from "../../../src/shared/core/digest.ts";
 import type {
   Endpoint,
   EndpointState,
   Removal,
   RemovalReason,
-} from "../../../src/core/model/endpoint.ts";
-import { hash64 } from "../../../src/core/model/hash.ts";
-import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
-import type { InstanceId, RegistrationId } from "../../../src/core/model/names.ts";
+} from "../../../src/shared/core/endpoint.ts";
+import { hash64 } from "../../../src/shared/core/hash.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
+import type { InstanceId, RegistrationId } from "../../../src/shared/core/names.ts";
 
 /** Epoch of the server that sends the updates. */
 export const EPOCH = 7;

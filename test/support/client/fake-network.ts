@@ -1,4 +1,4 @@
-import type { LocalNetwork, Route } from "../../../src/ports/local-network.ts";
+import type { LocalNetwork, Route } from "../../../src/shared/network/local-network-types.ts";
 
 const ROUTES: Readonly<Record<string, Route>> = {
   "127.0.0.1:7400": { source: "127.0.0.1", isLocal: true },

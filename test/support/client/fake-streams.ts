@@ -1,16 +1,10 @@
-import type { InFlightReport, ResourceAck } from "../../../src/core/discovery/update.ts";
-import type { Health } from "../../../src/core/model/instance.ts";
-import type { ServiceTraffic } from "../../../src/core/telemetry/traffic-report.ts";
 import type {
   AttachListener,
   AttachSession,
   AttachSource,
   LeaseName,
   Registration,
-} from "../../../src/ports/attach-source.ts";
-import type { Destination } from "../../../src/ports/destination.ts";
-import type { Log } from "../../../src/ports/log.ts";
-import type { StreamEnd } from "../../../src/ports/stream-end.ts";
+} from "../../../src/client/attach-source.ts";
 import type {
   AgentHello,
   ServiceName,
@@ -18,7 +12,13 @@ import type {
   WatchListener,
   WatchSource,
   WatchStream,
-} from "../../../src/ports/watch-source.ts";
+} from "../../../src/client/watch-source.ts";
+import type { InFlightReport, ResourceAck } from "../../../src/discovery/core/update.ts";
+import type { Health } from "../../../src/shared/core/instance.ts";
+import type { Destination } from "../../../src/shared/grpc/client/destination.ts";
+import type { StreamEnd } from "../../../src/shared/grpc/stream-end.ts";
+import type { Log } from "../../../src/shared/log/log.ts";
+import type { ServiceTraffic } from "../../../src/telemetry/core/traffic-report.ts";
 
 /** Builds a `StreamEnd` with the given status code and empty details. */
 export function streamEnd(code: number, more: Partial<StreamEnd> = {}): StreamEnd {

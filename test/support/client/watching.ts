@@ -1,11 +1,11 @@
 import { EndpointWatch } from "../../../src/client/endpoint-watch.ts";
 import { ReplicaList } from "../../../src/client/replica-list.ts";
-import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import { ServiceTable } from "../../../src/data-plane/upstream/service-table.ts";
+import { ServiceTable } from "../../../src/proxy/upstream/service-table.ts";
 import type {
   ServiceSettings,
   UpstreamService,
-} from "../../../src/data-plane/upstream/upstream-service.ts";
+} from "../../../src/proxy/upstream/upstream-service.ts";
+import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { FakeLog, FakeWatchSource } from "./fake-streams.ts";
 

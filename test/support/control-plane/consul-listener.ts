@@ -3,13 +3,13 @@ import {
   type ConsulListenerOptions,
   openConsulListener,
 } from "../../../src/apps/control-plane/compat/consul/consul-listener.ts";
+import type { PersistedDocument } from "../../../src/apps/control-plane/saved-body.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { linearRegExp } from "../../../src/config/linear-regexp.ts";
-import { errorToHttpAnswer } from "../../../src/io/http/http-caller.ts";
-import type { Principal } from "../../../src/ports/authorizer.ts";
-import type { HttpAnswer } from "../../../src/ports/http-answer.ts";
-import type { ProbeResult } from "../../../src/ports/prober.ts";
-import type { PersistedDocument } from "../../../src/ports/saved-body.ts";
+import { linearRegExp } from "../../../src/routing/schema/linear-regexp.ts";
+import type { HttpAnswer } from "../../../src/shared/http/http-answer.ts";
+import { errorToHttpAnswer } from "../../../src/shared/http/http-caller.ts";
+import type { Principal } from "../../../src/shared/listener/authorizer.ts";
+import type { ProbeResult } from "../../../src/shared/probe/prober.ts";
 import type { FakeClock } from "../determinism/fake-clock.ts";
 import { quietLog } from "./control-plane.ts";
 

@@ -1,16 +1,16 @@
+import type { ServerHost } from "../../../src/api/server-host.ts";
 import { alarmPages } from "../../../src/apps/control-plane/alarms/alarm-views.ts";
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../../src/apps/control-plane/start.ts";
-import type { EndpointsUpdate, Update } from "../../../src/core/discovery/update.ts";
-import { NO_LOCALITY, type ServiceDefaults } from "../../../src/core/model/instance.ts";
-import type { MeshError } from "../../../src/core/model/mesh-error.ts";
-import type { OriginPosition } from "../../../src/core/model/version-vector.ts";
-import type { RegisterInput } from "../../../src/core/registry/admission.ts";
-import { noRegistryStore } from "../../../src/io/no-registry-store.ts";
-import type { Log } from "../../../src/ports/log.ts";
-import type { ServerHost } from "../../../src/ports/server-host.ts";
-import type { WatchSession, WatchSink } from "../../../src/ports/watch-service.ts";
+import type { EndpointsUpdate, Update } from "../../../src/discovery/core/update.ts";
+import type { WatchSession, WatchSink } from "../../../src/discovery/watch-service.ts";
+import type { RegisterInput } from "../../../src/registry/core/admission.ts";
+import { noRegistryStore } from "../../../src/registry/store/no-registry-store.ts";
+import { NO_LOCALITY, type ServiceDefaults } from "../../../src/shared/core/instance.ts";
+import type { MeshError } from "../../../src/shared/core/mesh-error.ts";
+import type { OriginPosition } from "../../../src/shared/core/version-vector.ts";
+import type { Log } from "../../../src/shared/log/log.ts";
 import type { FakeClock } from "../determinism/fake-clock.ts";
 import { anInstance } from "../registry/builders.ts";
 

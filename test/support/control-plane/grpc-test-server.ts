@@ -5,8 +5,8 @@ import {
   credentials,
 } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
-import { type GrpcService, startGrpcServer } from "../../../src/io/grpc/server/server.ts";
-import { Admission } from "../../../src/io/listener/admission.ts";
+import { type GrpcService, startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
+import { Admission } from "../../../src/shared/listener/admission.ts";
 
 /** Runs a real gRPC server on a free port until the test ends. @returns the server's address */
 export async function serveForTest(services: readonly GrpcService[]): Promise<string> {

@@ -2,9 +2,9 @@ import { asPolicy } from "../../../src/apps/control-plane/policies/policies.ts";
 import type {
   ResourceChange,
   ResourceStore,
-} from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
-import type { ServiceKey } from "../../../src/core/model/names.ts";
-import { resourceKey } from "../../../src/core/resources/resource.ts";
+} from "../../../src/apps/control-plane/resources/resource-store.ts";
+import type { ServiceKey } from "../../../src/shared/core/names.ts";
+import { resourceKey } from "../../../src/shared/core/resource.ts";
 
 let changeCount = 0;
 

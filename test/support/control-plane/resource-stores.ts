@@ -9,12 +9,12 @@ import {
   NatsStore,
   type NatsStoreOptions,
 } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
-import type { ResourceStore } from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import type { ResourceStore } from "../../../src/apps/control-plane/resources/resource-store.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { waitUntil } from "../harness/wait-until.ts";
-import { INBOX_PREFIX, natsServer } from "../nats/nats-bus.ts";
-import { findNatsServer, type NatsServerProcess } from "../nats/nats-server.ts";
+import { INBOX_PREFIX, natsServer } from "../replication/nats-bus.ts";
+import { findNatsServer, type NatsServerProcess } from "../replication/nats-server.ts";
 import { quietLog } from "./control-plane.ts";
 
 /** One kind of store, for the tests that all kinds must pass. */

@@ -5,10 +5,7 @@ import type {
   XdsRequest,
   XdsSession,
   XdsSink,
-} from "../../../src/apps/control-plane/xds/ports/xds-service.ts";
-import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import type { MeshError } from "../../../src/core/model/mesh-error.ts";
-import type { RegistrationId } from "../../../src/core/model/names.ts";
+} from "../../../src/apps/control-plane/xds/xds-service.ts";
 import { Cluster } from "../../../src/gen/envoy/config/cluster/v3/cluster.ts";
 import { TypedExtensionConfig } from "../../../src/gen/envoy/config/core/v3/base.ts";
 import {
@@ -22,6 +19,9 @@ import {
   DeltaDiscoveryResponse,
   DiscoveryResponse,
 } from "../../../src/gen/envoy/service/discovery/v3/discovery.ts";
+import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
+import type { MeshError } from "../../../src/shared/core/mesh-error.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { aRegisterInput } from "./control-plane.ts";
 
 export interface ReceivedAnswer {

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../src/ports/clock.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
 
 /** Time that moves only when a test advances it. Due tasks run in order of their deadlines. */
 export class FakeClock implements Clock {

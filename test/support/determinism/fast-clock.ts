@@ -1,4 +1,4 @@
-import type { Clock } from "../../../src/ports/clock.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
 
 /**
  * A clock that runs `factor` times as fast, for programs that would wait minutes beside real processes.

@@ -1,4 +1,4 @@
-import type { Random } from "../../../src/core/model/random.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 
 /** Draws an exponentially distributed interval, as between independent events. */
 export function exponential(random: Random, mean: number): number {

@@ -1,4 +1,4 @@
-import type { Random } from "../../../src/core/model/random.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
 
 /** Mulberry32: small, fast, and the same sequence on every machine for a given seed. */
 export function seededRandom(seed: number): Random {

@@ -66,7 +66,7 @@ test.each(sections)("all tests listed for fault $id exist", ({ references }) => 
 });
 
 test("the fault table check detects a reference to a missing test", () => {
-  expect(exists("`src/core/registry/no-such.test.ts`")).toBe(false);
+  expect(exists("`src/registry/core/no-such.test.ts`")).toBe(false);
   expect(exists("simulation: meteorite")).toBe(false);
   expect(exists("e2e: nowhere")).toBe(false);
 });

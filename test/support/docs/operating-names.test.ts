@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ALL_RULES } from "../../../src/apps/cli/check/rules.ts";
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
-import { settingsOf } from "../../../src/config/setting.ts";
+import { settingsOf } from "../../../src/shared/config/setting.ts";
 import { declaredMetrics } from "../telemetry/declared-metrics.ts";
 import { repositoryFile } from "./text-fences.ts";
 

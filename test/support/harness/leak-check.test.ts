@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { systemClock } from "../../../src/io/system-clock.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { LeakCheck } from "./leak-check.ts";
 
 test("the leak check reports a listening server with its origin, and closes it", async () => {

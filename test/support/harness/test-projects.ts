@@ -12,12 +12,12 @@ const LONG_SIMULATIONS = ["test/simulation/**/*.full.test.ts"];
 const FULL = [...SLOW, ...ALONE];
 
 /** A simulation in `src` that runs without coverage, because coverage makes it many times slower. */
-const UNCOVERED = ["src/data-plane/upstream/explained-picks.test.ts"];
+const UNCOVERED = ["src/proxy/upstream/explained-picks.test.ts"];
 
 /** Integration tests that need a process in which the library has never been loaded. */
 const PRISTINE = [
   "test/integration/library/grpc-mesh-open-close.full.test.ts",
-  "test/integration/security/mutual-tls-library.full.test.ts",
+  "test/integration/identity/mutual-tls-library.full.test.ts",
 ];
 
 function files(include: string[], exclude: string[] = []) {

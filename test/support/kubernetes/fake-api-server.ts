@@ -10,11 +10,11 @@ import {
   type KubernetesKind,
   type KubernetesObject,
   objectKey,
-} from "../../../src/core/kubernetes/object.ts";
-import { openKubernetes } from "../../../src/io/kubernetes/kubernetes-api.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import type { Clock } from "../../../src/ports/clock.ts";
-import type { Log } from "../../../src/ports/log.ts";
+} from "../../../src/shared/kubernetes/core/object.ts";
+import { openKubernetes } from "../../../src/shared/kubernetes/kubernetes-api.ts";
+import type { Log } from "../../../src/shared/log/log.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 

@@ -6,7 +6,7 @@ import {
   type SliceEndpoint,
   type SliceObject,
 } from "../../../src/apps/kubernetes/services/core/objects.ts";
-import type { KubernetesObject } from "../../../src/core/kubernetes/object.ts";
+import type { KubernetesObject } from "../../../src/shared/kubernetes/core/object.ts";
 
 type Texts = Readonly<Record<string, string>>;
 

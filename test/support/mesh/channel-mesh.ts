@@ -3,14 +3,14 @@ import {
   type GrpcMeshOptions,
   registerGrpcMesh,
 } from "../../../src/apps/library/io/grpc/mesh-scheme.ts";
-import type { PolicyName } from "../../../src/core/balancing/policy.ts";
-import type { Endpoint } from "../../../src/core/model/endpoint.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import { ChannelBalancer } from "../../../src/data-plane/upstream/channel-balancer.ts";
-import { ServiceTable } from "../../../src/data-plane/upstream/service-table.ts";
-import type { UpstreamService } from "../../../src/data-plane/upstream/upstream-service.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import type { Clock } from "../../../src/ports/clock.ts";
+import type { PolicyName } from "../../../src/balancing/core/policy.ts";
+import { ChannelBalancer } from "../../../src/proxy/upstream/channel-balancer.ts";
+import { ServiceTable } from "../../../src/proxy/upstream/service-table.ts";
+import type { UpstreamService } from "../../../src/proxy/upstream/upstream-service.ts";
+import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import {
   EMPTY_SNAPSHOT,
   type EndpointOverrides,

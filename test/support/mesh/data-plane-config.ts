@@ -1,5 +1,5 @@
-import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import type { DataPlaneConfig } from "../../../src/data-plane/settings.ts";
+import type { DataPlaneConfig } from "../../../src/proxy/settings.ts";
+import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 
 export function dataPlaneConfig(
   controlPlane: string[],

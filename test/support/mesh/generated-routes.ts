@@ -1,9 +1,9 @@
 import fc from "fast-check";
-import { readRules } from "../../../src/config/route-documents.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import { type Decision, decideRoute } from "../../../src/core/routing/decide.ts";
-import type { LocationSpec, MatchSpec, RouteSpec } from "../../../src/core/routing/route-spec.ts";
-import type { ServiceRules } from "../../../src/core/routing/service-rules.ts";
+import { type Decision, decideRoute } from "../../../src/routing/core/decide.ts";
+import type { LocationSpec, MatchSpec, RouteSpec } from "../../../src/routing/core/route-spec.ts";
+import type { ServiceRules } from "../../../src/routing/core/service-rules.ts";
+import { readRules } from "../../../src/routing/schema/route-documents.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
 
 /** Generators of Route parts. They use few hosts and paths, so that rules often overlap and tests can try every request. */
 

@@ -1,14 +1,14 @@
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { onTestFinished, vi } from "vitest";
+import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { type ConnectOptions, Mesh } from "../../../src/apps/library/main.ts";
-import type { CompatListenerAddresses } from "../../../src/core/model/compat-listeners.ts";
-import type { Protocol, ServiceDefaults } from "../../../src/core/model/instance.ts";
-import type { RegistrationId } from "../../../src/core/model/names.ts";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import type { CompatListenerAddresses } from "../../../src/shared/core/compat-listeners.ts";
+import type { Protocol, ServiceDefaults } from "../../../src/shared/core/instance.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { anInstance } from "../registry/builders.ts";
 

@@ -4,7 +4,7 @@ import { connect, createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { anInstance } from "../registry/builders.ts";
 import { aControlPlaneServer } from "./mesh.ts";
 

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { expect, onTestFinished } from "vitest";
-import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { RunningProcess } from "../harness/running-process.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { waitUntil } from "../harness/wait-until.ts";

@@ -1,12 +1,12 @@
 import { Socket } from "node:net";
-import { FrameOutput } from "../../../src/io/proxy/http2/frame-output.ts";
-import { DATA, RST_STREAM } from "../../../src/io/proxy/http2/frames.ts";
+import { FrameOutput } from "../../../src/proxy/http2/frame-output.ts";
+import { DATA, RST_STREAM } from "../../../src/proxy/http2/frames.ts";
 import type {
   Http2Stream,
   StreamCarrier,
   StreamUser,
-} from "../../../src/io/proxy/http2/http2-stream.ts";
-import { Http2LinkStats } from "../../../src/io/proxy/http2/receive-window.ts";
+} from "../../../src/proxy/http2/http2-stream.ts";
+import { Http2LinkStats } from "../../../src/proxy/http2/receive-window.ts";
 
 /** Records a stream's frames instead of sending them. */
 class WrittenOutput extends FrameOutput {

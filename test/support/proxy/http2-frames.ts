@@ -4,7 +4,7 @@ import {
   connect as connectSocket,
   createServer as createSocketServer,
 } from "node:net";
-import { DATA, FRAME_HEAD_BYTES, HEADERS, PREFACE } from "../../../src/io/proxy/http2/frames.ts";
+import { DATA, FRAME_HEAD_BYTES, HEADERS, PREFACE } from "../../../src/proxy/http2/frames.ts";
 
 /** One HTTP/2 frame, as tests write and read it. */
 export interface Frame {

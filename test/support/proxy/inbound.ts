@@ -1,13 +1,13 @@
 import { onTestFinished } from "vitest";
-import type { Protocol } from "../../../src/core/model/instance.ts";
-import { serviceKey } from "../../../src/core/model/names.ts";
-import { InboundPath } from "../../../src/data-plane/request/inbound-path.ts";
-import { AccessLog } from "../../../src/data-plane/telemetry/access-log.ts";
-import { Admission } from "../../../src/io/listener/admission.ts";
-import { EndpointPools } from "../../../src/io/proxy/endpoint-pools.ts";
-import { openInbound } from "../../../src/io/proxy/inbound-listener.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
+import type { MeshIdentity } from "../../../src/identity/mesh-identity.ts";
+import { EndpointPools } from "../../../src/proxy/relay/endpoint-pools.ts";
+import { openInbound } from "../../../src/proxy/relay/inbound-listener.ts";
+import { InboundPath } from "../../../src/proxy/request/inbound-path.ts";
+import { AccessLog } from "../../../src/proxy/telemetry/access-log.ts";
+import type { Protocol } from "../../../src/shared/core/instance.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
+import { Admission } from "../../../src/shared/listener/admission.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { anInstance } from "../registry/builders.ts";
 

@@ -1,8 +1,8 @@
-import { EndpointLoad } from "../../../src/core/balancing/endpoint-load.ts";
-import { Scorekeeper } from "../../../src/core/balancing/scorekeeper.ts";
-import type { Endpoint } from "../../../src/core/model/endpoint.ts";
-import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
-import type { InstanceId, RegistrationId } from "../../../src/core/model/names.ts";
+import { EndpointLoad } from "../../../src/balancing/core/endpoint-load.ts";
+import { Scorekeeper } from "../../../src/balancing/core/scorekeeper.ts";
+import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
+import type { InstanceId, RegistrationId } from "../../../src/shared/core/names.ts";
 
 /** Builds an endpoint, which is healthy by default. */
 export function endpointNamed(

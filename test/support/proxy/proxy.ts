@@ -1,32 +1,39 @@
 import { createServer, type RequestListener, type Server } from "node:http";
 import { type AddressInfo, connect } from "node:net";
-import type { Endpoint } from "../../../src/core/model/endpoint.ts";
+import type { MeshIdentity } from "../../../src/identity/mesh-identity.ts";
+import { EndpointPools } from "../../../src/proxy/relay/endpoint-pools.ts";
+import {
+  ProxyListener,
+  type ProxyListenerOptions,
+} from "../../../src/proxy/relay/proxy-listener.ts";
+import { RequestPath, type ServiceLookup } from "../../../src/proxy/request/request-path.ts";
+import { Sessions } from "../../../src/proxy/request/sessions.ts";
+import { AccessLog } from "../../../src/proxy/telemetry/access-log.ts";
+import { AllowedSockets } from "../../../src/proxy/upstream/allowed-sockets.ts";
+import { poolKey } from "../../../src/proxy/upstream/attempt-target.ts";
+import { Ejections } from "../../../src/proxy/upstream/ejections.ts";
+import {
+  type ServiceSettings,
+  UpstreamService,
+} from "../../../src/proxy/upstream/upstream-service.ts";
+import { type PathRoute, routeTable } from "../../../src/routing/core/match.ts";
+import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
 import {
   type Address,
   NO_LOCALITY,
   NO_METADATA,
   type Protocol,
-} from "../../../src/core/model/instance.ts";
-import { withMeshTlsMark } from "../../../src/core/model/mesh-tls.ts";
-import { type InstanceId, type RegistrationId, serviceKey } from "../../../src/core/model/names.ts";
-import { type PathRoute, routeTable } from "../../../src/core/routing/match.ts";
-import { RequestPath, type ServiceLookup } from "../../../src/data-plane/request/request-path.ts";
-import { Sessions } from "../../../src/data-plane/request/sessions.ts";
-import { AccessLog } from "../../../src/data-plane/telemetry/access-log.ts";
-import { AllowedSockets } from "../../../src/data-plane/upstream/allowed-sockets.ts";
-import { poolKey } from "../../../src/data-plane/upstream/attempt-target.ts";
-import { Ejections } from "../../../src/data-plane/upstream/ejections.ts";
+} from "../../../src/shared/core/instance.ts";
+import { withMeshTlsMark } from "../../../src/shared/core/mesh-tls.ts";
 import {
-  type ServiceSettings,
-  UpstreamService,
-} from "../../../src/data-plane/upstream/upstream-service.ts";
-import { Admission } from "../../../src/io/listener/admission.ts";
-import { tcpProber } from "../../../src/io/probe/tcp-prober.ts";
-import { EndpointPools } from "../../../src/io/proxy/endpoint-pools.ts";
-import { ProxyListener, type ProxyListenerOptions } from "../../../src/io/proxy/proxy-listener.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import { sessionSigner } from "../../../src/io/tls/session-signer.ts";
-import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
+  type InstanceId,
+  type RegistrationId,
+  serviceKey,
+} from "../../../src/shared/core/names.ts";
+import { Admission } from "../../../src/shared/listener/admission.ts";
+import { tcpProber } from "../../../src/shared/probe/tcp-prober.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
+import { sessionSigner } from "../../../src/shared/tls/session-signer.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
 import { Fixture } from "../harness/fixture.ts";
 

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { HEADERS, PREFACE, SETTINGS } from "../../../src/io/proxy/http2/frames.ts";
+import { HEADERS, PREFACE, SETTINGS } from "../../../src/proxy/http2/frames.ts";
 import { type Frame, frameBytes, framesOf } from "./http2-frames.ts";
 import { type RawEndpoint, rawEndpoint } from "./raw-endpoint.ts";
 

@@ -1,8 +1,8 @@
-import type { Instance } from "../../../src/core/model/instance.ts";
-import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
-import type { InstanceId, RegistrationId, ServiceKey } from "../../../src/core/model/names.ts";
-import type { ValidInstance } from "../../../src/core/model/validate-instance.ts";
-import type { LeaseKey } from "../../../src/core/registry/registry.ts";
+import type { LeaseKey } from "../../../src/registry/core/registry.ts";
+import type { Instance } from "../../../src/shared/core/instance.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../../src/shared/core/names.ts";
+import type { ValidInstance } from "../../../src/shared/core/validate-instance.ts";
 
 /** An instance of `orders`, with defaults for fields that do not matter to a test. */
 export function anInstance(

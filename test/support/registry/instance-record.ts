@@ -1,7 +1,7 @@
-import type { RegistrationId, ServiceKey } from "../../../src/core/model/names.ts";
-import type { ServedProcess } from "../../../src/core/registry/instance-state.ts";
-import { LeaseGroup } from "../../../src/core/registry/lease.ts";
-import { InstanceRecord, ServiceEntry } from "../../../src/core/registry/record.ts";
+import type { ServedProcess } from "../../../src/registry/core/instance-state.ts";
+import { LeaseGroup } from "../../../src/registry/core/lease.ts";
+import { InstanceRecord, ServiceEntry } from "../../../src/registry/core/record.ts";
+import type { RegistrationId, ServiceKey } from "../../../src/shared/core/names.ts";
 import { aProcess } from "./registry.ts";
 
 /** The first-registration time of every record that `aRecord` builds. */

@@ -1,3 +1,3 @@
-import { encodeLeaseToken } from "../../../src/io/wire/lease-token.ts";
+import { encodeLeaseToken } from "../../../src/registry/wire/lease-token.ts";
 
 export const aLeaseToken = encodeLeaseToken;

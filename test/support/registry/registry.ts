@@ -1,10 +1,10 @@
-import type { ServiceDefaults } from "../../../src/core/model/instance.ts";
-import type { ValidInstance } from "../../../src/core/model/validate-instance.ts";
-import { type ProcessState, UNDECIDED } from "../../../src/core/registry/instance-state.ts";
-import type { InstanceRecord } from "../../../src/core/registry/record.ts";
-import { Registry } from "../../../src/core/registry/registry.ts";
-import type { RegistryListener } from "../../../src/core/registry/registry-listener.ts";
-import type { RegistryOptions } from "../../../src/core/registry/registry-options.ts";
+import { type ProcessState, UNDECIDED } from "../../../src/registry/core/instance-state.ts";
+import type { InstanceRecord } from "../../../src/registry/core/record.ts";
+import { Registry } from "../../../src/registry/core/registry.ts";
+import type { RegistryListener } from "../../../src/registry/core/registry-listener.ts";
+import type { RegistryOptions } from "../../../src/registry/core/registry-options.ts";
+import type { ServiceDefaults } from "../../../src/shared/core/instance.ts";
+import type { ValidInstance } from "../../../src/shared/core/validate-instance.ts";
 import { aLease, anInstance } from "./builders.ts";
 
 const nothing = (): void => undefined;

@@ -1,13 +1,13 @@
 import { setImmediate as turn } from "node:timers/promises";
-import { NatsBus } from "../../../src/io/nats/nats-bus.ts";
-import { systemClock } from "../../../src/io/system-clock.ts";
-import type { Bus } from "../../../src/ports/bus.ts";
+import { NatsBus } from "../../../src/replication/bus/nats-bus.ts";
+import type { Bus } from "../../../src/shared/nats/bus.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { FakeLog } from "../client/fake-streams.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
 import { waitUntil } from "../harness/wait-until.ts";
-import { findNatsServer, NatsServerProcess } from "../nats/nats-server.ts";
 import { FakeBusNetwork } from "./fake-bus-network.ts";
+import { findNatsServer, NatsServerProcess } from "./nats-server.ts";
 
 /** The timeout for bus conditions. It only catches hangs, and allows for a restart on a busy machine. */
 export const LIMIT_MS = 20_000;

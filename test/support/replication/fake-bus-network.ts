@@ -1,5 +1,5 @@
-import type { Random } from "../../../src/core/model/random.ts";
-import type { Clock } from "../../../src/ports/clock.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
 import { FakeBus, type FakeNetwork, type Packet } from "./fake-bus.ts";
 
 /** Faults of the link from one node to another. Shares are between 0 and 1. */

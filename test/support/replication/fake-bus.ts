@@ -1,5 +1,4 @@
-import { BusRequestError } from "../../../src/core/replication/bus-request-error.ts";
-import { isSubject, matchesSubject } from "../../../src/core/replication/subjects.ts";
+import { BusRequestError } from "../../../src/replication/core/bus-request-error.ts";
 import type {
   Bus,
   BusChange,
@@ -7,8 +6,9 @@ import type {
   BusProblem,
   BusState,
   BusSubscription,
-} from "../../../src/ports/bus.ts";
-import type { Clock } from "../../../src/ports/clock.ts";
+} from "../../../src/shared/nats/bus.ts";
+import { isSubject, matchesSubject } from "../../../src/shared/nats/core/subjects.ts";
+import type { Clock } from "../../../src/shared/timing/clock.ts";
 
 const GONE: BusProblem = { kind: "unreachable", message: "the fake network is gone" };
 

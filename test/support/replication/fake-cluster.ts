@@ -1,7 +1,7 @@
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { ClusterSubjects } from "../../../src/core/replication/subjects.ts";
-import { ReplicationWire } from "../../../src/io/wire/replication.ts";
-import type { Leadership } from "../../../src/ports/leadership.ts";
+import { ReplicationWire } from "../../../src/replication/wire/replication.ts";
+import { ClusterSubjects } from "../../../src/shared/nats/core/subjects.ts";
+import type { Leadership } from "../../../src/shared/nats/leadership.ts";
 import { aControlPlane } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";

@@ -1,5 +1,5 @@
 import { Envelope } from "../../../src/gen/weir/replication/v1/replication.ts";
-import { repeat } from "../../../src/timing/repeat.ts";
+import { repeat } from "../../../src/shared/timing/repeat.ts";
 import type { ReplicaPair } from "./replica-pair.ts";
 import { aHeartbeat } from "./replication.ts";
 

@@ -1,8 +1,8 @@
-import type { ClusterOptions } from "../../../src/apps/control-plane/replication/cluster.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { ClusterSubjects } from "../../../src/core/replication/subjects.ts";
-import { ReplicationWire } from "../../../src/io/wire/replication.ts";
-import { trafficCodec } from "../../../src/io/wire/traffic.ts";
+import type { ClusterOptions } from "../../../src/replication/cluster.ts";
+import { ReplicationWire } from "../../../src/replication/wire/replication.ts";
+import { ClusterSubjects } from "../../../src/shared/nats/core/subjects.ts";
+import { trafficCodec } from "../../../src/telemetry/wire/traffic.ts";
 import { aControlPlane } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";

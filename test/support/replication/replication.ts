@@ -1,4 +1,4 @@
-import type { Heartbeat } from "../../../src/core/replication/messages.ts";
+import type { Heartbeat } from "../../../src/replication/core/messages.ts";
 
 /** The heartbeat that a replica sends each second. */
 export function aHeartbeat(replicaId: string, epoch = 1, of: Partial<Heartbeat> = {}): Heartbeat {

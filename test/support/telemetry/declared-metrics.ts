@@ -79,8 +79,8 @@ function metricsAt(node: ts.Node, prefix: string): DeclaredMetric[] {
 
 /** The files that several programs share, by the function that writes their metrics. */
 const SHARED: Readonly<Record<string, string>> = {
-  routeMetrics: "src/core/telemetry/route-metrics.ts",
-  connectionMetrics: "src/core/telemetry/connection-metrics.ts",
+  routeMetrics: "src/telemetry/core/route-metrics.ts",
+  connectionMetrics: "src/telemetry/core/connection-metrics.ts",
 };
 
 function metricsIn(path: string, prefix = ""): DeclaredMetric[] {

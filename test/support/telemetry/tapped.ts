@@ -1,5 +1,8 @@
-import type { TappedRequest } from "../../../src/core/tap/tapped-requests.ts";
-import type { AttemptCounters, ServiceCounters } from "../../../src/core/tap/traffic-counters.ts";
+import type { TappedRequest } from "../../../src/telemetry/core/tap/tapped-requests.ts";
+import type {
+  AttemptCounters,
+  ServiceCounters,
+} from "../../../src/telemetry/core/tap/traffic-counters.ts";
 
 export function aTappedRequest(more: Partial<TappedRequest> = {}): TappedRequest {
   return {

@@ -1,17 +1,17 @@
-import { AttemptCounter } from "../../../src/core/telemetry/attempt-counter.ts";
+import { AttemptCounter } from "../../../src/telemetry/core/attempt-counter.ts";
 import {
   type Latencies,
   type LatencySum,
   recordLatency,
-} from "../../../src/core/telemetry/latency-histogram.ts";
-import { requestsOfAttempts } from "../../../src/core/telemetry/request-rows.ts";
+} from "../../../src/telemetry/core/latency-histogram.ts";
+import { requestsOfAttempts } from "../../../src/telemetry/core/request-rows.ts";
 import {
   type EndpointTraffic,
   type OutboundTraffic,
   SENT_NOTHING,
   SERVED_NOTHING,
   type ServiceTraffic,
-} from "../../../src/core/telemetry/traffic-report.ts";
+} from "../../../src/telemetry/core/traffic-report.ts";
 
 interface ReportParts extends Partial<Omit<OutboundTraffic, "endpoints" | "isServed">> {
   readonly endpoints?: readonly Partial<EndpointTraffic>[];

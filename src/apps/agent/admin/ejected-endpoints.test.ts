@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { A, B, EPOCH, snapshot } from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
-import { formatMetrics } from "../../../core/model/metrics-text.ts";
-import { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
+import { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
+import { formatMetrics } from "../../../shared/core/metrics-text.ts";
 import { agentMetrics } from "./metrics.ts";
 import { adminPages } from "./pages.ts";
 

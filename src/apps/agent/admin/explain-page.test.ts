@@ -7,7 +7,7 @@ import {
   snapshot,
 } from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
-import { EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
+import { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import { explainPage } from "./explain-page.ts";
 import { knownService } from "./known-service.ts";
 import { trafficPage } from "./traffic-page.ts";

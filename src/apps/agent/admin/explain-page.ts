@@ -1,19 +1,19 @@
-import type { ConnectionState } from "../../../client/connection-loop.ts";
-import { isUsable } from "../../../core/balancing/candidates.ts";
-import type { Ejection, EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
-import { type ExplainedEndpoint, explain } from "../../../core/balancing/explain.ts";
-import type { Reason } from "../../../core/balancing/reason.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { formatAddress } from "../../../core/model/instance.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
-import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
-import { whyForbidden } from "../../../data-plane/upstream/why-empty.ts";
 import type {
   EndpointExplanation,
   ListSource,
   ServiceExplanation,
-} from "../../../ports/service-explanation.ts";
+} from "../../../api/service-explanation.ts";
+import { isUsable } from "../../../balancing/core/candidates.ts";
+import type { Ejection, EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
+import { type ExplainedEndpoint, explain } from "../../../balancing/core/explain.ts";
+import type { Reason } from "../../../balancing/core/reason.ts";
+import type { ConnectionState } from "../../../client/connection-loop.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
+import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
+import { whyForbidden } from "../../../proxy/upstream/why-empty.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { formatAddress } from "../../../shared/core/instance.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
 
 /**
  * Serves `/explain?service=NAMESPACE/NAME&key=CLIENT`: where the next request to a service goes, and why.

@@ -1,6 +1,6 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
 
 /**
  * Finds the service that an admin request names.

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { MetricFamily } from "../../../core/model/metrics-text.ts";
+import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import { mergedMetrics } from "./merged-metrics.ts";
 
 const family = (name: string, type: MetricFamily["type"], values: Record<string, number>) => ({

@@ -2,7 +2,7 @@ import {
   type MetricFamily,
   type MetricSeries,
   seriesId,
-} from "../../../core/model/metrics-text.ts";
+} from "../../../shared/core/metrics-text.ts";
 
 /** Gauges to which each process contributes a part. For other gauges, the first source's value applies. */
 const SUMMED_GAUGES = new Set([

@@ -1,14 +1,14 @@
 import type { ConnectionState } from "../../../client/connection-loop.ts";
-import { type MetricFamily, MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
-import type { AdmissionStats } from "../../../core/resilience/admission-queue.ts";
-import { connectionMetrics } from "../../../core/telemetry/connection-metrics.ts";
-import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../core/telemetry/latency-histogram.ts";
-import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
-import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
-import type { Svid } from "../../../ports/mesh-identity.ts";
+import type { Svid } from "../../../identity/mesh-identity.ts";
+import type { AttemptStats } from "../../../proxy/telemetry/service-stats.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
+import type { AdmissionStats } from "../../../shared/core/admission-queue.ts";
+import { type MetricFamily, MetricsText, type Sample } from "../../../shared/core/metrics-text.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../shared/core/request-outcome.ts";
+import { connectionMetrics } from "../../../telemetry/core/connection-metrics.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
+import { routeMetrics } from "../../../telemetry/core/route-metrics.ts";
 
 export interface ProcessStats {
   readonly residentBytes: number;

@@ -1,21 +1,21 @@
+import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
+import { whyNoCandidate } from "../../../balancing/core/reason.ts";
 import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
-import type { EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
-import { whyNoCandidate } from "../../../core/balancing/reason.ts";
-import { formatAddress } from "../../../core/model/instance.ts";
+import type { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
+import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
+import { whyForbidden } from "../../../proxy/upstream/why-empty.ts";
+import { formatAddress } from "../../../shared/core/instance.ts";
 import {
   formatMetrics,
   METRICS_CONTENT_TYPE,
   type MetricFamily,
-} from "../../../core/model/metrics-text.ts";
-import { splitServiceKey } from "../../../core/model/names.ts";
-import { readinessText } from "../../../core/model/readiness-check.ts";
-import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
-import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
-import { whyForbidden } from "../../../data-plane/upstream/why-empty.ts";
-import type { AdminRequest, PlainRoutes } from "../../../ports/admin-http.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
+} from "../../../shared/core/metrics-text.ts";
+import { splitServiceKey } from "../../../shared/core/names.ts";
+import { readinessText } from "../../../shared/core/readiness-check.ts";
+import type { AdminRequest, PlainRoutes } from "../../../shared/http/admin-http.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import { ejectionView, explainPage } from "./explain-page.ts";
 import { knownService } from "./known-service.ts";
 import { readinessChecks, whyNotServing } from "./readiness.ts";

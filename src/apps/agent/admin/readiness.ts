@@ -1,11 +1,11 @@
 import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import {
   degradedBy,
   type ReadinessCheck,
   readinessCheck,
-} from "../../../core/model/readiness-check.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+} from "../../../shared/core/readiness-check.ts";
 
 interface ReadinessInput {
   readonly services: () => Iterable<ServiceEntry>;

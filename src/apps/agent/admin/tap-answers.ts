@@ -1,7 +1,11 @@
-import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import { countedBetween } from "../../../core/tap/counter-sums.ts";
-import { truncateTappedTraffic } from "../../../core/tap/merge-batches.ts";
+import type { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
+import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { pause } from "../../../shared/timing/pause.ts";
+import { countedBetween } from "../../../telemetry/core/tap/counter-sums.ts";
+import { truncateTappedTraffic } from "../../../telemetry/core/tap/merge-batches.ts";
 import {
   NOTHING_TAPPED,
   TAP_COUNT_INTERVAL_MS,
@@ -10,12 +14,8 @@ import {
   type TappedTraffic,
   type TapQuery,
   type TapQuestion,
-} from "../../../core/tap/tap.ts";
-import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
-import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import { pause } from "../../../timing/pause.ts";
+} from "../../../telemetry/core/tap/tap.ts";
+import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { trafficPage } from "./traffic-page.ts";
 
 /** The limit on taps across all replicas. Each replica also limits its own taps. */

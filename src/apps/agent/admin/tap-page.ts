@@ -1,8 +1,8 @@
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { TappedRequests } from "../../../core/tap/tapped-requests.ts";
-import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import type { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { TappedRequests } from "../../../telemetry/core/tap/tapped-requests.ts";
 import { knownService } from "./known-service.ts";
 
 interface Tapped {

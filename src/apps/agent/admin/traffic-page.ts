@@ -1,13 +1,13 @@
-import type { EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
+import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
+import type { AttemptStats } from "../../../proxy/telemetry/service-stats.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
+import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
 import type {
   AttemptCounters,
   EndpointCounters,
   TrafficCounters,
-} from "../../../core/tap/traffic-counters.ts";
-import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../core/telemetry/latency-histogram.ts";
-import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
-import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
+} from "../../../telemetry/core/tap/traffic-counters.ts";
 
 /** Serves `/traffic[?service=NAMESPACE/NAME]`: the request counts and latencies of each endpoint. */
 export function trafficPage(services: readonly ServiceEntry[], nowMs: number): TrafficCounters {

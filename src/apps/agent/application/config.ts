@@ -1,25 +1,25 @@
 import { AUTO, LOOPBACK } from "../../../client/own-address.ts";
-import {
-  type ParsedSettings,
-  type SettingSource,
-  type SettingViolation,
-  settingsError,
-} from "../../../config/parse-settings.ts";
-import { securityViolations } from "../../../config/security-fields.ts";
-import { withoutSecrets } from "../../../config/without-secrets.ts";
-import { isLoopback } from "../../../core/model/loopback.ts";
-import type { MeshError } from "../../../core/model/mesh-error.ts";
-import type { PathRoute } from "../../../core/routing/match.ts";
-import type { Upstream } from "../../../core/routing/upstream.ts";
-import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
+import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import {
   behindInbound,
   type InboundInstanceSettings,
   inboundViolations,
   withAdvertisedAddress,
-} from "../../../data-plane/inbound-settings.ts";
-import { localInstances } from "../../../data-plane/local-instances.ts";
-import { splitServiceName, watchPlan } from "../../../data-plane/settings.ts";
+} from "../../../proxy/inbound-settings.ts";
+import { localInstances } from "../../../proxy/local-instances.ts";
+import { splitServiceName, watchPlan } from "../../../proxy/settings.ts";
+import type { PathRoute } from "../../../routing/core/match.ts";
+import type { Upstream } from "../../../routing/core/upstream.ts";
+import {
+  type ParsedSettings,
+  type SettingSource,
+  type SettingViolation,
+  settingsError,
+} from "../../../shared/config/parse-settings.ts";
+import { securityViolations } from "../../../shared/config/security-fields.ts";
+import { withoutSecrets } from "../../../shared/config/without-secrets.ts";
+import { isLoopback } from "../../../shared/core/loopback.ts";
+import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type AgentConfigInput, exposedTokenViolations } from "../config/input.ts";
 import { type AgentSettings, commandShape } from "../config/schema.ts";
 import { exposedTcpPortViolations, type TcpPort, tcpPorts } from "../config/tcp.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { fakeNetwork } from "../../../../test/support/client/fake-network.ts";
-import { withInboundAddress } from "../../../data-plane/inbound-address.ts";
-import type { LocalNetwork } from "../../../ports/local-network.ts";
+import { withInboundAddress } from "../../../proxy/inbound-address.ts";
+import type { LocalNetwork } from "../../../shared/network/local-network-types.ts";
 import { type AgentConfig, agentConfigFrom } from "../config.ts";
 
 async function withInboundAddresses(config: AgentConfig, network: LocalNetwork, isJoined = false) {

@@ -1,4 +1,4 @@
-import { liveKeysOf } from "../../../config/setting.ts";
+import { liveKeysOf } from "../../../shared/config/setting.ts";
 import { agentSchema } from "../config/schema.ts";
 import { type Dependents, planProxyReload, type ReloadPlan } from "../runtime/reload-plan.ts";
 import type { ApplicationConfig } from "./config.ts";

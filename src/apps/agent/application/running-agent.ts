@@ -1,11 +1,11 @@
-import type { SettingsReloadResult } from "../../../config/reload.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
-import type { Log } from "../../../ports/log.ts";
-import type { Runtime } from "../runtime/main.ts";
-import type { Upstreams } from "../upstreams/main.ts";
+import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import type { Runtime } from "../runtime/open-runtime.ts";
+import type { Upstreams } from "../upstreams/upstreams.ts";
 import type { ApplicationConfig } from "./config.ts";
-import type { Application } from "./main.ts";
+import type { Application } from "./open-application.ts";
 
 /** A standalone agent or a sidecar that has started. */
 export interface RunningAgent {

@@ -1,11 +1,11 @@
 import { expect, test, vi } from "vitest";
 import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
-import { settingsFor } from "../../../data-plane/settings.ts";
-import { TrafficReporter } from "../../../data-plane/telemetry/traffic-reporter.ts";
-import { ServiceTable } from "../../../data-plane/upstream/service-table.ts";
+import { settingsFor } from "../../../proxy/settings.ts";
+import { TrafficReporter } from "../../../proxy/telemetry/traffic-reporter.ts";
+import { ServiceTable } from "../../../proxy/upstream/service-table.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import { findsNoInstance } from "../../../telemetry/core/request-rows.ts";
 import { agentConfigFrom } from "../config.ts";
 import { ServicePorts } from "./service-ports.ts";
 

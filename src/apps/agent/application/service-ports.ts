@@ -1,20 +1,20 @@
-import { portOf } from "../../../core/model/host-port.ts";
-import type { Port } from "../../../core/model/instance.ts";
-import { errorMessage } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { NO_INSTANCE } from "../../../core/model/request-outcome.ts";
-import type { Destination } from "../../../core/routing/port-choice.ts";
 import {
   canReach,
   portForNewConnection,
   whyNoDestination,
-} from "../../../data-plane/upstream/destination.ts";
-import type { ServiceTable } from "../../../data-plane/upstream/service-table.ts";
-import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { Log } from "../../../ports/log.ts";
-import { repeat } from "../../../timing/repeat.ts";
-import type { ServicePort } from "./ports/service-port.ts";
+} from "../../../proxy/upstream/destination.ts";
+import type { ServiceTable } from "../../../proxy/upstream/service-table.ts";
+import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
+import type { Destination } from "../../../routing/core/port-choice.ts";
+import { portOf } from "../../../shared/core/host-port.ts";
+import type { Port } from "../../../shared/core/instance.ts";
+import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { NO_INSTANCE } from "../../../shared/core/request-outcome.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
+import type { ServicePort } from "./service-port.ts";
 
 /** How often the agent tries to reopen a port that another process has taken. */
 const RETRY_MS = 1_000;

@@ -3,8 +3,8 @@ import {
   type ParsedSettings,
   parseSettings,
   type SettingViolation,
-} from "../../../config/parse-settings.ts";
-import { isLoopback } from "../../../core/model/loopback.ts";
+} from "../../../shared/config/parse-settings.ts";
+import { isLoopback } from "../../../shared/core/loopback.ts";
 import type { ProxySettings } from "./schema.ts";
 
 /** The flags, environment and file from which a configuration is read. */

@@ -1,10 +1,10 @@
 import { z } from "zod";
-import { parseSettings, settingsError } from "../../../config/parse-settings.ts";
-import { setting } from "../../../config/setting.ts";
-import { idField, oneOf, serviceField, wholeNumber } from "../../../config/word-fields.ts";
-import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
-import { inboundField, sourceAddressField } from "../../../data-plane/inbound-settings.ts";
-import { statusesField } from "../../../data-plane/settings-schema.ts";
+import type { InboundInstanceSettings } from "../../../proxy/inbound-settings.ts";
+import { inboundField, sourceAddressField } from "../../../proxy/inbound-settings.ts";
+import { statusesField } from "../../../proxy/settings-schema.ts";
+import { parseSettings, settingsError } from "../../../shared/config/parse-settings.ts";
+import { setting } from "../../../shared/config/setting.ts";
+import { idField, oneOf, serviceField, wholeNumber } from "../../../shared/config/word-fields.ts";
 import { type AgentSettings, agentInstanceSchema, defaultId } from "./schema.ts";
 
 /** The flags that describe one entry of `instances`. */

@@ -1,8 +1,8 @@
-import type { SettingViolation } from "../../../config/parse-settings.ts";
-import { isLoopback } from "../../../core/model/loopback.ts";
-import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { MESH_DOMAIN } from "../../../core/routing/match.ts";
-import { splitServiceName } from "../../../data-plane/settings.ts";
+import { splitServiceName } from "../../../proxy/settings.ts";
+import { MESH_DOMAIN } from "../../../routing/core/match.ts";
+import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
+import { isLoopback } from "../../../shared/core/loopback.ts";
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import type { AgentSettings } from "./schema.ts";
 
 /** A port that forwards its connections to one service. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { LIVE, setting } from "../../../config/setting.ts";
+import { LIVE, setting } from "../../../shared/config/setting.ts";
 
 /** The path at which collectors accept spans. Source: the OTLP specification. */
 const SPANS_PATH = "v1/traces";

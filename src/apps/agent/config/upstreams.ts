@@ -1,6 +1,6 @@
-import type { SettingViolation } from "../../../config/parse-settings.ts";
-import { readUpstreams, type Upstream } from "../../../core/routing/upstream.ts";
-import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
+import type { InboundInstanceSettings } from "../../../proxy/inbound-settings.ts";
+import { readUpstreams, type Upstream } from "../../../routing/core/upstream.ts";
+import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
 import type { AgentSettings } from "./schema.ts";
 
 /** Parses and validates the `upstream` setting. @param entries all instances, including the `--service` instance */

@@ -1,22 +1,27 @@
 /** The gateway: a proxy whose request ports are public, and expose the rules of a Route. */
 
-import type { SettingsReloadResult } from "../../../config/reload.ts";
-import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { NO_ROUTE } from "../../../core/model/problem-phrases.ts";
-import { TrustedProxies } from "../../../data-plane/request/client-address.ts";
-import { createEdge } from "../../../data-plane/request/edge-path.ts";
-import { startAdmin } from "../../../io/http/admin-listener.ts";
-import { systemClock as clock } from "../../../io/system-clock.ts";
-import { type CleanupStack, startWithCleanup } from "../../../lifecycle/cleanup-stack.ts";
-import type { AdminRoutes } from "../../../ports/admin-http.ts";
-import type { GatewaySettings } from "../../../ports/gateway.ts";
-import type { ListenerSpec } from "../../../ports/listener.ts";
+import type { GatewaySettings } from "../../../proxy/gateway.ts";
+import { TrustedProxies } from "../../../proxy/request/client-address.ts";
+import { createEdge } from "../../../proxy/request/edge-path.ts";
+import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { NO_ROUTE } from "../../../shared/core/problem-phrases.ts";
+import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
+import { startAdmin } from "../../../shared/http/admin-listener.ts";
+import type { ListenerSpec } from "../../../shared/listener/listener.ts";
+import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
+import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
+import type { Change } from "../runtime/change.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
-import { openProxy, openRuntime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
-import type { Change } from "../runtime/ports/change.ts";
+import {
+  openProxy,
+  openRuntime,
+  type StartOptions,
+  withKnownReplicas,
+} from "../runtime/open-runtime.ts";
 import { isDefault, processesSharingLimit } from "../runtime/settings.ts";
-import { openGatewayCertificates } from "./certificates/main.ts";
+import { openGatewayCertificates } from "./certificates/manage-certificates.ts";
 import { type GatewayConfig, gatewaySettings } from "./config.ts";
 import { PublicListeners, type PublicListenersOptions } from "./io/public-listeners.ts";
 import { planGatewayReload } from "./reload-plan.ts";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { liveKeysOf } from "../../../config/setting.ts";
+import { liveKeysOf } from "../../../shared/config/setting.ts";
 import { type Dependents, planProxyReload, type ReloadPlan } from "../runtime/reload-plan.ts";
 import { type GatewayConfig, gatewaySchema, gatewaySettings, gatewayViolations } from "./config.ts";
 

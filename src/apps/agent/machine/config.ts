@@ -1,21 +1,21 @@
 import { join } from "node:path";
 import { z } from "zod";
-import { address } from "../../../config/fields.ts";
-import { identityShape, withTokenAddresses } from "../../../config/identity-fields.ts";
-import { type SettingViolation, settingsError } from "../../../config/parse-settings.ts";
-import { LIVE, setting } from "../../../config/setting.ts";
-import { withoutSecrets } from "../../../config/without-secrets.ts";
-import { serviceField } from "../../../config/word-fields.ts";
-import { hash64 } from "../../../core/model/hash.ts";
-import { joinHostPort, overlaps } from "../../../core/model/host-port.ts";
+import { identityShape, withTokenAddresses } from "../../../identity/identity-fields.ts";
+import { splitServiceName } from "../../../proxy/settings.ts";
+import { instanceSchema } from "../../../proxy/settings-schema.ts";
+import { address } from "../../../shared/config/fields.ts";
+import { type SettingViolation, settingsError } from "../../../shared/config/parse-settings.ts";
+import { LIVE, setting } from "../../../shared/config/setting.ts";
+import { withoutSecrets } from "../../../shared/config/without-secrets.ts";
+import { serviceField } from "../../../shared/config/word-fields.ts";
+import { hash64 } from "../../../shared/core/hash.ts";
+import { joinHostPort, overlaps } from "../../../shared/core/host-port.ts";
 import {
   isInstanceId,
   type ServiceKey,
   serviceKey,
   splitServiceKey,
-} from "../../../core/model/names.ts";
-import { splitServiceName } from "../../../data-plane/settings.ts";
-import { instanceSchema } from "../../../data-plane/settings-schema.ts";
+} from "../../../shared/core/names.ts";
 import {
   type ApplicationConfig,
   applicationConfig,

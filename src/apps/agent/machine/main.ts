@@ -1,16 +1,17 @@
 /** The agent of a machine: one proxy for each entry of `programs`, all in this process. See docs/internals/adr/0016-programs-in-one-process.md. */
 import { join } from "node:path";
-import type { SettingsReloadResult } from "../../../config/reload.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { openJoinedIdentity } from "../../../io/joined-identity.ts";
-import { systemClock as clock } from "../../../io/system-clock.ts";
-import { type CleanupStack, startWithCleanup } from "../../../lifecycle/cleanup-stack.ts";
-import type { Log } from "../../../ports/log.ts";
+import { openJoinedIdentity } from "../../../identity/joined-identity.ts";
+import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
+import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import { settingsForCommand } from "../application/config.ts";
-import { openApplication } from "../application/main.ts";
+import { openApplication } from "../application/open-application.ts";
 import { planApplicationReload } from "../application/reload-plan.ts";
 import { rejectRoleChange } from "../application/running-agent.ts";
 import type { AgentConfig } from "../config.ts";
+import type { Change } from "../runtime/change.ts";
 import { adminListener } from "../runtime/io/admin-listeners.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import { ListenerSet } from "../runtime/listener-set.ts";
@@ -19,8 +20,7 @@ import {
   type Runtime,
   type StartOptions,
   withKnownReplicas,
-} from "../runtime/main.ts";
-import type { Change } from "../runtime/ports/change.ts";
+} from "../runtime/open-runtime.ts";
 import { isDefault } from "../runtime/settings.ts";
 import { directoryOf, type MachineConfig, type ProgramConfig } from "./config.ts";
 import { machinePages, type ProgramView, programView } from "./pages.ts";

@@ -1,7 +1,7 @@
-import { errorMessage } from "../../../core/model/mesh-error.ts";
-import { type MetricFamily, MetricsText } from "../../../core/model/metrics-text.ts";
-import type { PlainRoutes } from "../../../ports/admin-http.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import { type MetricFamily, MetricsText } from "../../../shared/core/metrics-text.ts";
+import type { PlainRoutes } from "../../../shared/http/admin-http.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import { mergedMetrics } from "../admin/merged-metrics.ts";
 import { metricsPage } from "../admin/pages.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";

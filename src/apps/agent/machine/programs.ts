@@ -1,15 +1,15 @@
-import type { SettingsReloadResult } from "../../../config/reload.ts";
-import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { Random } from "../../../core/model/random.ts";
-import { isTransient } from "../../../core/model/transient-error.ts";
-import { Backoff } from "../../../core/resilience/backoff.ts";
-import { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { Log } from "../../../ports/log.ts";
-import type { Application } from "../application/main.ts";
+import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
+import { Backoff } from "../../../shared/core/backoff.ts";
+import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Random } from "../../../shared/core/random.ts";
+import { isTransient } from "../../../shared/core/transient-error.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import type { Application } from "../application/open-application.ts";
+import type { Change } from "../runtime/change.ts";
 import type { ChangeQueue } from "../runtime/change-queue.ts";
-import type { Change } from "../runtime/ports/change.ts";
 import { idOfProgram, type ProgramConfig } from "./config.ts";
 
 /** One entry of `programs`, and its state. */

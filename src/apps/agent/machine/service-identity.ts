@@ -1,8 +1,8 @@
-import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
-import type { Trust } from "../../../core/identity/trust.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { MeshIdentity, Svid } from "../../../ports/mesh-identity.ts";
+import type { MeshIdentity, Svid } from "../../../identity/mesh-identity.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
+import type { Trust } from "../../../shared/core/trust.ts";
 
 /** One service's view of an identity that may cover several services. A new join can replace the source identity. */
 export class ServiceIdentity implements MeshIdentity {

@@ -1,9 +1,9 @@
-import { overlaps } from "../../../core/model/host-port.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
-import type { ListenerSpec } from "../../../ports/listener.ts";
-import { SerialQueue } from "../../../timing/serial-queue.ts";
-import type { Change, PortOffer } from "./ports/change.ts";
+import { overlaps } from "../../../shared/core/host-port.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ListenerSpec } from "../../../shared/listener/listener.ts";
+import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
+import type { Change, PortOffer } from "./change.ts";
 
 /** Options for a change that starts a proxy. */
 export interface StartChangeOptions {

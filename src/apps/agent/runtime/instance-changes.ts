@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { withLabelsOf } from "../../../client/local-instance.ts";
-import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
-import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
+import type { InboundInstance } from "../../../proxy/inbound-address.ts";
+import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 
 /** The differences between two lists of local instances. Instances that appear in no list are unchanged. */
 export interface InstanceChanges {

@@ -1,8 +1,8 @@
-import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../../../core/model/agent-labels.ts";
-import type { HostPort } from "../../../core/model/host-port.ts";
-import { type InboundInstance, inboundLabels } from "../../../data-plane/inbound-address.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { Log } from "../../../ports/log.ts";
+import { type InboundInstance, inboundLabels } from "../../../proxy/inbound-address.ts";
+import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../../../shared/core/agent-labels.ts";
+import type { HostPort } from "../../../shared/core/host-port.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 
 /** The delay before the first check. By then the access rules are known, and an HTTP service with traffic has responded. */
 const FIRST_AFTER_MS = 3_000;
@@ -13,7 +13,7 @@ const AGAIN_AFTER_MS = 30_000;
 export interface ReviewDependencies {
   readonly clock: Clock;
   readonly log: Log;
-  /** Returns why the port does not appear to speak HTTP, or `undefined`. See `io/probe/http-detector.ts`. */
+  /** Returns why the port does not appear to speak HTTP, or `undefined`. See `apps/agent/runtime/http-detector.ts`. */
   whyNotHttp(address: HostPort, maySend: boolean, signal: AbortSignal): Promise<string | undefined>;
 }
 

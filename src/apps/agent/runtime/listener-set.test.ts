@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ListenerSpec } from "../../../ports/listener.ts";
+import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import { ChangeQueue } from "./change-queue.ts";
 import { ListenerSet } from "./listener-set.ts";
 

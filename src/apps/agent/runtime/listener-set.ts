@@ -1,6 +1,6 @@
-import { isPortMoved, portOf, withoutPort } from "../../../core/model/host-port.ts";
-import type { ListenerSpec, OpenListener } from "../../../ports/listener.ts";
-import type { Change } from "./ports/change.ts";
+import { isPortMoved, portOf, withoutPort } from "../../../shared/core/host-port.ts";
+import type { ListenerSpec, OpenListener } from "../../../shared/listener/listener.ts";
+import type { Change } from "./change.ts";
 
 /** The grace period for a closed listener's idle connections; short, so that clients notice if the port stays closed. */
 export const IDLE_GRACE_MS = 1_000;

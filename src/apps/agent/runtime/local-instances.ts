@@ -2,24 +2,25 @@ import { isDeepStrictEqual } from "node:util";
 import { type DrainDependencies, drainInstance } from "../../../client/drain-instance.ts";
 import type { LocalInstance } from "../../../client/local-instance.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
-import { withAgentLabels } from "../../../core/model/agent-labels.ts";
-import { speaksMeshTls, withMeshTlsMark } from "../../../core/model/mesh-tls.ts";
-import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import type { DataPlane } from "../../../proxy/data-plane.ts";
+import type { InboundInstance } from "../../../proxy/inbound-address.ts";
+import type { InboundListenerSpec } from "../../../proxy/inbound-listener-spec.ts";
+import { InboundPorts } from "../../../proxy/inbound-ports.ts";
+import type { InboundPathOptions } from "../../../proxy/request/inbound-path.ts";
+import { withAgentLabels } from "../../../shared/core/agent-labels.ts";
+import { speaksMeshTls, withMeshTlsMark } from "../../../shared/core/mesh-tls.ts";
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import {
   emptyOutcomeCounts,
   type OutcomeCounts,
   REQUEST_OUTCOMES,
-} from "../../../core/model/request-outcome.ts";
-import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
-import type { DataPlane } from "../../../data-plane/data-plane.ts";
-import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
-import { InboundPorts } from "../../../data-plane/inbound-ports.ts";
-import type { InboundPathOptions } from "../../../data-plane/request/inbound-path.ts";
-import type { InboundListenerSpec } from "../../../ports/inbound-listener-spec.ts";
-import type { BindOptions, OpenListener } from "../../../ports/listener.ts";
-import type { Log } from "../../../ports/log.ts";
-import { pause } from "../../../timing/pause.ts";
+} from "../../../shared/core/request-outcome.ts";
+import type { BindOptions, OpenListener } from "../../../shared/listener/listener.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import { pause } from "../../../shared/timing/pause.ts";
+import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { whyNotServing } from "../admin/readiness.ts";
+import type { Change } from "./change.ts";
 import { instanceChanges } from "./instance-changes.ts";
 import {
   InstanceReview,
@@ -27,7 +28,6 @@ import {
   type ReviewedInstance,
 } from "./instance-review.ts";
 import { ListenerSet } from "./listener-set.ts";
-import type { Change } from "./ports/change.ts";
 import type { ProxyConfig } from "./settings.ts";
 
 /** How long a removed instance keeps its traffic while the instances that the same reload added are starting. */

@@ -1,23 +1,23 @@
-import type { SettingSource } from "../../../config/parse-settings.ts";
-import { formatDuration } from "../../../core/model/duration-text.ts";
-import { isPortMoved, portOf } from "../../../core/model/host-port.ts";
-import type { MetricFamily } from "../../../core/model/metrics-text.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
-import { DataPlane, type DataPlaneDependencies } from "../../../data-plane/data-plane.ts";
-import { AccessLog, type Tap } from "../../../data-plane/telemetry/access-log.ts";
-import { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
-import type { PlainRoutes } from "../../../ports/admin-http.ts";
-import type { ListenerSpec } from "../../../ports/listener.ts";
+import { DataPlane, type DataPlaneDependencies } from "../../../proxy/data-plane.ts";
+import { AccessLog, type Tap } from "../../../proxy/telemetry/access-log.ts";
+import { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
+import type { SettingSource } from "../../../shared/config/parse-settings.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
+import { isPortMoved, portOf } from "../../../shared/core/host-port.ts";
+import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { PlainRoutes } from "../../../shared/http/admin-http.ts";
+import type { ListenerSpec } from "../../../shared/listener/listener.ts";
+import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { agentMetrics, type ProcessStats } from "../admin/metrics.ts";
 import { adminPages } from "../admin/pages.ts";
 import { whyNotServing } from "../admin/readiness.ts";
 import { type TappedWorkers, TapResponder } from "../admin/tap-answers.ts";
 import { trafficPage } from "../admin/traffic-page.ts";
 import { defaultId } from "../config/schema.ts";
+import type { Change } from "./change.ts";
 import { IDLE_GRACE_MS, ListenerSet } from "./listener-set.ts";
 import { type InstanceDependencies, LocalInstances } from "./local-instances.ts";
-import type { Change } from "./ports/change.ts";
 import {
   type ProxyConfig,
   type ProxyPlan,

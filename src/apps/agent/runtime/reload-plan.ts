@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { planReload, type SettingsReloadResult } from "../../../config/reload.ts";
+import { planReload, type SettingsReloadResult } from "../../../shared/config/reload.ts";
 import type { ProxyConfig } from "./settings.ts";
 
 /** The configuration after a reload, and which settings were applied or need a restart. */

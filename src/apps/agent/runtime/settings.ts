@@ -1,10 +1,10 @@
-import type { ControlPlaneOrigin } from "../../../config/identity-fields.ts";
-import type { SettingSource } from "../../../config/parse-settings.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { PathRoute } from "../../../core/routing/match.ts";
-import type { PlacedUpstream } from "../../../core/routing/upstream-places.ts";
-import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
-import type { DataPlaneConfig, WatchPlan } from "../../../data-plane/settings.ts";
+import type { ControlPlaneOrigin } from "../../../identity/identity-fields.ts";
+import type { InboundInstance } from "../../../proxy/inbound-address.ts";
+import type { DataPlaneConfig, WatchPlan } from "../../../proxy/settings.ts";
+import type { PathRoute } from "../../../routing/core/match.ts";
+import type { PlacedUpstream } from "../../../routing/core/upstream-places.ts";
+import type { SettingSource } from "../../../shared/config/parse-settings.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ProxySettings } from "../config/schema.ts";
 
 /** The configuration that every role has. */

@@ -2,9 +2,9 @@ import {
   type Tracer,
   Tracing,
   type TracingOptions,
-} from "../../../data-plane/telemetry/request-trace.ts";
-import type { SpanWriter } from "../../../ports/span-writer.ts";
-import type { Change } from "./ports/change.ts";
+} from "../../../proxy/telemetry/request-trace.ts";
+import type { SpanWriter } from "../../../telemetry/traces/span-writer.ts";
+import type { Change } from "./change.ts";
 import type { ProxyConfig } from "./settings.ts";
 
 export interface TraceDependencies extends Pick<TracingOptions, "clock" | "random"> {

@@ -1,5 +1,5 @@
-import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
-import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
+import type { InboundInstance } from "../../../proxy/inbound-address.ts";
+import type { InboundInstanceSettings } from "../../../proxy/inbound-settings.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import type { AgentSettings } from "../config/schema.ts";
 import { isDefault } from "../runtime/settings.ts";

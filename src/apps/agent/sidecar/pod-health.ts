@@ -1,8 +1,8 @@
 import { LOOPBACK } from "../../../client/own-address.ts";
-import type { PodReadiness } from "../../../core/kubernetes/pod-readiness.ts";
-import { UNSELECTED } from "../../../core/model/kubernetes-metadata.ts";
-import type { Log } from "../../../ports/log.ts";
-import type { ProbeResult, Prober, ProbeTarget } from "../../../ports/prober.ts";
+import { UNSELECTED } from "../../../shared/core/kubernetes-metadata.ts";
+import type { PodReadiness } from "../../../shared/kubernetes/core/pod-readiness.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
 import { PodProbes, type ProbeDependencies, type SidecarSettings } from "./pod-probes.ts";
 
 /** How long a port must stay closed before `isHeldBack` applies; longer than the search for the application's address. */

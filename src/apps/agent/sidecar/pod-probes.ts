@@ -1,11 +1,11 @@
 import { HealthMonitor } from "../../../client/health-monitor.ts";
 import { MAX_REDIRECTS, probeRedirectTarget } from "../../../client/probe-redirect.ts";
-import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../core/health/probe-state.ts";
-import { withoutBrackets } from "../../../core/model/host-port.ts";
-import type { Random } from "../../../core/model/random.ts";
-import { probePlan } from "../../../data-plane/local-instances.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { ProbeResult, Prober, ProbeTarget } from "../../../ports/prober.ts";
+import { probePlan } from "../../../proxy/local-instances.ts";
+import { withoutBrackets } from "../../../shared/core/host-port.ts";
+import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../shared/core/probe-state.ts";
+import type { Random } from "../../../shared/core/random.ts";
+import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import type { SidecarConfig } from "./config.ts";
 
 export type SidecarSettings = SidecarConfig["sidecar"];

@@ -1,7 +1,7 @@
-import { CONDITION_KEY, UNSELECTED } from "../../../core/model/kubernetes-metadata.ts";
-import type { MeshError } from "../../../core/model/mesh-error.ts";
-import type { Log } from "../../../ports/log.ts";
-import { SerialQueue } from "../../../timing/serial-queue.ts";
+import { CONDITION_KEY, UNSELECTED } from "../../../shared/core/kubernetes-metadata.ts";
+import type { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { RunningAgent } from "../application/running-agent.ts";
 import type { PodHealth } from "./pod-health.ts";
 

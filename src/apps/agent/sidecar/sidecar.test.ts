@@ -1,7 +1,7 @@
 import { setImmediate as settled } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import type { AdminRequest } from "../../../ports/admin-http.ts";
+import type { AdminRequest } from "../../../shared/http/admin-http.ts";
 import { startSidecar } from "./sidecar.ts";
 
 function aSidecar(steps = new Set<string>()) {

@@ -1,7 +1,7 @@
-import type { AdminRoutes } from "../../../ports/admin-http.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import { pause } from "../../../timing/pause.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { pause } from "../../../shared/timing/pause.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 
 const POLL_MS = 100;
 

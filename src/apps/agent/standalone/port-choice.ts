@@ -1,5 +1,5 @@
 import type { ApplicationConfig } from "../application/config.ts";
-import type { PortChoice } from "../application/main.ts";
+import type { PortChoice } from "../application/open-application.ts";
 
 /** The inputs to `choosePorts` other than the settings. */
 export interface PortChoiceContext {

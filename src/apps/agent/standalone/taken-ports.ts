@@ -1,5 +1,5 @@
-import { isUpstreamAddress } from "../../../core/routing/upstream.ts";
-import type { LocalNetwork } from "../../../ports/local-network.ts";
+import { isUpstreamAddress } from "../../../routing/core/upstream.ts";
+import type { LocalNetwork } from "../../../shared/network/local-network-types.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 
 /**

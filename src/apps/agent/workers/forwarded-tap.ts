@@ -1,6 +1,6 @@
-import { TAP_ENDS_AFTER_MS } from "../../../core/tap/tap.ts";
-import type { AccessRecord } from "../../../data-plane/telemetry/access-record.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import type { AccessRecord } from "../../../proxy/telemetry/access-record.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { TAP_ENDS_AFTER_MS } from "../../../telemetry/core/tap/tap.ts";
 
 const BATCH_MS = 100;
 

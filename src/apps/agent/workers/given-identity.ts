@@ -1,5 +1,5 @@
-import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
-import type { Credentials } from "./ports/messages.ts";
+import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
+import type { Credentials } from "./messages.ts";
 
 /** A worker's copy of the identity that the primary keeps. */
 export class WorkerIdentity implements MeshIdentity {

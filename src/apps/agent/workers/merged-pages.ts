@@ -1,13 +1,13 @@
-import { type MetricFamily, MetricsText } from "../../../core/model/metrics-text.ts";
-import { addToKnownCounters } from "../../../core/tap/counter-sums.ts";
-import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
-import type { AccessRecord } from "../../../data-plane/telemetry/access-record.ts";
-import type { AdminRoutes } from "../../../ports/admin-http.ts";
+import type { AccessRecord } from "../../../proxy/telemetry/access-record.ts";
+import { type MetricFamily, MetricsText } from "../../../shared/core/metrics-text.ts";
+import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
+import { addToKnownCounters } from "../../../telemetry/core/tap/counter-sums.ts";
+import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { knownService } from "../admin/known-service.ts";
 import { mergedMetrics } from "../admin/merged-metrics.ts";
 import { metricsPage } from "../admin/pages.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
-import type { ToPrimary, WorkerProcess } from "./ports/messages.ts";
+import type { ToPrimary, WorkerProcess } from "./messages.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
 /** The admin pages whose counters are merged across all processes of an agent. */

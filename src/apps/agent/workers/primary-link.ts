@@ -1,11 +1,11 @@
 import type { ConnectionState } from "../../../client/connection-loop.ts";
-import type { EndpointsUpdate } from "../../../core/discovery/update.ts";
-import { EMPTY_DIGEST } from "../../../core/model/digest.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
-import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
-import type { Uplink, UplinkOptions } from "../../../data-plane/uplink.ts";
-import type { ServiceChange, ToPrimary } from "./ports/messages.ts";
+import type { EndpointsUpdate } from "../../../discovery/core/update.ts";
+import type { Uplink, UplinkOptions } from "../../../proxy/uplink.ts";
+import { EMPTY_DIGEST } from "../../../shared/core/digest.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
+import type { ServiceChange, ToPrimary } from "./messages.ts";
 
 /**
  * A worker's source of endpoints. The primary has checked versions and digests, so each change is applied as a settled

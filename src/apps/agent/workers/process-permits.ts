@@ -1,4 +1,4 @@
-import type { ConnectionPermits, PermitHolder } from "../../../ports/connection-permits.ts";
+import type { ConnectionPermits, PermitHolder } from "../../../proxy/relay/connection-permits.ts";
 import type { PermitNotice, PermitRequest } from "./core/permit-ledger.ts";
 
 interface PoolPermits {

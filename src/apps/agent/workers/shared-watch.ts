@@ -3,17 +3,17 @@ import type {
   InFlightRequestSource,
   WatchedServices,
 } from "../../../client/endpoint-watch.ts";
-import { type LimitShare, MAX_DEMANDS } from "../../../core/limits/limit-spec.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
-import type { OpenUplink, Uplink, UplinkOptions } from "../../../data-plane/uplink.ts";
+import type { OpenUplink, Uplink, UplinkOptions } from "../../../proxy/uplink.ts";
+import { type LimitShare, MAX_DEMANDS } from "../../../routing/core/limits/limit-spec.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import {
   agentDemand,
   type ProcessDemand,
   processShares,
   rateLimitKey,
 } from "./core/process-shares.ts";
-import type { ServiceChange, ToPrimary } from "./ports/messages.ts";
+import type { ServiceChange, ToPrimary } from "./messages.ts";
 import { WorkerView } from "./worker-view.ts";
 
 /** The callbacks that connect one worker to the shared watch. */

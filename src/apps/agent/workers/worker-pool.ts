@@ -1,8 +1,8 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { Backoff, NO_JITTER } from "../../../core/resilience/backoff.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { Log } from "../../../ports/log.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import { Backoff, NO_JITTER } from "../../../shared/core/backoff.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import type {
   StartWorker,
   ToPrimary,
@@ -10,7 +10,7 @@ import type {
   WorkerProcess,
   WorkerQuery,
   WorkerResponses,
-} from "./ports/messages.ts";
+} from "./messages.ts";
 import type { SharedWatch } from "./shared-watch.ts";
 
 /** A worker that sends nothing for this long is killed, because a hung worker blocks acknowledgements and connections. */

@@ -1,7 +1,7 @@
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
-import type { ServiceChange, WorkerInFlightCounts } from "./ports/messages.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { ServiceChange, WorkerInFlightCounts } from "./messages.ts";
 
 interface Followed {
   /** The state last sent to the worker; `undefined` before the first change. */

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type { ServiceCallers } from "../../../api/callers.ts";
-import { ACCESS_KIND, callerPattern } from "../../../core/identity/access-rules.ts";
-import { formatDuration } from "../../../core/model/duration-text.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import type { ResponseOf } from "../../../ports/control-plane-api.ts";
+import type { ResponseOf } from "../../../api/control-plane-api.ts";
+import { ACCESS_KIND, callerPattern } from "../../../identity/core/access-rules.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import {
   type ConnectionOptions,
   namespaceOf,

@@ -1,5 +1,5 @@
-import { formatDuration } from "../../../core/model/duration-text.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
 
 /** A caller that has been silent for longer was probably moved to mutual TLS. */
 const DEFAULT_WITHIN_MS = 600_000;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ConnectionOptions, serversOf, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";

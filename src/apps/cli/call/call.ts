@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { parseDuration } from "../../../core/model/duration-text.ts";
-import { NO_METADATA } from "../../../core/model/instance.ts";
+import { parseDuration } from "../../../shared/core/duration-text.ts";
+import { NO_METADATA } from "../../../shared/core/instance.ts";
 import {
   accessOf,
   type ConnectionOptions,
@@ -13,7 +13,7 @@ import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { printable } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
-import type { CallEnd, MethodCall } from "./ports/method-caller.ts";
+import type { CallEnd, MethodCall } from "./method-caller.ts";
 
 /** The size limit for a JSON request. gRPC servers accept 4 MiB by default. */
 const MAX_MESSAGE_MIB = 64;

@@ -1,8 +1,8 @@
-import { formatDuration } from "../../../core/model/duration-text.ts";
-import { portOf } from "../../../core/model/host-port.ts";
-import { NO_ROUTE } from "../../../core/model/problem-phrases.ts";
 import { describeCertificateExpiry } from "../../../diagnosis/gateway-rules.ts";
 import { findingIf, NEAR_LIMIT, type RuleViolation } from "../../../diagnosis/rule.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
+import { portOf } from "../../../shared/core/host-port.ts";
+import { NO_ROUTE } from "../../../shared/core/problem-phrases.ts";
 import type { AgentPages, CheckRule, LocalAgentFacts } from "./facts.ts";
 
 /** The minimum number of refused retries for their ratio to be meaningful. */

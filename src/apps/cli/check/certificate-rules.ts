@@ -1,7 +1,7 @@
-import { withoutPort } from "../../../core/model/host-port.ts";
 import { formatUtcMinute } from "../../../diagnosis/certificate-rules.ts";
+import type { CertificateFacts } from "../../../diagnosis/check-probe.ts";
 import { findingIf, type RuleViolation } from "../../../diagnosis/rule.ts";
-import type { CertificateFacts } from "../../../ports/check-probe.ts";
+import { withoutPort } from "../../../shared/core/host-port.ts";
 import type { CheckFacts, CheckRule } from "./facts.ts";
 
 function ofCertificate(

@@ -3,7 +3,7 @@ import { anAlarm } from "../../../../test/support/check/alarm-faults.ts";
 import { aCluster } from "../../../../test/support/check/cluster.ts";
 import { aListing, anAgent, policiesInNats } from "../../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 
 const AGENT = "127.0.0.1:15000";
 const REFUSED = new MeshError("UNREACHABLE", "refused");

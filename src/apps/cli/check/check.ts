@@ -1,17 +1,17 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Finding } from "../../../api/finding.ts";
 import { probeReplicaFailure } from "../../../client/failover.ts";
-import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { parseDuration } from "../../../core/model/duration-text.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
 import {
   type DiagnosisResults,
   evaluateDiagnosisRules,
   SEVERITIES,
   type Severity,
 } from "../../../diagnosis/rule.ts";
-import type { Finding } from "../../../ports/finding.ts";
-import { pause } from "../../../timing/pause.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { parseDuration } from "../../../shared/core/duration-text.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { CONTROL_PLANE_NAME } from "../../../shared/core/trust.ts";
+import { pause } from "../../../shared/timing/pause.ts";
 import { DEFAULT_AGENT } from "../ask-agent.ts";
 import {
   accessOf,

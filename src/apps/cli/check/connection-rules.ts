@@ -1,8 +1,8 @@
-import { formatDuration } from "../../../core/model/duration-text.ts";
-import { portOf, withoutPort } from "../../../core/model/host-port.ts";
-import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
+import type { CertificateFacts, PortAnswer } from "../../../diagnosis/check-probe.ts";
 import { findingIf, type RuleViolation, weirCommand } from "../../../diagnosis/rule.ts";
-import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
+import { portOf, withoutPort } from "../../../shared/core/host-port.ts";
+import type { MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_SERVER } from "../connection.ts";
 import type { CheckFacts, CheckRule, TargetFacts } from "./facts.ts";
 

@@ -1,7 +1,7 @@
-import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
+import type { CertificateFacts, PortAnswer } from "../../../diagnosis/check-probe.ts";
 import type { CheckedReplica, MeshFacts } from "../../../diagnosis/facts.ts";
 import type { Rule } from "../../../diagnosis/rule.ts";
-import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
+import type { MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import type { KubernetesRight } from "../../kubernetes/core/needed-rights.ts";
 
 export type CheckRule = Rule<CheckFacts>;

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { withoutPort } from "../../../core/model/host-port.ts";
-import { isLoopback } from "../../../core/model/loopback.ts";
-import type { CheckProbe } from "../../../ports/check-probe.ts";
+import type { CheckProbe } from "../../../diagnosis/check-probe.ts";
+import { withoutPort } from "../../../shared/core/host-port.ts";
+import { isLoopback } from "../../../shared/core/loopback.ts";
 import type { AgentPages, LocalAgentFacts } from "./facts.ts";
 
 /** Schemas for the admin pages of any agent version. Missing fields get neutral defaults. */

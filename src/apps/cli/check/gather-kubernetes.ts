@@ -1,7 +1,11 @@
-import { type KubernetesObject, objectKey } from "../../../core/kubernetes/object.ts";
-import { AGENT_CONTAINER, AGENT_LABEL, POD } from "../../../core/kubernetes/pod-readiness.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { KubernetesApi } from "../../../ports/kubernetes-api.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { type KubernetesObject, objectKey } from "../../../shared/kubernetes/core/object.ts";
+import {
+  AGENT_CONTAINER,
+  AGENT_LABEL,
+  POD,
+} from "../../../shared/kubernetes/core/pod-readiness.ts";
+import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import { type KubernetesRight, neededRights } from "../../kubernetes/core/needed-rights.ts";
 import type { KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
 

@@ -1,9 +1,9 @@
-import type { ClusterSummary } from "../../../api/cluster.ts";
-import { withoutPort } from "../../../core/model/host-port.ts";
-import { isThisMachine } from "../../../core/model/loopback.ts";
+import type { CheckProbe } from "../../../diagnosis/check-probe.ts";
 import type { NatsServerFacts } from "../../../diagnosis/facts.ts";
 import { runsOwnNats } from "../../../diagnosis/own-nats-rules.ts";
-import type { CheckProbe } from "../../../ports/check-probe.ts";
+import type { ClusterSummary } from "../../../replication/cluster-status.ts";
+import { withoutPort } from "../../../shared/core/host-port.ts";
+import { isThisMachine } from "../../../shared/core/loopback.ts";
 
 /** The default port of NATS' monitoring pages. Source: docs.nats.io. */
 const MONITORING_PORT = 8222;

@@ -1,17 +1,17 @@
 import type { ReportedAlarm } from "../../../api/alarms.ts";
-import { hasCondition } from "../../../core/model/error-condition.ts";
-import { isWildcard, portOf, withoutPort } from "../../../core/model/host-port.ts";
-import { NO_METADATA } from "../../../core/model/instance.ts";
-import { isThisMachine } from "../../../core/model/loopback.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
-import type { ServiceFacts } from "../../../diagnosis/facts.ts";
-import type { CheckProbe, ProbeTrust } from "../../../ports/check-probe.ts";
 import type {
   ControlPlaneApi,
   ServerState,
   ServiceSummary,
-} from "../../../ports/control-plane-api.ts";
+} from "../../../api/control-plane-api.ts";
+import type { CheckProbe, ProbeTrust } from "../../../diagnosis/check-probe.ts";
+import type { ServiceFacts } from "../../../diagnosis/facts.ts";
+import { hasCondition } from "../../../shared/core/error-condition.ts";
+import { isWildcard, portOf, withoutPort } from "../../../shared/core/host-port.ts";
+import { NO_METADATA } from "../../../shared/core/instance.ts";
+import { isThisMachine } from "../../../shared/core/loopback.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import { clusterOf, unlessUnimplemented } from "../cluster-of.ts";
 import type { CliContext } from "../context.ts";
 import { operatorPolicies } from "../policy/operator-policies.ts";

@@ -1,10 +1,10 @@
-import { formatCountOf } from "../../../core/model/counted.ts";
 import {
   abbreviateList,
   findingIf,
   type RuleViolation,
   toSentence,
 } from "../../../diagnosis/rule.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
 import type { CheckRule, KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
 
 /** The rules that apply only with `--kubernetes`. */

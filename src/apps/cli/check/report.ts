@@ -1,7 +1,7 @@
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { formatDuration } from "../../../core/model/duration-text.ts";
+import type { Finding } from "../../../api/finding.ts";
 import type { DiagnosisResults, Severity } from "../../../diagnosis/rule.ts";
-import type { Finding } from "../../../ports/finding.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { printable, styled } from "../table.ts";
 import type { CheckFacts } from "./facts.ts";
 

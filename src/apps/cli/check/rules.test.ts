@@ -17,8 +17,8 @@ import { KUBERNETES_FAULTS } from "../../../../test/support/check/kubernetes-fau
 import { NATS_FAULTS } from "../../../../test/support/check/nats-faults.ts";
 import { SERVER_FAULTS } from "../../../../test/support/check/server-faults.ts";
 import { SERVICES_FAULTS } from "../../../../test/support/check/services-faults.ts";
+import type { Finding } from "../../../api/finding.ts";
 import { evaluateDiagnosisRules } from "../../../diagnosis/rule.ts";
-import type { Finding } from "../../../ports/finding.ts";
 import type { CheckFacts } from "./facts.ts";
 import { ALL_RULES } from "./rules.ts";
 

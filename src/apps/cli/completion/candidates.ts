@@ -1,7 +1,7 @@
 import type { Command, Option } from "commander";
-import { NO_METADATA } from "../../../core/model/instance.ts";
-import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { NO_METADATA } from "../../../shared/core/instance.ts";
+import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import {
   type ConnectionOptions,
   connectToAnyReplica,

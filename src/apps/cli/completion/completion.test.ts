@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { aListing } from "../../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 
 let cli: FakeCli;
 

@@ -1,5 +1,5 @@
 import { Argument, type Command } from "commander";
-import { invariant } from "../../../core/model/invariant.ts";
+import { invariant } from "../../../shared/core/invariant.ts";
 import type { CliContext } from "../context.ts";
 import { printable } from "../table.ts";
 import { bashCompletion } from "./bash.ts";

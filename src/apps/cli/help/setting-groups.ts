@@ -1,4 +1,4 @@
-import type { DeclaredSetting } from "../../../config/setting.ts";
+import type { DeclaredSetting } from "../../../shared/config/setting.ts";
 
 /** Setting names by group, both in display order. A name that ends in `*` is a prefix. */
 type Groups = Readonly<Record<string, readonly string[]>>;

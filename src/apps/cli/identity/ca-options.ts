@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { parseDuration } from "../../../core/model/duration-text.ts";
+import { parseDuration } from "../../../shared/core/duration-text.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
-import type { CaFiles } from "./ports/local-identity.ts";
+import type { CaFiles } from "./local-identity.ts";
 
 export interface CaOptions {
   readonly caCert?: string;

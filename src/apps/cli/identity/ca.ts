@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
-import { formatDuration } from "../../../core/model/duration-text.ts";
 import type { GetAuthorityResponse, RootView } from "../../../gen/weir/v1/identity.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
-import { formatCountOf } from "../../../core/model/counted.ts";
 import type { HolderView } from "../../../gen/weir/v1/identity.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";

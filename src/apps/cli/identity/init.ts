@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
-import { isIdSegment, isTrustDomain } from "../../../core/identity/spiffe-id.ts";
-import { readJoinToken } from "../../../core/identity/token-text.ts";
-import { DEFAULT_CLUSTER_STATE, DEFAULT_IDENTITY } from "../../../core/identity/trust.ts";
-import { isName } from "../../../core/model/names.ts";
-import { echo } from "../../../core/model/text.ts";
+import { readJoinToken } from "../../../identity/core/token-text.ts";
+import { isName } from "../../../shared/core/names.ts";
+import { isIdSegment, isTrustDomain } from "../../../shared/core/spiffe-id.ts";
+import { echo } from "../../../shared/core/text.ts";
+import { DEFAULT_CLUSTER_STATE, DEFAULT_IDENTITY } from "../../../shared/core/trust.ts";
 import { adaptCommandsToInstall } from "../as-installed.ts";
 import { type AccessOptions, parseServers, serversOf, withOutput } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -18,7 +18,7 @@ import type {
   JoinOptions,
   LocalIdentity,
   NewClusterOptions,
-} from "./ports/local-identity.ts";
+} from "./local-identity.ts";
 
 interface FolderOptions {
   readonly identity?: string;

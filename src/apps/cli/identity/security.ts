@@ -1,6 +1,6 @@
 import { Argument, type Command } from "commander";
-import { SECURITY_MODES, type SecurityMode } from "../../../core/identity/trust.ts";
-import { formatCountOf } from "../../../core/model/counted.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { SECURITY_MODES, type SecurityMode } from "../../../shared/core/trust.ts";
 import { strictObstacles } from "../access/strict-obstacles.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";

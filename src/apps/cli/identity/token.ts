@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { ROLES } from "../../../core/identity/spiffe-id.ts";
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { formatDuration } from "../../../core/model/duration-text.ts";
-import { serviceKey } from "../../../core/model/names.ts";
 import type { TokenView } from "../../../gen/weir/v1/identity.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import { ROLES } from "../../../shared/core/spiffe-id.ts";
 import {
   type ConnectionOptions,
   parseServiceArgument,

@@ -1,4 +1,4 @@
-import type { MeshError } from "../../../core/model/mesh-error.ts";
+import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import { agentConfigFrom } from "../../agent/config.ts";
 
 /** Returns why an agent would reject these settings, if it would. @param settings JSON, with kubelet variables */

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { pinField } from "../../../config/identity-fields.ts";
-import { parseSettings } from "../../../config/parse-settings.ts";
+import { pinField } from "../../../identity/identity-fields.ts";
+import { parseSettings } from "../../../shared/config/parse-settings.ts";
 import { agentFlagsSchema } from "../../kubernetes/config.ts";
 import { parseServers } from "../connection.ts";
 import type { CliContext } from "../context.ts";

@@ -1,7 +1,7 @@
 import { type Document, isCollection, isSeq, parse, parseAllDocuments } from "yaml";
 import { z } from "zod";
-import { AGENT_LABEL } from "../../../core/kubernetes/pod-readiness.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { AGENT_LABEL } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import { lacksAgent } from "../../kubernetes/injection/core/admission.ts";
 import { type InjectionOptions, inject } from "../../kubernetes/injection/core/inject.ts";
 import type { LimitRange } from "../../kubernetes/injection/core/limit-range.ts";

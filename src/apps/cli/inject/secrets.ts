@@ -25,7 +25,7 @@ export function defineSecret(command: Command, context: CliContext): void {
       try {
         // Never change an existing Secret, because running pods use its content.
         if ((await api.get(SECRET, metadata)) === undefined) {
-          const { newCredentials } = await import("./main.ts");
+          const { newCredentials } = await import("./credentials.ts");
           const data = await newCredentials(host, context.clock.wallMs());
           await api.create(SECRET, { metadata, data }, namespace);
         }

@@ -1,7 +1,7 @@
-import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { policyKey } from "../../../core/policies/service-policy.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { policyKey } from "../../../routing/core/service-policy.ts";
+import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 
 /** Balancing policies set by operators, which override the policies that instances register. */
 export interface OperatorPolicies {

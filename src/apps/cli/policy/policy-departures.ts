@@ -1,5 +1,8 @@
-import { balancingDeviationsOf, ENVOY_HASHES_SINCE } from "../../../core/xds/client-balancing.ts";
-import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
+import {
+  balancingDeviationsOf,
+  ENVOY_HASHES_SINCE,
+} from "../../../discovery/core/xds/client-balancing.ts";
+import type { XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
 
 const LIBRARIES: readonly (readonly [XdsClientKind, string])[] = [
   ["c-core", "Python, C++"],

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServicePolicy } from "../../../core/policies/service-policy.ts";
-import { ETAG_OF_NONE, splitResourceKey } from "../../../core/resources/resource.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import type { ServicePolicy } from "../../../routing/core/service-policy.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { ETAG_OF_NONE, splitResourceKey } from "../../../shared/core/resource.ts";
 import { isPlainPolicy, type Revision } from "../../control-plane/resources/core/revision.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";

@@ -1,5 +1,5 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ApplyPolicyResponse, Policy, PolicyRevision } from "../../../gen/weir/v1/policy.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import {
   type ConnectionOptions,
   namespaceOf,
@@ -42,7 +42,7 @@ function addApply(policy: Command, context: CliContext): void {
       const { file } = options;
       const namespace = namespaceOf(context, options) ?? DEFAULT_NAMESPACE;
       // Imported on demand, because only this command needs YAML.
-      const { parsePolicies } = await import("../../../config/policy-document.ts");
+      const { parsePolicies } = await import("../../../routing/schema/policy-document.ts");
       const wanted = parsePolicies(file, await context.readText(file), namespace);
       if (options.etag !== undefined && wanted.length > 1) {
         throw new MeshError(

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { readUpstreams } from "../../../core/routing/upstream.ts";
-import { placeUpstreams } from "../../../core/routing/upstream-places.ts";
+import { readUpstreams } from "../../../routing/core/upstream.ts";
+import { placeUpstreams } from "../../../routing/core/upstream-places.ts";
 import { commandEnvironment } from "./command-environment.ts";
 
 const agent = { listenAddress: "127.0.0.1:15001", adminAddress: "127.0.0.1:15000", isTls: false };

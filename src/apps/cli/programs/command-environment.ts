@@ -1,11 +1,11 @@
-import { isLoopback } from "../../../core/model/loopback.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { PlacedUpstream } from "../../../routing/core/upstream-places.ts";
+import { isLoopback } from "../../../shared/core/loopback.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import {
   bypassOtherProxies,
   findNoProxyEntry,
   proxyVariables,
-} from "../../../core/model/proxy-variables.ts";
-import type { PlacedUpstream } from "../../../core/routing/upstream-places.ts";
+} from "../../../shared/core/proxy-variables.ts";
 import type { CliContext } from "../context.ts";
 import { type AgentAddresses, scheme } from "./program-lines.ts";
 

@@ -3,7 +3,7 @@ import {
   JOB_CONTROL_SIGNALS,
   STOP_SIGNALS,
   type StopSignal,
-} from "../../../core/model/signals.ts";
+} from "../../../shared/core/signals.ts";
 import type { StartedCommand } from "./started-command.ts";
 
 /**

@@ -1,6 +1,6 @@
-import { misspeltVariables, type SettingSource } from "../../../config/parse-settings.ts";
-import { logLevelOf } from "../../../core/model/log-level.ts";
-import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
+import { misspeltVariables, type SettingSource } from "../../../shared/config/parse-settings.ts";
+import { logLevelOf } from "../../../shared/core/log-level.ts";
+import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";

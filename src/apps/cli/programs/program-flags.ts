@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { z } from "zod";
-import { logShape } from "../../../config/log-fields.ts";
-import { type DeclaredSetting, settingsOf } from "../../../config/setting.ts";
+import { logShape } from "../../../shared/config/log-fields.ts";
+import { type DeclaredSetting, settingsOf } from "../../../shared/config/setting.ts";
 import { GENERAL_OPTIONS } from "../connection.ts";
 import { COMMON, groupSettings, INTERNAL } from "../help/setting-groups.ts";
 

@@ -1,7 +1,7 @@
 /** The server addresses that the startup message shows. */
 
-import type { CompatListenerAddresses } from "../../../core/model/compat-listeners.ts";
-import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
+import type { CompatListenerAddresses } from "../../../shared/core/compat-listeners.ts";
+import { joinHostPort, splitHostPort } from "../../../shared/core/host-port.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 
 export interface ServerAddresses {

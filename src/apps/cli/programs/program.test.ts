@@ -2,10 +2,10 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { policiesInNats } from "../../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { aListing as aPolicy } from "../../../../test/support/cli/fake-policy-api.ts";
-import { NO_LOCALITY } from "../../../core/model/instance.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { InstanceId, RegistrationId } from "../../../core/model/names.ts";
-import type { InstanceListing } from "../../../ports/control-plane-api.ts";
+import type { InstanceListing } from "../../../api/control-plane-api.ts";
+import { NO_LOCALITY } from "../../../shared/core/instance.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { InstanceId, RegistrationId } from "../../../shared/core/names.ts";
 
 let cli: FakeCli;
 

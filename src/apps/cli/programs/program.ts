@@ -1,8 +1,8 @@
 import type { EventEmitter } from "node:events";
 import { Command, CommanderError, Option } from "commander";
-import { textWithoutSecrets } from "../../../config/without-secrets.ts";
-import { hasCondition } from "../../../core/model/error-condition.ts";
-import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
+import { textWithoutSecrets } from "../../../shared/config/without-secrets.ts";
+import { hasCondition } from "../../../shared/core/error-condition.ts";
+import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_SERVER, GENERAL_OPTIONS } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf, isPermanentStartupError } from "../exit-code.ts";

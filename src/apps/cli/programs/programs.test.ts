@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
-import { conditionDetail } from "../../../core/model/error-condition.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { conditionDetail } from "../../../shared/core/error-condition.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 
 let cli: FakeCli;
 

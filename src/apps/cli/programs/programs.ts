@@ -1,9 +1,9 @@
 import { constants } from "node:os";
 import type { Command } from "commander";
-import type { SettingsReloadResult } from "../../../config/reload.ts";
-import { errorMessage } from "../../../core/model/mesh-error.ts";
-import type { StopSignal } from "../../../core/model/signals.ts";
-import { SerialQueue } from "../../../timing/serial-queue.ts";
+import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
+import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import type { StopSignal } from "../../../shared/core/signals.ts";
+import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 import type { MigrationPlan } from "../../mirror/main.ts";

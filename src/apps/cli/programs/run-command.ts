@@ -1,4 +1,4 @@
-import { pause } from "../../../timing/pause.ts";
+import { pause } from "../../../shared/timing/pause.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { RunningAgent } from "../../agent/main.ts";
 import type { CliContext } from "../context.ts";

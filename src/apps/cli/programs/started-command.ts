@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
-import { formatDuration } from "../../../core/model/duration-text.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { StopSignal } from "../../../core/model/signals.ts";
-import type { Log } from "../../../ports/log.ts";
-import { pause } from "../../../timing/pause.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { StopSignal } from "../../../shared/core/signals.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import { pause } from "../../../shared/timing/pause.ts";
 import type { CliContext } from "../context.ts";
 import {
   COMMAND_MARK,

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { ResourceChange } from "../../../gen/weir/v1/resource.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";

@@ -1,10 +1,10 @@
 import { type Command, Option } from "commander";
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
-import type { ResourceName } from "../../../core/resources/resource.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { PendingAgent } from "../../../gen/weir/v1/registry.ts";
 import type { Resource, ResourceChange } from "../../../gen/weir/v1/resource.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { DEFAULT_NAMESPACE, serviceKey } from "../../../shared/core/names.ts";
+import type { ResourceName } from "../../../shared/core/resource.ts";
 import {
   type ConnectionOptions,
   namespaceOf,

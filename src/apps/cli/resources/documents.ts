@@ -1,15 +1,15 @@
 import { stringify } from "yaml";
 import { z } from "zod";
-import { type DocumentKind, parseDocuments } from "../../../config/yaml-documents.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { echo, utf8Length } from "../../../core/model/text.ts";
+import type { Resource, ResourceKind } from "../../../gen/weir/v1/resource.ts";
+import { type DocumentKind, parseDocuments } from "../../../shared/config/yaml-documents.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import {
   keyOfName,
   MAX_RESOURCES,
   MAX_TOTAL_BYTES,
   type ResourceName,
-} from "../../../core/resources/resource.ts";
-import type { Resource, ResourceKind } from "../../../gen/weir/v1/resource.ts";
+} from "../../../shared/core/resource.ts";
+import { echo, utf8Length } from "../../../shared/core/text.ts";
 
 /** The total size limit for one command's files. YAML is larger than the stored JSON. */
 export const MAX_FILES_MIB = (2 * MAX_TOTAL_BYTES) / 2 ** 20;

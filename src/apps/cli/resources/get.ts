@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { Resource, ResourceName } from "../../../gen/weir/v1/resource.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import {
   type ConnectionOptions,
   namespaceOf,

@@ -1,11 +1,11 @@
-import { ineffectivePatternWarnings } from "../../../core/identity/idle-patterns.ts";
-import { LIMITS_KIND, type LimitsSpec } from "../../../core/limits/limit-spec.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
-import { findForeignRegexSyntax } from "../../../core/routing/foreign-syntax.ts";
-import { ROUTE_KIND } from "../../../core/routing/route-spec.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { Resource } from "../../../gen/weir/v1/resource.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { ineffectivePatternWarnings } from "../../../identity/core/ineffective-patterns.ts";
+import { findForeignRegexSyntax } from "../../../routing/core/foreign-syntax.ts";
+import { LIMITS_KIND, type LimitsSpec } from "../../../routing/core/limits/limit-spec.ts";
+import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 
 /** The resource kinds that protect a service. An ineffective resource of these kinds causes no error. */
 const GUARDS: readonly string[] = ["Access", "BackendTls", LIMITS_KIND];

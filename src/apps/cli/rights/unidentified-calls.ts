@@ -1,4 +1,4 @@
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { clusterOf } from "../cluster-of.ts";
 import { type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { ExplainRouteResponse, RouteBackend, RouteStep } from "../../../gen/weir/v1/route.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type Column, printable, table } from "../table.ts";
 
 /** The flags that describe a request for `weir explain`. */

@@ -1,10 +1,10 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { parseDuration } from "../../../core/model/duration-text.ts";
-import type { Metadata } from "../../../core/model/instance.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { RolloutStatus } from "../../../gen/weir/v1/route.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import { pause } from "../../../timing/pause.ts";
+import { parseDuration } from "../../../shared/core/duration-text.ts";
+import type { Metadata } from "../../../shared/core/instance.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { pause } from "../../../shared/timing/pause.ts";
 import {
   type ConnectionOptions,
   namespaceOf,

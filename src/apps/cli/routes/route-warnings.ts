@@ -1,7 +1,7 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { ROUTE_KIND } from "../../../core/routing/route-spec.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { Resource } from "../../../gen/weir/v1/resource.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type AccessOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 

@@ -1,5 +1,5 @@
-import { errorMessage } from "../../../core/model/mesh-error.ts";
-import { pause } from "../../../timing/pause.ts";
+import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import { pause } from "../../../shared/timing/pause.ts";
 import type { CliContext } from "../context.ts";
 import { printable } from "../table.ts";
 

@@ -1,16 +1,19 @@
 import { z } from "zod";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import { countedBetween } from "../../../core/tap/counter-sums.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import { pause } from "../../../shared/timing/pause.ts";
+import { countedBetween } from "../../../telemetry/core/tap/counter-sums.ts";
 import {
   NOTHING_TAPPED,
   TAP_COUNT_INTERVAL_MS,
   type TapBatch,
   type TapQuery,
-} from "../../../core/tap/tap.ts";
-import { TAPPED_DETAILS, type TappedRequests } from "../../../core/tap/tapped-requests.ts";
-import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
-import { pause } from "../../../timing/pause.ts";
+} from "../../../telemetry/core/tap/tap.ts";
+import {
+  TAPPED_DETAILS,
+  type TappedRequests,
+} from "../../../telemetry/core/tap/tapped-requests.ts";
+import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { fetchAgentPage } from "../ask-agent.ts";
 import type { ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";

@@ -1,4 +1,4 @@
-import type { ConnectionStats } from "../../../core/telemetry/recent-connections.ts";
+import type { ConnectionStats } from "../../../telemetry/core/recent-connections.ts";
 import { type Column, table } from "../table.ts";
 import { rateText } from "./traffic-table.ts";
 

@@ -1,6 +1,6 @@
 import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import { unansweredShare } from "../../../core/telemetry/request-stats.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import { unansweredShare } from "../../../telemetry/core/request-stats.ts";
 import { busiestFirst, type TrafficRates } from "./traffic-rates.ts";
 
 type Stats = MeasuredService["traffic"];

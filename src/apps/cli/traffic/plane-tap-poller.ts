@@ -1,7 +1,7 @@
-import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { type TapBatch, type TapQuery, tapBatchWithGap } from "../../../core/tap/tap.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import { pause } from "../../../timing/pause.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
+import { pause } from "../../../shared/timing/pause.ts";
+import { type TapBatch, type TapQuery, tapBatchWithGap } from "../../../telemetry/core/tap/tap.ts";
 import { type ConnectionOptions, connectToAnyReplica, serversOf } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 

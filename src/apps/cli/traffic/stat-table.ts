@@ -1,5 +1,5 @@
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { resultText } from "../../../core/model/request-outcome.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { resultText } from "../../../shared/core/request-outcome.ts";
 import { type Column, table } from "../table.ts";
 import { connectionTables } from "./connection-table.ts";
 import {

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import {
   type ConnectionOptions,
   namespaceOf,

@@ -1,9 +1,13 @@
 import { type Command, Option } from "commander";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import { mergeBatches } from "../../../core/tap/merge-batches.ts";
-import { TAP_COUNT_INTERVAL_MS, type TapQuery, tapBatchWithGap } from "../../../core/tap/tap.ts";
-import { pause } from "../../../timing/pause.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import { pause } from "../../../shared/timing/pause.ts";
+import { mergeBatches } from "../../../telemetry/core/tap/merge-batches.ts";
+import {
+  TAP_COUNT_INTERVAL_MS,
+  type TapQuery,
+  tapBatchWithGap,
+} from "../../../telemetry/core/tap/tap.ts";
 import { DEFAULT_AGENT, withAgentOption } from "../ask-agent.ts";
 import { type ConnectionOptions, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";

@@ -1,6 +1,6 @@
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { formatDuration } from "../../../core/model/duration-text.ts";
-import { TAP_ENDS_AFTER_MS, type TapBatch } from "../../../core/tap/tap.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
+import { TAP_ENDS_AFTER_MS, type TapBatch } from "../../../telemetry/core/tap/tap.ts";
 
 /** The number of agent ids that fit on one line. */
 const MAX_NAMED = 5;

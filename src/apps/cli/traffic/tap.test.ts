@@ -2,9 +2,9 @@ import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { FakeControlPlaneApi } from "../../../../test/support/cli/fake-control-plane-api.ts";
 import { aTappedRequest } from "../../../../test/support/telemetry/tapped.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { NOTHING_TAPPED, type TapBatch } from "../../../core/tap/tap.ts";
-import type { TappedRequest, TappedRequests } from "../../../core/tap/tapped-requests.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { NOTHING_TAPPED, type TapBatch } from "../../../telemetry/core/tap/tap.ts";
+import type { TappedRequest, TappedRequests } from "../../../telemetry/core/tap/tapped-requests.ts";
 
 let cli: FakeCli;
 

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { serviceKey } from "../../../core/model/names.ts";
-import type { TappedRequest } from "../../../core/tap/tapped-requests.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import type { TappedRequest } from "../../../telemetry/core/tap/tapped-requests.ts";
 import { parseServiceArgument } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";

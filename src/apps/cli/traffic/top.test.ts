@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { aTappedService } from "../../../../test/support/telemetry/tapped.ts";
-import { NOTHING_TAPPED } from "../../../core/tap/tap.ts";
-import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
+import { NOTHING_TAPPED } from "../../../telemetry/core/tap/tap.ts";
+import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 
 let cli: FakeCli;
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { averageOverSeconds } from "../../../core/tap/counter-sums.ts";
-import type { ServiceCounters } from "../../../core/tap/traffic-counters.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { averageOverSeconds } from "../../../telemetry/core/tap/counter-sums.ts";
+import type { ServiceCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { namespaceOf, parseServiceArgument } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { LiveText } from "../live-text.ts";

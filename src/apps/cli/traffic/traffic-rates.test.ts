@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
-import { countedBetween } from "../../../core/tap/counter-sums.ts";
-import type { EndpointCounters, TrafficCounters } from "../../../core/tap/traffic-counters.ts";
+import { countedBetween } from "../../../telemetry/core/tap/counter-sums.ts";
+import type {
+  EndpointCounters,
+  TrafficCounters,
+} from "../../../telemetry/core/tap/traffic-counters.ts";
 import { type ServiceRates, trafficRates } from "./traffic-rates.ts";
 
 function trafficBetween(before: TrafficCounters, after: TrafficCounters): ServiceRates[] {

@@ -1,5 +1,8 @@
-import type { AttemptCounters, ServiceCounters } from "../../../core/tap/traffic-counters.ts";
-import { LATENCY_BOUNDS_MS, quantileOf } from "../../../core/telemetry/latency-histogram.ts";
+import { LATENCY_BOUNDS_MS, quantileOf } from "../../../telemetry/core/latency-histogram.ts";
+import type {
+  AttemptCounters,
+  ServiceCounters,
+} from "../../../telemetry/core/tap/traffic-counters.ts";
 
 /** Request statistics over a window of seconds. Latencies are accurate to within 10 %. */
 export interface TrafficRates {

@@ -1,4 +1,4 @@
-import { formatDuration } from "../../../core/model/duration-text.ts";
+import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { type Column, table } from "../table.ts";
 import type { ServiceRates, TrafficRates } from "./traffic-rates.ts";
 

@@ -1,6 +1,6 @@
-import { splitHostPort } from "../../../core/model/host-port.ts";
-import { IDENTITY_SOURCE, WORKLOAD_FILES } from "../../../core/xds/workload.ts";
-import type { ControlPlaneAccessSettings } from "../../../ports/control-plane-access.ts";
+import type { ControlPlaneAccessSettings } from "../../../client/control-plane-access.ts";
+import { IDENTITY_SOURCE, WORKLOAD_FILES } from "../../../discovery/core/xds/workload.ts";
+import { splitHostPort } from "../../../shared/core/host-port.ts";
 
 /** The settings with which an xDS client connects to the control plane. */
 export interface XdsBootstrap {

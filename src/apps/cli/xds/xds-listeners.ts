@@ -1,5 +1,5 @@
-import type { Gateway, GatewayRoute } from "../../../config/gateway-document.ts";
-import { coversHost, prefixMatch, sortByPrecedence } from "../../../core/routing/request-match.ts";
+import { coversHost, prefixMatch, sortByPrecedence } from "../../../routing/core/request-match.ts";
+import type { Gateway, GatewayRoute } from "../../../routing/schema/gateway-document.ts";
 
 const TYPE = "type.googleapis.com/envoy";
 

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { aCluster, aMember } from "../../../../test/support/check/cluster.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 
 let cli: FakeCli;
 

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { WORKLOAD_FILES } from "../../../core/xds/workload.ts";
+import { WORKLOAD_FILES } from "../../../discovery/core/xds/workload.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { clusterOf } from "../cluster-of.ts";
 import {
   accessOf,
@@ -76,7 +76,7 @@ export function defineXds(xds: Command, context: CliContext): void {
     .argument("<file>", "YAML or JSON file that defines hosts, routes and certificates")
     .action(async (file: string) => {
       // Imported on demand, because only this command needs YAML.
-      const { parseGateways } = await import("../../../config/gateway-document.ts");
+      const { parseGateways } = await import("../../../routing/schema/gateway-document.ts");
       print(context, envoyListeners(parseGateways(file, await context.readText(file))));
     });
 }

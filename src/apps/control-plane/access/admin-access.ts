@@ -1,15 +1,15 @@
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { MeshEvent } from "../../../ports/mesh-event.ts";
+import type { MeshEvent } from "../../../api/mesh-event.ts";
 import type {
   AdminService,
   ClusterStatus,
   ServerResources,
   ServerStatus,
-} from "../../../ports/registry-service.ts";
+} from "../../../api/registry-service.ts";
+import type { AgentView } from "../../../discovery/watch/agent-views.ts";
+import type { Page, PageRequest } from "../../../registry/page.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
-import type { Page, PageRequest } from "../page.ts";
 import type { Guard } from "../rights/guard.ts";
-import type { AgentView } from "../watch/agent-views.ts";
 
 /** Serves a replica's admin views to callers that have the `inspect` right. */
 export class AdminAccess implements AdminService {

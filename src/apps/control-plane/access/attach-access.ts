@@ -1,12 +1,12 @@
-import { limitBatch } from "../../../core/model/batch-limit.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { RegisterInput } from "../../../core/registry/admission.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
-import type { LeaseKey } from "../../../core/registry/registry.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { AttachSession, HealthReport } from "../../../ports/registry-service.ts";
-import type { OpenSession } from "../registry/attach-sessions.ts";
-import type { AttachSink, EndResult } from "../registry/attach-sink.ts";
+import type { AttachSession, HealthReport } from "../../../api/registry-service.ts";
+import type { OpenSession } from "../../../registry/attach-sessions.ts";
+import type { AttachSink, EndResult } from "../../../registry/attach-sink.ts";
+import type { RegisterInput } from "../../../registry/core/admission.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
+import type { LeaseKey } from "../../../registry/core/registry.ts";
+import { limitBatch } from "../../../shared/core/batch-limit.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Guard } from "../rights/guard.ts";
 
 /** An Attach session that applies the same access checks as the equivalent unary calls. */

@@ -1,9 +1,9 @@
-import { withoutPort } from "../../../core/model/host-port.ts";
-import { isThisMachine } from "../../../core/model/loopback.ts";
-import { machineOf } from "../../../core/model/machine-tag.ts";
-import type { RegistrationWarning } from "../../../core/model/registration-warning.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
-import type { DeliveredResource } from "../../../core/resources/resource.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
+import { withoutPort } from "../../../shared/core/host-port.ts";
+import { isThisMachine } from "../../../shared/core/loopback.ts";
+import { machineOf } from "../../../shared/core/machine-tag.ts";
+import type { RegistrationWarning } from "../../../shared/core/registration-warning.ts";
+import type { DeliveredResource } from "../../../shared/core/resource.ts";
 import { transportRulesOf } from "../service-access/transport-rules.ts";
 
 interface Circumstances {

@@ -1,29 +1,29 @@
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import { limitBatch } from "../../../core/model/batch-limit.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { Address, Metadata } from "../../../core/model/instance.ts";
-import type { InstanceId, ServiceKey } from "../../../core/model/names.ts";
-import type { RegistrationWarning } from "../../../core/model/registration-warning.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
-import type { RegisterInput } from "../../../core/registry/admission.ts";
-import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
-import type { LeaseKey, LeaseResult } from "../../../core/registry/registry.ts";
-import type { Principal, Verb } from "../../../ports/authorizer.ts";
 import type {
   AttachSession,
   Catalog,
   RegistryService,
   ServiceState,
-} from "../../../ports/registry-service.ts";
-import { ChangeLog } from "../discovery/change-log.ts";
-import { ChangeWaits } from "../discovery/change-waits.ts";
-import type { Discovery } from "../discovery/discovery.ts";
-import type { DrainResult } from "../drains/drain-waits.ts";
-import type { Page, PageRequest } from "../page.ts";
-import { leaseOf } from "../registry/attach-sessions.ts";
-import type { AttachSink } from "../registry/attach-sink.ts";
-import { notSynced } from "../registry/find-record.ts";
+} from "../../../api/registry-service.ts";
+import { ChangeLog } from "../../../discovery/change-log.ts";
+import { ChangeWaits } from "../../../discovery/change-waits.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { DrainResult } from "../../../drains/drain-waits.ts";
+import { leaseOf } from "../../../registry/attach-sessions.ts";
+import type { AttachSink } from "../../../registry/attach-sink.ts";
+import type { RegisterInput } from "../../../registry/core/admission.ts";
+import type { InstanceRecord, RegisteredService } from "../../../registry/core/record.ts";
+import type { LeaseKey, LeaseResult } from "../../../registry/core/registry.ts";
+import { notSynced } from "../../../registry/find-record.ts";
+import type { Page, PageRequest } from "../../../registry/page.ts";
+import { limitBatch } from "../../../shared/core/batch-limit.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { Address, Metadata } from "../../../shared/core/instance.ts";
+import type { InstanceId, ServiceKey } from "../../../shared/core/names.ts";
+import type { RegistrationWarning } from "../../../shared/core/registration-warning.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { ExplainedWeight } from "../../../shared/core/weight-source.ts";
+import type { Principal, Verb } from "../../../shared/listener/authorizer.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { Weights } from "../weights/weights.ts";

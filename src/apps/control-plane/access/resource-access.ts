@@ -1,16 +1,16 @@
-import { serviceKey } from "../../../core/model/names.ts";
+import type { DrainWaits } from "../../../drains/drain-waits.ts";
+import type { Page, PageRequest } from "../../../registry/page.ts";
+import { pageOf } from "../../../registry/page.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import {
   keyOfName,
   type ResourceKey,
   type ResourceName,
   splitResourceKey,
-} from "../../../core/resources/resource.ts";
-import type { Principal, Verb } from "../../../ports/authorizer.ts";
-import type { DrainWaits } from "../drains/drain-waits.ts";
-import type { Page, PageRequest } from "../page.ts";
-import { pageOf } from "../page.ts";
+} from "../../../shared/core/resource.ts";
+import type { Principal, Verb } from "../../../shared/listener/authorizer.ts";
 import type { Revision } from "../resources/core/revision.ts";
-import type { ResourceService } from "../resources/ports/resource-service.ts";
+import type { ResourceService } from "../resources/resource-service.ts";
 import type { Resources } from "../resources/resources.ts";
 import { jsonSchemaOf } from "../resources/specs.ts";
 import type { Guard } from "../rights/guard.ts";

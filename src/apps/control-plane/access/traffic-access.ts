@@ -1,11 +1,11 @@
 import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
-import { NO_METADATA } from "../../../core/model/instance.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { TrafficService } from "../../../ports/traffic-service.ts";
-import type { Discovery } from "../discovery/discovery.ts";
-import type { Page, PageRequest } from "../page.ts";
-import { EVERYTHING } from "../page.ts";
+import type { TrafficService } from "../../../api/traffic-service.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { Page, PageRequest } from "../../../registry/page.ts";
+import { EVERYTHING } from "../../../registry/page.ts";
+import { NO_METADATA } from "../../../shared/core/instance.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
 import { serviceCallers } from "../service-access/service-callers.ts";

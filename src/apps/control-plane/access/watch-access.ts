@@ -1,24 +1,24 @@
-import type { InFlightReport, ListApplied, ResourceAck } from "../../../core/discovery/update.ts";
-import type { LimitDemand } from "../../../core/limits/limit-spec.ts";
-import { limitBatch } from "../../../core/model/batch-limit.ts";
-import { hash64 } from "../../../core/model/hash.ts";
-import { isInstanceId, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { echo } from "../../../core/model/text.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { TapAnswer } from "../../../core/tap/tap.ts";
-import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { ReplicaAddress } from "../../../ports/destination.ts";
+import type { InFlightReport, ListApplied, ResourceAck } from "../../../discovery/core/update.ts";
+import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type {
   SubscriptionRequest,
   WatchHello,
   WatchService,
   WatchSession,
   WatchSink,
-} from "../../../ports/watch-service.ts";
+} from "../../../discovery/watch-service.ts";
+import type { LimitDemand } from "../../../routing/core/limits/limit-spec.ts";
+import { limitBatch } from "../../../shared/core/batch-limit.ts";
+import { hash64 } from "../../../shared/core/hash.ts";
+import { isInstanceId, type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { echo } from "../../../shared/core/text.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { ReplicaAddress } from "../../../shared/grpc/client/destination.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
+import type { TapAnswer } from "../../../telemetry/core/tap/tap.ts";
+import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
-import type { WatchSessions } from "../watch/watch-sessions.ts";
 
 /** Fits a UUID. The length is limited because a drain message lists up to 1,000 agents. */
 const MAX_RUN_ID_LENGTH = 64;

@@ -1,4 +1,8 @@
-import { NO_METADATA } from "../../../core/model/instance.ts";
+import type { PolicyService } from "../../../api/policy-service.ts";
+import type { RegistryService } from "../../../api/registry-service.ts";
+import type { WeightService } from "../../../api/weight-service.ts";
+import type { LeaseKey } from "../../../registry/core/registry.ts";
+import { NO_METADATA } from "../../../shared/core/instance.ts";
 import {
   DEFAULT_NAMESPACE,
   type InstanceId,
@@ -6,15 +10,11 @@ import {
   isName,
   type RegistrationId,
   serviceKey,
-} from "../../../core/model/names.ts";
-import { echo } from "../../../core/model/text.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { LeaseKey } from "../../../core/registry/registry.ts";
-import type { AdminChange, AdminChanges } from "../../../ports/admin-http.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { PolicyService } from "../../../ports/policy-service.ts";
-import type { RegistryService } from "../../../ports/registry-service.ts";
-import type { WeightService } from "../../../ports/weight-service.ts";
+} from "../../../shared/core/names.ts";
+import { echo } from "../../../shared/core/text.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { AdminChange, AdminChanges } from "../../../shared/http/admin-http.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 
 type Fields = AdminChange["fields"];
 

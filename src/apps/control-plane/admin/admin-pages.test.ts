@@ -6,7 +6,7 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { ControlPlane } from "../start.ts";
 import { serverProbes } from "./admin-pages.ts";
 import { serverMetrics } from "./metrics.ts";

@@ -1,30 +1,30 @@
-import type { CaExpiryStatus } from "../../../core/identity/trust.ts";
-import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import type { Tally } from "../../../core/model/tally.ts";
-import { DEFAULT_REGISTRY_LIMITS } from "../../../core/registry/admission.ts";
-import type { SelfPreservation } from "../../../core/registry/self-preservation.ts";
-import { MAX_TOMBSTONES } from "../../../core/registry/tombstones.ts";
-import type { FinishedCallCount } from "../../../io/grpc/server/finished-calls.ts";
-import type { Authorizer } from "../../../ports/authorizer.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { ClusterView } from "../../../ports/cluster-view.ts";
-import type { MeshEvent } from "../../../ports/mesh-event.ts";
-import type { PolicyStoreState } from "../../../ports/policy-store.ts";
+import type { MeshEvent } from "../../../api/mesh-event.ts";
 import type {
   ClusterStatus,
   ServerResources,
   ServerStatus,
-} from "../../../ports/registry-service.ts";
-import type { ServerHost } from "../../../ports/server-host.ts";
-import type { Discovery } from "../discovery/discovery.ts";
+} from "../../../api/registry-service.ts";
+import type { ServerHost } from "../../../api/server-host.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { AgentState, AgentView } from "../../../discovery/watch/agent-views.ts";
+import { MAX_WATCHERS, type WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
+import { MAX_SESSIONS } from "../../../registry/attach-sessions.ts";
+import { DEFAULT_REGISTRY_LIMITS } from "../../../registry/core/admission.ts";
+import type { SelfPreservation } from "../../../registry/core/self-preservation.ts";
+import { MAX_TOMBSTONES } from "../../../registry/core/tombstones.ts";
+import type { LeaseReaper } from "../../../registry/lease-reaper.ts";
+import type { Page, PageRequest } from "../../../registry/page.ts";
+import { pageOf } from "../../../registry/page.ts";
+import type { ClusterView } from "../../../replication/cluster-view.ts";
+import type { MeshErrorCode } from "../../../shared/core/mesh-error.ts";
+import type { Tally } from "../../../shared/core/tally.ts";
+import type { CaExpiryStatus } from "../../../shared/core/trust.ts";
+import type { FinishedCallCount } from "../../../shared/grpc/server/finished-calls.ts";
+import type { Authorizer } from "../../../shared/listener/authorizer.ts";
+import type { PolicyStoreState } from "../../../shared/nats/policy-store.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import type { MeshEvents } from "../events/mesh-events.ts";
-import type { Page, PageRequest } from "../page.ts";
-import { pageOf } from "../page.ts";
-import { MAX_SESSIONS } from "../registry/attach-sessions.ts";
-import type { LeaseReaper } from "../registry/lease-reaper.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
-import type { AgentState, AgentView } from "../watch/agent-views.ts";
-import { MAX_WATCHERS, type WatchSessions } from "../watch/watch-sessions.ts";
 import { MAX_XDS_STREAMS, type XdsSessions } from "../xds/xds-sessions.ts";
 
 interface AdminParts {

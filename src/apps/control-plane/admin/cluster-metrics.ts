@@ -1,8 +1,8 @@
-import type { ClusterMember } from "../../../api/cluster.ts";
-import type { MetricsText, Sample } from "../../../core/model/metrics-text.ts";
-import { isLive } from "../../../core/model/replica-state.ts";
-import type { ReplicatedMember } from "../../../ports/cluster-view.ts";
-import type { ClusterStatus } from "../../../ports/registry-service.ts";
+import type { ClusterStatus } from "../../../api/registry-service.ts";
+import type { ClusterMember } from "../../../replication/cluster-status.ts";
+import type { ReplicatedMember } from "../../../replication/cluster-view.ts";
+import type { MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
+import { isLive } from "../../../shared/core/replica-state.ts";
 
 /** Writes the cluster's Prometheus metrics, as seen by this replica. */
 export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void {

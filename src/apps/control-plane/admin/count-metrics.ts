@@ -1,4 +1,4 @@
-import type { MetricsText, Sample } from "../../../core/model/metrics-text.ts";
+import type { MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
 import type { ServerCounts } from "./admin-views.ts";
 
 /** Writes this replica's counters and its certificate's expiry time as Prometheus metrics. */

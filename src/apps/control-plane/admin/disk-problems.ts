@@ -1,4 +1,4 @@
-import type { ServerResources, ServerStatus } from "../../../ports/registry-service.ts";
+import type { ServerResources, ServerStatus } from "../../../api/registry-service.ts";
 
 /** Returns the journal, snapshot and startup problems. Policy store problems are reported separately. */
 export function diskProblems(

@@ -5,7 +5,7 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
 import { WaitingQueries } from "../waiting-queries.ts";
 import { endpointsPage } from "./endpoints-page.ts";

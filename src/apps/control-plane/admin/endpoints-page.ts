@@ -1,10 +1,10 @@
-import { formatAddress } from "../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { AdminRequest } from "../../../ports/admin-http.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { RegistryService, ServiceState } from "../../../ports/registry-service.ts";
-import { newestVersion } from "../discovery/change-waits.ts";
+import type { RegistryService, ServiceState } from "../../../api/registry-service.ts";
+import { newestVersion } from "../../../discovery/change-waits.ts";
+import { formatAddress } from "../../../shared/core/instance.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { AdminRequest } from "../../../shared/http/admin-http.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { WaitingQueries } from "../waiting-queries.ts";
 
 /** The default and the maximum time that a request waits for a change. */

@@ -1,4 +1,5 @@
 import type { AlarmReport } from "../../../api/alarms.ts";
+import type { Finding } from "../../../api/finding.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 import {
@@ -7,7 +8,6 @@ import {
   type Rule,
   type RuleViolation,
 } from "../../../diagnosis/rule.ts";
-import type { Finding } from "../../../ports/finding.ts";
 import { Pace } from "../reads/pace.ts";
 import { type MeshFactsSource, meshFacts } from "./mesh-facts.ts";
 

@@ -1,7 +1,7 @@
-import type { EndpointState } from "../../../core/model/endpoint.ts";
-import type { MetricsText, Sample } from "../../../core/model/metrics-text.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { RegisteredService } from "../../../core/registry/record.ts";
+import type { RegisteredService } from "../../../registry/core/record.ts";
+import type { EndpointState } from "../../../shared/core/endpoint.ts";
+import type { MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 
 type Counts = Map<EndpointState, number>;
 

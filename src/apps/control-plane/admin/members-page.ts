@@ -1,6 +1,6 @@
-import type { AdminPages } from "../../../ports/admin-pages.ts";
-import type { ReplicatedMember } from "../../../ports/cluster-view.ts";
-import type { ClusterStatus } from "../../../ports/registry-service.ts";
+import type { AdminPages } from "../../../api/admin-pages.ts";
+import type { ClusterStatus } from "../../../api/registry-service.ts";
+import type { ReplicatedMember } from "../../../replication/cluster-view.ts";
 
 /**
  * Builds the body of `/members`: the API's fields plus their legacy aliases.

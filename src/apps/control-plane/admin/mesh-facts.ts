@@ -1,13 +1,13 @@
 import type { AlarmReport } from "../../../api/alarms.ts";
 import type { ServiceCallers } from "../../../api/callers.ts";
-import type { RegisteredService } from "../../../core/registry/record.ts";
 import type {
   InstanceFacts,
   MeshFacts,
   ServiceFacts,
   ServiceMeasures,
 } from "../../../diagnosis/facts.ts";
-import type { Discovery } from "../discovery/discovery.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
 import { serviceCallers } from "../service-access/service-callers.ts";

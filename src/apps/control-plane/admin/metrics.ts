@@ -1,11 +1,11 @@
-import { MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
-import type { ServerResources, ServerStatus } from "../../../ports/registry-service.ts";
+import type { ServerResources, ServerStatus } from "../../../api/registry-service.ts";
+import { ACK_BOUNDS_MS } from "../../../discovery/watch/ack-times.ts";
+import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
+import { MetricsText, type Sample } from "../../../shared/core/metrics-text.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
 import { rightsMetrics } from "../rights/rights-metrics.ts";
 import type { Traffic } from "../traffic/traffic.ts";
-import { ACK_BOUNDS_MS } from "../watch/ack-times.ts";
-import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import type { AdminViews } from "./admin-views.ts";
 import { clusterMetrics } from "./cluster-metrics.ts";

@@ -1,9 +1,9 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { AdminPages } from "../../../ports/admin-pages.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { PolicyService } from "../../../ports/policy-service.ts";
+import type { AdminPages } from "../../../api/admin-pages.ts";
+import type { PolicyService } from "../../../api/policy-service.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 
 /** Serves `/policy?service=NAME`: the service's balancing policy, or an empty object if there is none. */
 export function policyPage(

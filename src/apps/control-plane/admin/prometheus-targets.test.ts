@@ -5,8 +5,8 @@ import {
   NO_ALARMS,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { NO_LOCALITY } from "../../../core/model/instance.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import { NO_LOCALITY } from "../../../shared/core/instance.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { ServiceEndpointEntry } from "../reads/endpoint-index.ts";
 import type { ControlPlane } from "../start.ts";
 import { adminPages } from "./admin-pages.ts";

@@ -1,11 +1,11 @@
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import { ACCESS_KIND, readAccessSpec } from "../../../core/identity/access-rules.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { joinHostPort } from "../../../core/model/host-port.ts";
-import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import type { AgentView } from "../../../discovery/watch/agent-views.ts";
+import { ACCESS_KIND, readAccessSpec } from "../../../identity/core/access-rules.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { joinHostPort } from "../../../shared/core/host-port.ts";
+import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 import { EndpointIndex, type ServiceEndpointEntry } from "../reads/endpoint-index.ts";
 import { Pace } from "../reads/pace.ts";
-import type { AgentView } from "../watch/agent-views.ts";
 
 /** A group of Prometheus' `http_sd_configs`. Source: prometheus.io/docs/prometheus/latest/http_sd. */
 interface TargetGroup {

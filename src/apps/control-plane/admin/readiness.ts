@@ -1,15 +1,15 @@
-import {
-  degradedBy,
-  type ReadinessCheck,
-  readinessCheck,
-} from "../../../core/model/readiness-check.ts";
-import { describeIncompatibleReplica } from "../../../core/replication/strays.ts";
 import type {
   ClusterStatus,
   ServerResources,
   ServerStatus,
-} from "../../../ports/registry-service.ts";
-import { WAIT_FOR_BUS_MS } from "../replication/cluster.ts";
+} from "../../../api/registry-service.ts";
+import { WAIT_FOR_BUS_MS } from "../../../replication/cluster.ts";
+import { describeIncompatibleReplica } from "../../../replication/core/incompatible-replicas.ts";
+import {
+  degradedBy,
+  type ReadinessCheck,
+  readinessCheck,
+} from "../../../shared/core/readiness-check.ts";
 import { diskProblems } from "./disk-problems.ts";
 
 /**

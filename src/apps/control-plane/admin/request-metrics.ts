@@ -1,7 +1,7 @@
-import type { Labels, MetricsText, Sample } from "../../../core/model/metrics-text.ts";
-import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
-import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../core/telemetry/latency-histogram.ts";
-import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
+import type { Labels, MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
+import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../shared/core/request-outcome.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
+import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
 
 /**
  * Writes request metrics as seen by callers. Each replica counts only its own agents' reports, so sum over the replicas

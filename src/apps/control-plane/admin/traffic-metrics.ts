@@ -1,8 +1,8 @@
-import type { MetricsText } from "../../../core/model/metrics-text.ts";
-import { connectionMetrics } from "../../../core/telemetry/connection-metrics.ts";
-import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../core/telemetry/latency-histogram.ts";
-import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
-import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
+import type { MetricsText } from "../../../shared/core/metrics-text.ts";
+import { connectionMetrics } from "../../../telemetry/core/connection-metrics.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
+import { routeMetrics } from "../../../telemetry/core/route-metrics.ts";
+import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
 
 const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
 

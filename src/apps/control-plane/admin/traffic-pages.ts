@@ -1,12 +1,3 @@
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { resultText } from "../../../core/model/request-outcome.ts";
-import type { RegisteredService } from "../../../core/registry/record.ts";
-import type { ConnectionStats } from "../../../core/telemetry/recent-connections.ts";
-import type { CurrentTrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
-import type { RequestStats } from "../../../core/telemetry/request-stats.ts";
-import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
-import type { TrafficPoint } from "../../../core/telemetry/traffic-series.ts";
-import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 import type {
   AdminPages,
   HistoryRow,
@@ -14,9 +5,18 @@ import type {
   ServiceRow,
   Stats,
   TrafficStatsRow,
-} from "../../../ports/admin-pages.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
+} from "../../../api/admin-pages.ts";
+import type { RegisteredService } from "../../../registry/core/record.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { resultText } from "../../../shared/core/request-outcome.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import type { ConnectionStats } from "../../../telemetry/core/recent-connections.ts";
+import type { CurrentTrafficFigures } from "../../../telemetry/core/recent-traffic.ts";
+import type { RequestStats } from "../../../telemetry/core/request-stats.ts";
+import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
+import type { TrafficPoint } from "../../../telemetry/core/traffic-series.ts";
+import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 
 /** Serves `/traffic`: all services, with their instance counts by state and current traffic statistics. */

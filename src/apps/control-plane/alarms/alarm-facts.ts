@@ -1,7 +1,3 @@
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
-import type { RegisteredService } from "../../../core/registry/record.ts";
-import type { ServiceRules } from "../../../core/routing/service-rules.ts";
-import { OTHER_NAMES } from "../../../core/telemetry/unknown-services.ts";
 import type {
   GatewayCertificateFacts,
   MeshFacts,
@@ -9,13 +5,17 @@ import type {
   ServiceMeasures,
 } from "../../../diagnosis/facts.ts";
 import { cliServiceName } from "../../../diagnosis/service-rules.ts";
+import { rulesOf } from "../../../discovery/view-rules.ts";
+import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
+import type { RegisteredService } from "../../../registry/core/record.ts";
+import type { ServiceRules } from "../../../routing/core/service-rules.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import { OTHER_NAMES } from "../../../telemetry/core/unknown-services.ts";
 import { type MeshFactsSource, meshFacts } from "../admin/mesh-facts.ts";
-import { rulesOf } from "../discovery/view-rules.ts";
 import { statusOf } from "../rollouts/rollout-status.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
 import { bypassedGuards } from "../routes/core/bypassed-guards.ts";
 import { failingBackends, unknownBackends } from "../routes/core/review.ts";
-import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { AgentConnectionState, MissingAgent } from "./core/missing-agents.ts";
 
 /** How long a drain mutes a service's alarms at most, so that a forgotten drain cannot mute them for ever. */

@@ -1,6 +1,6 @@
+import type { AdminPages } from "../../../api/admin-pages.ts";
 import type { AlarmReport } from "../../../api/alarms.ts";
-import { MetricsText } from "../../../core/model/metrics-text.ts";
-import type { AdminPages } from "../../../ports/admin-pages.ts";
+import { MetricsText } from "../../../shared/core/metrics-text.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import type { Alarms } from "./alarms.ts";
 import { alarmKey } from "./core/alarm.ts";

@@ -9,14 +9,14 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../test/support/harness/scratch-folder.ts";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import type { Health } from "../../../core/model/instance.ts";
-import { ALARMS_FILE } from "../../../io/file/formats.ts";
-import { StateFiles } from "../../../io/file/state-files.ts";
-import type { Log } from "../../../ports/log.ts";
+import type { Health } from "../../../shared/core/instance.ts";
+import { ALARMS_FILE } from "../../../shared/files/formats.ts";
+import type { Log } from "../../../shared/log/log.ts";
 import type { ControlPlane } from "../start.ts";
+import { StateFiles } from "../state-files.ts";
+import type { AlarmChannel, SendResult } from "./alarm-channel.ts";
 import { Alarms, type AlarmsOptions } from "./alarms.ts";
 import type { AlarmNotice } from "./core/alarm.ts";
-import type { AlarmChannel, SendResult } from "./ports/alarm-channel.ts";
 
 /** A channel that records notifications, after first returning each result in `failures`. */
 class TestChannel implements AlarmChannel {

@@ -1,18 +1,19 @@
-import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
-import type { Bus } from "../../../ports/bus.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { Leadership } from "../../../ports/leadership.ts";
-import type { Log } from "../../../ports/log.ts";
-import type { PersistedDocument } from "../../../ports/saved-body.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Bus } from "../../../shared/nats/bus.ts";
+import type { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
+import type { Leadership } from "../../../shared/nats/leadership.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
+import type { PersistedDocument } from "../saved-body.ts";
 import { jsonBytes, Topic } from "../topic.ts";
+import type { AlarmChannel } from "./alarm-channel.ts";
 import { AlarmCollector, type AlarmFactsSource } from "./alarm-facts.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
+import { ChannelNotifier } from "./channel-notifier.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 import { AlarmTracker, type RuleSettings } from "./core/alarm-tracker.ts";
 import { MissingAgents } from "./core/missing-agents.ts";
-import type { AlarmChannel } from "./ports/alarm-channel.ts";
 import { SendingReplica } from "./sending-replica.ts";
 import {
   type AlarmsMessage,
@@ -22,7 +23,6 @@ import {
   type SharedAlarms,
   toAlarmsMessage,
 } from "./shared-alarms.ts";
-import { ChannelNotifier } from "./told-alarms.ts";
 
 const POLL_MS = 5_000;
 

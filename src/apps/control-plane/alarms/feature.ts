@@ -1,9 +1,9 @@
-import { ALARMS_FILE } from "../../../io/file/formats.ts";
-import type { StateFiles } from "../../../io/file/state-files.ts";
-import { systemClock } from "../../../io/system-clock.ts";
-import { readSecretFile } from "../../../io/tls/file-error.ts";
-import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
-import type { Log } from "../../../ports/log.ts";
+import { ALARMS_FILE } from "../../../shared/files/formats.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { systemClock } from "../../../shared/timing/system-clock.ts";
+import { readSecretFile } from "../../../shared/tls/file-error.ts";
+import type { StateFiles } from "../state-files.ts";
 import { alarmPages } from "./alarm-views.ts";
 import { Alarms, type AlarmsOptions, type ReloadableAlarmOptions } from "./alarms.ts";
 import { alarmChannels } from "./io/alarm-channels.ts";

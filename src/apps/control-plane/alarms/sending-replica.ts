@@ -1,7 +1,7 @@
-import { isLive } from "../../../core/model/replica-state.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { Leadership } from "../../../ports/leadership.ts";
-import type { ClusterStatus } from "../../../ports/registry-service.ts";
+import type { ClusterStatus } from "../../../api/registry-service.ts";
+import { isLive } from "../../../shared/core/replica-state.ts";
+import type { Leadership } from "../../../shared/nats/leadership.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 
 /** Longer than an election. If there is no leader for this long, NATS is unable to store the leader lease. */
 const NO_LEADER_MS = 60_000;

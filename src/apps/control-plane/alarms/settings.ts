@@ -1,9 +1,9 @@
 import { z } from "zod";
-import { address, duration, flag, words } from "../../../config/fields.ts";
-import { parseSettings } from "../../../config/parse-settings.ts";
-import { filePath } from "../../../config/security-fields.ts";
-import type { SettingsFile } from "../../../config/settings-file.ts";
-import { oneOf } from "../../../config/word-fields.ts";
+import { address, duration, flag, words } from "../../../shared/config/fields.ts";
+import { parseSettings } from "../../../shared/config/parse-settings.ts";
+import { filePath } from "../../../shared/config/security-fields.ts";
+import type { SettingsFile } from "../../../shared/config/settings-file.ts";
+import { oneOf } from "../../../shared/config/word-fields.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import type { RuleSettings } from "./core/alarm-tracker.ts";
 

@@ -1,10 +1,10 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { SnapshotScheduler } from "../registry/snapshot-scheduler.ts";
+import type { SnapshotScheduler } from "../../../registry/snapshot-scheduler.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
-import type { Backup, BackupService, StateCopy } from "./ports/backup-service.ts";
+import type { Backup, BackupService, StateCopy } from "./backup-service.ts";
 
 /** Half of the message size that gRPC clients accept by default. */
 const CHUNK_BYTES = 2 * 1024 * 1024;

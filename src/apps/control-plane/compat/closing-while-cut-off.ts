@@ -1,6 +1,6 @@
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { RegistryApi } from "../../../ports/registry-http.ts";
-import type { Contact } from "../contact.ts";
+import type { Contact } from "../../../registry/contact.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
+import type { RegistryApi } from "./http/registry-http.ts";
 
 /**
  * Wraps `api` to close connections while the replica is cut off from its peers, so that a load balancer or DNS can

@@ -1,31 +1,31 @@
+import type { RegistryService } from "../../../api/registry-service.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
-import { linearRegExp } from "../../../config/linear-regexp.ts";
+import { linearRegExp } from "../../../routing/schema/linear-regexp.ts";
 import {
   COMPAT_LISTENER_NAMES,
   type CompatListenerAddresses,
   type CompatListenerName,
-} from "../../../core/model/compat-listeners.ts";
-import type { Tally } from "../../../core/model/tally.ts";
-import { CONSUL_FILE } from "../../../io/file/formats.ts";
-import type { StateFiles } from "../../../io/file/state-files.ts";
-import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
-import { startGrpcServer } from "../../../io/grpc/server/server.ts";
-import { errorToHttpAnswer } from "../../../io/http/http-caller.ts";
-import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
-import type { Admission } from "../../../io/listener/admission.ts";
-import { httpProber } from "../../../io/probe/http-prober.ts";
-import { tcpProber } from "../../../io/probe/tcp-prober.ts";
-import { systemClock } from "../../../io/system-clock.ts";
-import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
-import type { ListenerSecurity } from "../../../ports/listener-security.ts";
-import type { Log } from "../../../ports/log.ts";
-import type { RegistryService } from "../../../ports/registry-service.ts";
+} from "../../../shared/core/compat-listeners.ts";
+import type { Tally } from "../../../shared/core/tally.ts";
+import { CONSUL_FILE } from "../../../shared/files/formats.ts";
+import { startGrpcServer } from "../../../shared/grpc/server/server.ts";
+import { errorToHttpAnswer } from "../../../shared/http/http-caller.ts";
+import type { Admission } from "../../../shared/listener/admission.ts";
+import type { ListenerSecurity } from "../../../shared/listener/listener-security.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import { grpcProber } from "../../../shared/probe/grpc-prober.ts";
+import { httpProber } from "../../../shared/probe/http-prober.ts";
+import { tcpProber } from "../../../shared/probe/tcp-prober.ts";
+import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { systemClock } from "../../../shared/timing/system-clock.ts";
 import type { ServerConfig } from "../config.ts";
+import type { StateFiles } from "../state-files.ts";
 import { closeConnectionsWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
 import type { DnsCode } from "./dns/core/dns-answer.ts";
 import { startDns } from "./dns/io/dns-server.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
+import { startRegistryHttp } from "./http/registry-listener.ts";
 import { nacosServices } from "./nacos/io/nacos-server.ts";
 import { nacosApi } from "./nacos/nacos-api.ts";
 import { nacosHttpApi } from "./nacos/nacos-http.ts";

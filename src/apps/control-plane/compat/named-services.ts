@@ -1,10 +1,10 @@
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import { isMissingService } from "../../../core/model/missing-service.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { RegistryService, ServiceState } from "../../../ports/registry-service.ts";
-import { newestVersion } from "../discovery/change-waits.ts";
+import type { RegistryService, ServiceState } from "../../../api/registry-service.ts";
+import { newestVersion } from "../../../discovery/change-waits.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
+import { isMissingService } from "../missing-service.ts";
 
 /** The service keys to which another registry's name can map: the plain label (if valid), then the hashed name. */
 export type ServiceKeyCandidates = readonly [ServiceKey, ServiceKey?];

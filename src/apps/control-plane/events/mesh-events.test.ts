@@ -5,7 +5,7 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
-import type { RegistrationId } from "../../../core/model/names.ts";
+import type { RegistrationId } from "../../../shared/core/names.ts";
 import { MeshEvents } from "./mesh-events.ts";
 
 test("each change of an instance's state produces one event, and a renewal produces none", async () => {

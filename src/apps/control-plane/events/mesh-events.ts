@@ -1,11 +1,11 @@
-import type { EndpointState, RemovalReason } from "../../../core/model/endpoint.ts";
-import { formatAddress, type Instance } from "../../../core/model/instance.ts";
-import { hlcWallMs } from "../../../core/registry/hlc.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
-import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
-import type { FrozenScope } from "../../../core/registry/self-preservation.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { MeshEvent, MeshEventKind } from "../../../ports/mesh-event.ts";
+import type { MeshEvent, MeshEventKind } from "../../../api/mesh-event.ts";
+import { hlcWallMs } from "../../../registry/core/hlc.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
+import type { RegistryObserver } from "../../../registry/core/registry-listener.ts";
+import type { FrozenScope } from "../../../registry/core/self-preservation.ts";
+import type { EndpointState, RemovalReason } from "../../../shared/core/endpoint.ts";
+import { formatAddress, type Instance } from "../../../shared/core/instance.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 
 /** Enough for a deploy of a few hundred instances, each of which produces two to four events. */
 const MAX_EVENTS = 1_000;

@@ -1,15 +1,15 @@
-import { serviceKey } from "../../../core/model/names.ts";
-import type { AdminRequest } from "../../../ports/admin-http.ts";
-import type { AdminPages } from "../../../ports/admin-pages.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { Contact } from "../contact.ts";
-import type { Discovery } from "../discovery/discovery.ts";
+import type { AdminPages } from "../../../api/admin-pages.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { Contact } from "../../../registry/contact.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import type { AdminRequest } from "../../../shared/http/admin-http.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { TopicPeers } from "../topic.ts";
 import { GatewayNames, type GatewayNamesOptions } from "./gateway-names.ts";
 import { checkedReport, GatewayReports } from "./gateway-reports.ts";
+import type { GatewayService } from "./gateway-service.ts";
 import { gatewayService } from "./io/gateway-server.ts";
-import type { GatewayService } from "./ports/gateway-service.ts";
 
 export interface GatewayParts extends Omit<GatewayNamesOptions, "peers"> {
   readonly guard: Guard;

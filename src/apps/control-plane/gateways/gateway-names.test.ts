@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import { FakeBusNetwork } from "../../../../test/support/replication/fake-bus-network.ts";
-import { ClusterSubjects } from "../../../core/replication/subjects.ts";
-import type { WatchHello } from "../../../ports/watch-service.ts";
+import type { WatchHello } from "../../../discovery/watch-service.ts";
+import { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
 import { GatewayNames } from "./gateway-names.ts";
 
 type Hello = Pick<WatchHello, "gatewayRoute" | "identity">;

@@ -1,9 +1,9 @@
 import { z } from "zod";
-import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
-import { isName } from "../../../core/model/names.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { WatchHello } from "../../../ports/watch-service.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import type { WatchHello } from "../../../discovery/watch-service.ts";
+import { isName } from "../../../shared/core/names.ts";
+import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
 
 const SHARE_MS = 5_000;

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import { FakeBusNetwork } from "../../../../test/support/replication/fake-bus-network.ts";
-import type { CertificateState, GatewayReport } from "../../../core/model/gateway-report.ts";
-import { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 import { GATEWAY_RULES } from "../../../diagnosis/gateway-rules.ts";
+import type { CertificateState, GatewayReport } from "../../../shared/core/gateway-report.ts";
+import { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
 import { checkedReport, GatewayReports } from "./gateway-reports.ts";
 
 const EDGE = "spiffe://weir/ns/shop/svc/edge";

@@ -1,17 +1,17 @@
 import { z } from "zod";
-import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
+import type { GatewayCertificateFacts } from "../../../diagnosis/facts.ts";
 import {
   type GatewayNotes,
   type GatewayReport,
   REPORT_LIFE_MS,
   REPORT_LIMITS,
-} from "../../../core/model/gateway-report.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { isInstanceId, isName } from "../../../core/model/names.ts";
-import { printableAscii } from "../../../core/model/text.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { GatewayCertificateFacts } from "../../../diagnosis/facts.ts";
-import type { Clock } from "../../../ports/clock.ts";
+} from "../../../shared/core/gateway-report.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { isInstanceId, isName } from "../../../shared/core/names.ts";
+import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
+import { printableAscii } from "../../../shared/core/text.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
 
 /** The maximum number of gateways per identity. Each gateway receives all the others' notes every second. */

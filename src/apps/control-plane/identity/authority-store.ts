@@ -1,108 +1,33 @@
-import { z } from "zod";
-import type { ReplicaCapability } from "../../../core/model/capabilities.ts";
-import type { MeshError } from "../../../core/model/mesh-error.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import type { WaitingFeature } from "../../../core/replication/feature-gate.ts";
-import { ETAG_OF_NONE, resourceKey } from "../../../core/resources/resource.ts";
-import { changeCountOf, isGuard, totalGuardChanges } from "../resources/core/guards.ts";
-import type { Revision } from "../resources/core/revision.ts";
-import type { ResourceKind } from "../resources/kind.ts";
-import type { ResourceStore, SharedStore } from "../resources/ports/resource-store.ts";
-import type { Resources } from "../resources/resources.ts";
-import { AUTHORITY_KIND } from "./core/authority.ts";
-import type { AuthorityStore, SharedGuards } from "./ports/authority-store.ts";
+import type { GuardCount } from "./core/authority.ts";
 
-/** The resource kind of the CA state. Its content is validated by signature (`io/signed-authority.ts`). */
-export const AUTHORITY: ResourceKind = {
-  name: AUTHORITY_KIND,
-  description: "The state of the cluster's certificate authority.",
-  schema: z.object({ body: z.string(), signature: z.string() }),
-  isForAgents: false,
-  scope: "internal",
-};
-
-const NAME = serviceKey("default", "mesh");
-
-/** The key of the only Authority resource. */
-export const AUTHORITY_KEY = resourceKey(AUTHORITY_KIND, NAME);
-
-/** Lists the replicas that lack a capability. Returns `undefined` if all replicas are known to have it. */
-export type FindReplicasLacking = (capability: ReplicaCapability) => readonly string[] | undefined;
-
-async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Revision) {
-  const expected = spec === undefined ? ETAG_OF_NONE : etag;
-  await store
-    .write({ key, spec, expected, changedBy, changeId: crypto.randomUUID() })
-    .catch((error: MeshError) => {
-      // A conflict is harmless: the concurrent write is already signed.
-      if (error.code !== "ETAG_MISMATCH") throw error;
-    });
+/** The resource through which replicas share the CA state. Its content is untrusted until verified. */
+export interface AuthorityStore {
+  /** @returns the stored JSON (`""` if there is none) and its etag */
+  read(): { readonly json: string; readonly etag: string };
+  /** @throws MeshError ETAG_MISMATCH if the resource has changed since `etag` was read */
+  write(spec: object, etag: string): Promise<unknown>;
+  /** Calls `listener` after each change. @returns a function that unsubscribes. */
+  watch(listener: () => void): () => void;
+  /**
+   * Calls `listener` with the CA state found in a store that this replica distrusts. @returns a function that
+   * unsubscribes
+   */
+  watchUntrusted?(listener: (json: string) => void): (() => void) | undefined;
+  /** Rewrites all other resources to sign them, because strict mode ignores unsigned writes from unjoined replicas. */
+  signResources(): Promise<void>;
+  /** Set when replicas share the store. */
+  readonly shared?: SharedGuards | undefined;
 }
 
-function sharedGuards(
-  store: ResourceStore,
-  shared: SharedStore,
-  lacking: FindReplicasLacking,
-): SharedGuards {
-  let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
-  /** Counts access-control changes. Cached, because it runs every second and there may be thousands of resources. */
-  const poll = (): typeof seen => {
-    const { history } = store;
-    const at = `${shared.identity} ${history.lastRevision}`;
-    if (seen?.at === at) return seen;
-    const uncounted = history
-      .latest()
-      .filter((one) => isGuard(one.key) && changeCountOf(one) === 0);
-    seen = { at, count: totalGuardChanges(history), uncounted };
-    return seen;
-  };
-  return {
-    wasRead: () => shared.wasRead,
-    hasCopy: () => store.history.lastRevision > 0 || store.state.isWritable,
-    count: () => ({ store: shared.identity, count: poll().count }),
-    hasEarlierReplica: () => (lacking("counted-guards")?.length ?? 0) > 0,
-    async recount() {
-      if (!store.state.isWritable || lacking("counted-guards") !== undefined) return;
-      await Promise.all(poll().uncounted.map((one) => rewrite(store, one)));
-    },
-  };
-}
-
-export function missingCapabilityFinder({
-  admin,
-}: {
-  readonly admin: { cluster(): { waiting: readonly WaitingFeature[] } | undefined };
-}): FindReplicasLacking {
-  return (name) =>
-    admin.cluster()?.waiting.find(({ capability }) => capability === name)?.replicaIds;
-}
-
-export function authorityStore(
-  resources: Resources,
-  lacking: FindReplicasLacking = () => undefined,
-): AuthorityStore {
-  const { store } = resources;
-  return {
-    shared: store.shared && sharedGuards(store, store.shared, lacking),
-    read() {
-      const { spec: json = "", etag = ETAG_OF_NONE } = store.history.get(AUTHORITY_KEY) ?? {};
-      return { json, etag };
-    },
-    write(spec, etag) {
-      const request = { etag, requestId: "", changedBy: "weir", isValidateOnly: false };
-      return resources.update(AUTHORITY, NAME, () => spec, request);
-    },
-    watch: (listener) => store.watch((key) => key === AUTHORITY_KEY && listener()),
-    watchUntrusted: (listener) =>
-      store.shared?.watchUntrusted((read) => listener(read.get(AUTHORITY_KEY)?.spec ?? "")),
-    async signResources() {
-      if (store.shared === undefined) return;
-      await Promise.all(
-        store.history
-          .list()
-          .filter(({ key }) => key !== AUTHORITY_KEY)
-          .map((one) => rewrite(store, one)),
-      );
-    },
-  };
+/** The access-control resources (Access, BackendTls, Rights) in a store that other NATS clients may reach. */
+export interface SharedGuards {
+  /** Whether this process has read the store since it started. */
+  wasRead(): boolean;
+  /** Whether this replica has the resources, from the store or its own disk. */
+  hasCopy(): boolean;
+  count(): GuardCount;
+  /** Whether any known replica runs an earlier release that does not count access-control changes. */
+  hasEarlierReplica(): boolean;
+  /** Rewrites the access-control resources that lack a change count, once all replicas support counting. */
+  recount(): Promise<void>;
 }

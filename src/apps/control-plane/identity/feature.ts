@@ -1,11 +1,11 @@
-import type { Log } from "../../../ports/log.ts";
+import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
+import type { Log } from "../../../shared/log/log.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Resources } from "../resources/resources.ts";
-import type { WatchSessions } from "../watch/watch-sessions.ts";
-import { AUTHORITY, authorityStore, missingCapabilityFinder } from "./authority-store.ts";
+import type { IdentityGuard } from "./identity-guard.ts";
 import { identityService } from "./io/api/identity-server.ts";
-import type { IdentityContext, StartedIdentity } from "./main.ts";
-import type { IdentityGuard } from "./ports/identity-guard.ts";
+import { AUTHORITY, authorityStore, missingCapabilityFinder } from "./resource-authority-store.ts";
+import type { IdentityContext, StartedIdentity } from "./start-identity.ts";
 
 /** The parts of a replica that the CA needs. */
 export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unjoined">> {
@@ -21,7 +21,8 @@ export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unj
 export const identity = {
   kinds: [AUTHORITY],
   // Simulations skip this step, and should not load its adapters.
-  start: async (context: IdentityContext) => (await import("./main.ts")).startIdentity(context),
+  start: async (context: IdentityContext) =>
+    (await import("./start-identity.ts")).startIdentity(context),
   open(parts: IdentityParts) {
     const { ca, unjoined, resources, guard, log, fenced = () => undefined } = parts;
     unjoined?.follow(resources.store, log, fenced);

@@ -1,9 +1,9 @@
 import { z } from "zod";
-import { addresses, flag, words } from "../../../config/fields.ts";
-import type { SettingViolation } from "../../../config/parse-settings.ts";
-import { filePath } from "../../../config/security-fields.ts";
-import { setting } from "../../../config/setting.ts";
-import { idField } from "../../../config/word-fields.ts";
+import { addresses, flag, words } from "../../../shared/config/fields.ts";
+import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
+import { filePath } from "../../../shared/config/security-fields.ts";
+import { setting } from "../../../shared/config/setting.ts";
+import { idField } from "../../../shared/config/word-fields.ts";
 import { ROLE_RULE } from "./core/accounts.ts";
 
 const roleRule = z.string().regex(ROLE_RULE, {

@@ -1,8 +1,8 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { Authorizer } from "../../../ports/authorizer.ts";
-import type { Log } from "../../../ports/log.ts";
-import type { ResourceStore, ValueSigner } from "../resources/ports/resource-store.ts";
-import { AUTHORITY_KEY } from "./authority-store.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { Authorizer } from "../../../shared/listener/authorizer.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { ResourceStore, ValueSigner } from "../resources/resource-store.ts";
+import { AUTHORITY_KEY } from "./resource-authority-store.ts";
 
 const NOT_JOINED =
   "this replica has no CA in its --state-dir, but its cluster is strict, so it serves no caller; start it with --join and a token of `weir token create --role replica`, or put back its `authority` and `replica-key.pem`";

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import { FakeBusNetwork } from "../../../../test/support/replication/fake-bus-network.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { ClusterSubjects } from "../../../core/replication/subjects.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
 import { LimitDivider } from "./limit-divider.ts";
 
 const service = "default/orders" as ServiceKey;

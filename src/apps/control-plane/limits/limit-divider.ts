@@ -1,10 +1,14 @@
 import { z } from "zod";
-import { type Demand, shareOf } from "../../../core/limits/division.ts";
-import type { LimitDemand, LimitShare, LimitsSpec } from "../../../core/limits/limit-spec.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { SUSPECT_AFTER_MS } from "../../../core/replication/membership.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import { SUSPECT_AFTER_MS } from "../../../replication/core/membership.ts";
+import { type Demand, shareOf } from "../../../routing/core/limits/division.ts";
+import type {
+  LimitDemand,
+  LimitShare,
+  LimitsSpec,
+} from "../../../routing/core/limits/limit-spec.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
 import { LIMITS } from "./limits-kind.ts";

@@ -1,5 +1,5 @@
-import { limitsSchema } from "../../../config/limits-schema.ts";
-import { claimOf, LIMITS_KIND, type LimitsSpec } from "../../../core/limits/limit-spec.ts";
+import { claimOf, LIMITS_KIND, type LimitsSpec } from "../../../routing/core/limits/limit-spec.ts";
+import { limitsSchema } from "../../../routing/schema/limits-schema.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 export const LIMITS: ResourceKind<LimitsSpec> = {

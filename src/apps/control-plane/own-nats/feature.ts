@@ -1,12 +1,14 @@
 import { peerService } from "./io/peers/peer-server.ts";
 import type { SelfManagedReplica } from "./io/self-managed-replica.ts";
-import type { OwnNatsContext } from "./main.ts";
+import type { OwnNatsContext } from "./start-own-nats.ts";
 
 /** The NATS server of a replica in a self-managed cluster, and the direct checks between the replicas. */
 export const ownNats = {
   // Simulations skip these steps, and should not load their adapters.
-  configure: async (context: OwnNatsContext) => (await import("./main.ts")).planOwnNats(context),
-  start: async (context: OwnNatsContext) => (await import("./main.ts")).startOwnNats(context),
+  configure: async (context: OwnNatsContext) =>
+    (await import("./start-own-nats.ts")).planOwnNats(context),
+  start: async (context: OwnNatsContext) =>
+    (await import("./start-own-nats.ts")).startOwnNats(context),
   open: (parts: { readonly ownNats?: SelfManagedReplica | undefined }) => ({
     api: undefined,
     grpc: () => [peerService(parts.ownNats?.respond)],

@@ -5,7 +5,7 @@ import {
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { serviceKey } from "../../../core/model/names.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
 
 let clock: FakeClock;

@@ -1,15 +1,15 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
+import type { PolicyChangeFields, PolicyService } from "../../../api/policy-service.ts";
+import { pageOf } from "../../../registry/page.ts";
 import {
   type PolicyRevision,
   policyKey,
   policyViolations,
-} from "../../../core/policies/service-policy.ts";
-import { resourceKey, serviceOfResource } from "../../../core/resources/resource.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { PolicyChangeFields, PolicyService } from "../../../ports/policy-service.ts";
-import { pageOf } from "../page.ts";
+} from "../../../routing/core/service-policy.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import { resourceKey, serviceOfResource } from "../../../shared/core/resource.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";

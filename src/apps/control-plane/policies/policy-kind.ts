@@ -1,10 +1,10 @@
 import { z } from "zod";
-import { duration } from "../../../config/fields.ts";
-import { balancingText } from "../../../config/policy-document.ts";
-import { rolloutPolicyField } from "../../../config/rollout-schema.ts";
-import { readBalancing } from "../../../core/balancing/balancing.ts";
-import { POLICY_NAMES } from "../../../core/balancing/policy.ts";
-import { durationText } from "../../../core/model/duration-text.ts";
+import { readBalancing } from "../../../balancing/core/balancing.ts";
+import { POLICY_NAMES } from "../../../balancing/core/policy.ts";
+import { balancingText } from "../../../routing/schema/policy-document.ts";
+import { rolloutPolicyField } from "../../../routing/schema/rollout-schema.ts";
+import { duration } from "../../../shared/config/fields.ts";
+import { durationText } from "../../../shared/core/duration-text.ts";
 import { POLICY_KIND } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 

@@ -1,7 +1,7 @@
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { IdMap } from "../../../core/model/id-map.ts";
-import type { Catalog } from "../../../ports/registry-service.ts";
+import type { Catalog } from "../../../api/registry-service.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { IdMap } from "../../../shared/core/id-map.ts";
 import { Pace, SharedRuns } from "./pace.ts";
 
 /** An endpoint, and its service. */

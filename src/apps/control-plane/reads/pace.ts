@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import { SerialQueue } from "../../../timing/serial-queue.ts";
+import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 
 /** The items processed per event loop turn. The most expensive item, an instance as Eureka XML, takes 30 µs. */
 const ITEMS_A_TURN = 500;

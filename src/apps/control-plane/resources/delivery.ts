@@ -1,5 +1,9 @@
-import type { PendingAgent, ServiceAgent } from "../../../core/drains/drain-barrier.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
+import type {
+  PendingAgent,
+  ServiceAgent,
+} from "../../../discovery/core/drain-state/drain-barrier.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import {
   type DeliveredResource,
   type ResourceKey,
@@ -7,12 +11,11 @@ import {
   resourceKey,
   serviceOfResource,
   splitResourceKey,
-} from "../../../core/resources/resource.ts";
-import type { Discovery } from "../discovery/discovery.ts";
+} from "../../../shared/core/resource.ts";
 import { pendingDelivery } from "./core/delivery.ts";
 import { describeResourceKey, POLICY_KIND } from "./core/revision.ts";
 import type { ResourceKind } from "./kind.ts";
-import type { ResourceStore } from "./ports/resource-store.ts";
+import type { ResourceStore } from "./resource-store.ts";
 
 /** The number of resources whose last change is tracked. An evicted change is safely treated as just made. */
 const MAX_REMEMBERED = 10_000;

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { FakeLog } from "../../../../test/support/client/fake-streams.ts";
 import { policyOf } from "../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { serviceKey } from "../../../core/model/names.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import { KEEP_HISTORY_MS } from "./core/clearable.ts";
 import type { Revision } from "./core/revision.ts";
 import { Janitor } from "./janitor.ts";

@@ -1,8 +1,8 @@
-import type { Clock } from "../../../ports/clock.ts";
-import type { Leadership } from "../../../ports/leadership.ts";
-import type { Log } from "../../../ports/log.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Leadership } from "../../../shared/nats/leadership.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import { findClearable } from "./core/clearable.ts";
-import type { ResourceStore, SharedStore } from "./ports/resource-store.ts";
+import type { ResourceStore, SharedStore } from "./resource-store.ts";
 
 /** Hourly is often enough, because history is kept for a month. */
 const INTERVAL_MS = 60 * 60 * 1_000;

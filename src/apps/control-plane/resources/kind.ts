@@ -1,7 +1,7 @@
 import type { z } from "zod";
-import type { ReplicaCapability } from "../../../core/model/capabilities.ts";
-import type { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
+import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
+import type { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 
 /** A kind of resource. README.md says how to add one. */
 export interface ResourceKind<Spec = unknown> {

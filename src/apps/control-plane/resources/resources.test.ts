@@ -7,8 +7,8 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { policyChange } from "../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import { MAX_RESOURCES, MAX_SPEC_BYTES, resourceKey } from "../../../core/resources/resource.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import { MAX_RESOURCES, MAX_SPEC_BYTES, resourceKey } from "../../../shared/core/resource.ts";
 import { fileSchema } from "../../cli/resources/documents.ts";
 import { RESOURCE_KINDS } from "../features.ts";
 import { memoryStore } from "./io/local-store.ts";

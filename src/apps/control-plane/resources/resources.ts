@@ -1,8 +1,7 @@
-import type { ReplicaCapability } from "../../../core/model/capabilities.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { echo, utf8Length } from "../../../core/model/text.ts";
-import { invalidArgument, type Violations, violation } from "../../../core/model/violations.ts";
+import type { PolicyChangeRequest } from "../../../api/policy-service.ts";
+import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import {
   ETAG_OF_NONE,
   keyOfName,
@@ -12,8 +11,9 @@ import {
   resourceKey,
   serviceOfResource,
   splitResourceKey,
-} from "../../../core/resources/resource.ts";
-import type { PolicyChangeRequest } from "../../../ports/policy-service.ts";
+} from "../../../shared/core/resource.ts";
+import { echo, utf8Length } from "../../../shared/core/text.ts";
+import { invalidArgument, type Violations, violation } from "../../../shared/core/violations.ts";
 import {
   describeResourceKey,
   etagMismatch,
@@ -22,8 +22,8 @@ import {
   type Revision,
 } from "./core/revision.ts";
 import type { ResourceKind } from "./kind.ts";
-import type { ResourceChangeResult, SubmittedResource } from "./ports/resource-service.ts";
-import type { ResourceStore } from "./ports/resource-store.ts";
+import type { ResourceChangeResult, SubmittedResource } from "./resource-service.ts";
+import type { ResourceStore } from "./resource-store.ts";
 import { checkSpec } from "./specs.ts";
 
 /** The maximum number of attempts of a read-modify-write that conflicts with concurrent changes. */

@@ -1,9 +1,9 @@
 import { z } from "zod";
-import { closest } from "../../../config/closest.ts";
-import type { FieldViolation } from "../../../core/model/mesh-error.ts";
-import { echo, utf8Length } from "../../../core/model/text.ts";
-import { MAX_VIOLATIONS } from "../../../core/model/violations.ts";
-import { MAX_SPEC_BYTES } from "../../../core/resources/resource.ts";
+import { closest } from "../../../shared/config/closest.ts";
+import type { FieldViolation } from "../../../shared/core/mesh-error.ts";
+import { MAX_SPEC_BYTES } from "../../../shared/core/resource.ts";
+import { echo, utf8Length } from "../../../shared/core/text.ts";
+import { MAX_VIOLATIONS } from "../../../shared/core/violations.ts";
 import { canonicalJson, depthOf, MAX_SPEC_DEPTH } from "./core/spec-text.ts";
 import type { ResourceKind } from "./kind.ts";
 

@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { policyChange } from "../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import { ClusterSubjects } from "../../../core/replication/subjects.ts";
-import type { Bus, BusMessage } from "../../../ports/bus.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import type { Bus, BusMessage } from "../../../shared/nats/bus.ts";
+import { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
 import { memoryStore } from "./io/local-store.ts";
 import { DIGEST_INTERVAL_MS, StoreHealth } from "./store-health.ts";
 

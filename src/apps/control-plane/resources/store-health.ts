@@ -1,9 +1,9 @@
 import { z } from "zod";
-import type { Clock } from "../../../ports/clock.ts";
-import type { PolicyStoreState } from "../../../ports/policy-store.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import type { PolicyStoreState } from "../../../shared/nats/policy-store.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
-import type { ResourceStore } from "./ports/resource-store.ts";
+import type { ResourceStore } from "./resource-store.ts";
 
 export const DIGEST_INTERVAL_MS = 10_000;
 

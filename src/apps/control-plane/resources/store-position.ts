@@ -1,6 +1,6 @@
 /** Presents a shared resource store as one more origin of changes, so that reads are monotonic for weights as well. */
-import { type OriginPosition, RESOURCES_ORIGIN } from "../../../core/model/version-vector.ts";
-import type { ResourceStore } from "./ports/resource-store.ts";
+import { type OriginPosition, RESOURCES_ORIGIN } from "../../../shared/core/version-vector.ts";
+import type { ResourceStore } from "./resource-store.ts";
 
 /** Returns no position before the replica has a copy of a shared store. */
 export function storePositions({ shared, history }: ResourceStore): OriginPosition[] {

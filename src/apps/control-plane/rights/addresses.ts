@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
-import { isNetwork } from "../../../config/networks.ts";
-import { TrustedProxies as Networks } from "../../../data-plane/request/client-address.ts";
+import { TrustedProxies as Networks } from "../../../proxy/request/client-address.ts";
+import { isNetwork } from "../../../shared/config/networks.ts";
 
 /** Cloud metadata addresses, which serve a machine's credentials, and addresses that are not a single host. */
 const NEVER_BY_DEFAULT = new Networks([

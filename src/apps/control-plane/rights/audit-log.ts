@@ -1,5 +1,5 @@
-import type { Clock } from "../../../ports/clock.ts";
-import type { Log } from "../../../ports/log.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 
 /** The window for rate-limiting logged refusals, so that retries and unknown callers cannot fill the disk. */
 const WINDOW_MS = 60_000;

@@ -1,6 +1,6 @@
-import type { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
+import type { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Guard } from "./guard.ts";
 import type { AuthorizedStream } from "./rights.ts";
 

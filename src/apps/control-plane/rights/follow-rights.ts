@@ -1,4 +1,4 @@
-import type { JournaledRegistry } from "../registry/journaled-registry.ts";
+import type { JournaledRegistry } from "../../../registry/journaled-registry.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import { Rights, type RightsOptions } from "./rights.ts";
 import { RIGHTS } from "./rights-kind.ts";

@@ -1,11 +1,11 @@
-import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { callerUnverifiableError } from "../../../core/model/missing-service.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
-import type { Tally } from "../../../core/model/tally.ts";
-import type { RegisterInput } from "../../../core/registry/admission.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
-import type { LeaseKey, Registry } from "../../../core/registry/registry.ts";
-import type { Authorizer, Principal, Verb } from "../../../ports/authorizer.ts";
+import type { RegisterInput } from "../../../registry/core/admission.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
+import type { LeaseKey, Registry } from "../../../registry/core/registry.ts";
+import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import type { Tally } from "../../../shared/core/tally.ts";
+import type { Authorizer, Principal, Verb } from "../../../shared/listener/authorizer.ts";
+import { callerUnverifiableError } from "../missing-service.ts";
 import type { PermissionRequest } from "./core/rulebook.ts";
 import type { AuthorizedStream, Rights } from "./rights.ts";
 

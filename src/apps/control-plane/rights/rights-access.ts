@@ -1,14 +1,14 @@
-import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
-import { isName } from "../../../core/model/names.ts";
-import { echo } from "../../../core/model/text.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import { isName } from "../../../shared/core/names.ts";
+import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
+import { echo } from "../../../shared/core/text.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import { GRANTED_VERBS, type PermissionRequest, QUOTA_NAMES } from "./core/rulebook.ts";
 import { idOfRuleName } from "./core/subject.ts";
 import type { Guard } from "./guard.ts";
-import type { RightsService } from "./ports/rights-service.ts";
 import type { Rights } from "./rights.ts";
+import type { RightsService } from "./rights-service.ts";
 
 /** The default look-back for unidentified calls. Consul clients wait five minutes between queries. */
 const DEFAULT_WITHIN_SECONDS = 600;

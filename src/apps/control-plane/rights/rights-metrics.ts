@@ -1,4 +1,4 @@
-import type { MetricsText } from "../../../core/model/metrics-text.ts";
+import type { MetricsText } from "../../../shared/core/metrics-text.ts";
 import type { Rights } from "./rights.ts";
 
 export function rightsMetrics(text: MetricsText, rights: Rights): void {

@@ -4,14 +4,14 @@ import {
   aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aCaller, aSecuredPlane } from "../../../../test/support/identity/rights.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import { aCaller, aSecuredPlane } from "../../../../test/support/security/rights.ts";
-import type { RegistrationId } from "../../../core/model/names.ts";
-import { decodeRecord, encodeRecord } from "../../../io/file/registry-records.ts";
-import { instanceFromWire, instanceToWire } from "../../../io/wire/instance.ts";
-import { entryFromWire, entryToWire } from "../../../io/wire/state-entry.ts";
-import { EVERYTHING } from "../page.ts";
+import { EVERYTHING } from "../../../registry/page.ts";
+import { decodeRecord, encodeRecord } from "../../../registry/store/registry-records.ts";
+import { entryFromWire, entryToWire } from "../../../replication/wire/state-entry.ts";
+import type { RegistrationId } from "../../../shared/core/names.ts";
+import { instanceFromWire, instanceToWire } from "../../../shared/wire/instance.ts";
 import type { ControlPlane } from "../start.ts";
 import { hostTestOf, isHostAllowedByDefault } from "./addresses.ts";
 

@@ -1,14 +1,14 @@
-import { serviceId } from "../../../core/identity/spiffe-id.ts";
-import type { Trust } from "../../../core/identity/trust.ts";
-import { hostOf } from "../../../core/model/host-port.ts";
-import type { Address } from "../../../core/model/instance.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
-import type { Principal, Verb } from "../../../ports/authorizer.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { Log } from "../../../ports/log.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
+import { hostOf } from "../../../shared/core/host-port.ts";
+import type { Address } from "../../../shared/core/instance.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import { serviceId } from "../../../shared/core/spiffe-id.ts";
+import type { Trust } from "../../../shared/core/trust.ts";
+import type { Principal, Verb } from "../../../shared/listener/authorizer.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import { isHostAllowedByDefault } from "./addresses.ts";
 import { AuditLog } from "./audit-log.ts";
 import {

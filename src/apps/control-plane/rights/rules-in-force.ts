@@ -1,5 +1,5 @@
-import type { SecurityMode, Trust } from "../../../core/identity/trust.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
+import type { SecurityMode, Trust } from "../../../shared/core/trust.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import { type HostTest, hostTestOf } from "./addresses.ts";
 import { type Quotas, type RightsSpec, Rulebook } from "./core/rulebook.ts";
 import { idOfRuleName, type Subject, subjectOf } from "./core/subject.ts";

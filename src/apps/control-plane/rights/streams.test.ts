@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
 import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { XdsTestClient } from "../../../../test/support/control-plane/xds-client.ts";
-import { aCaller, aSecuredPlane } from "../../../../test/support/security/rights.ts";
+import { aCaller, aSecuredPlane } from "../../../../test/support/identity/rights.ts";
 import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
-import { NO_LOCALITY } from "../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { newestVersion } from "../discovery/change-waits.ts";
+import { newestVersion } from "../../../discovery/change-waits.ts";
+import { NO_LOCALITY } from "../../../shared/core/instance.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
 
 const ORDERS = "default/orders" as ServiceKey;

@@ -1,7 +1,7 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { TokenBucket } from "../../../core/model/token-bucket.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
-import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
+import type { RegistryObserver } from "../../../registry/core/registry-listener.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { TokenBucket } from "../../../shared/core/token-bucket.ts";
 import type { Quotas } from "./core/rulebook.ts";
 import type { Subject } from "./core/subject.ts";
 

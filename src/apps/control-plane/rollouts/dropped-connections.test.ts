@@ -5,7 +5,7 @@ import {
   type ConnectionCounts,
   closedCount,
   NO_CONNECTIONS,
-} from "../../../core/telemetry/connection-counts.ts";
+} from "../../../telemetry/core/connection-counts.ts";
 
 /** Builds the counts for one second with 100 new connections. */
 function second(closed: Partial<ConnectionCounts["closed"]>, receivedBytes = 0): ConnectionCounts {

@@ -1,6 +1,6 @@
-import type { AdminRequest } from "../../../ports/admin-http.ts";
-import { serviceFromQuery } from "../../../ports/admin-http.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import type { AdminRequest } from "../../../shared/http/admin-http.ts";
+import { serviceFromQuery } from "../../../shared/http/admin-http.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import type { Guard } from "../rights/guard.ts";
 import { rolloutService } from "./io/rollout-server.ts";
 import { rolloutAccess } from "./rollout-access.ts";

@@ -1,6 +1,6 @@
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { Labels } from "../../../core/routing/route-spec.ts";
-import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
+import type { Labels } from "../../../routing/core/route-spec.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { type InstanceSamples, OutageFilter } from "./core/outage-filter.ts";
 import { RecentUse } from "./core/recent-use.ts";
 import { type Absences, comparisonOf } from "./core/rollout.ts";

@@ -1,14 +1,14 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import { resourceKey } from "../../../core/resources/resource.ts";
-import { hasLabels, labelsText } from "../../../core/routing/label-subset.ts";
-import { pinnedRules } from "../../../core/routing/pinned-versions.ts";
-import type { Labels } from "../../../core/routing/route-spec.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import { rulesOf } from "../../../discovery/view-rules.ts";
 import type { RolloutStatus } from "../../../gen/weir/v1/route.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { Discovery } from "../discovery/discovery.ts";
-import { rulesOf } from "../discovery/view-rules.ts";
+import { hasLabels, labelsText } from "../../../routing/core/label-subset.ts";
+import { pinnedRules } from "../../../routing/core/pinned-versions.ts";
+import type { Labels } from "../../../routing/core/route-spec.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { resourceKey } from "../../../shared/core/resource.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import { applyRolloutCommand } from "./core/commands.ts";
@@ -16,8 +16,8 @@ import { isRolloutFinished, type RolloutSpec, settingsOf } from "./core/rollout-
 import { type RolloutContext, toStartedRollout } from "./core/transitions.ts";
 import { versionsOf, withRole } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
-import type { RolloutService } from "./ports/rollout-service.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
+import type { RolloutService } from "./rollout-service.ts";
 import { statusOf, statusWithAgents, truncateStatusLines } from "./rollout-status.ts";
 import type { Rollouts } from "./rollouts.ts";
 

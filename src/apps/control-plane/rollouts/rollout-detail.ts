@@ -1,6 +1,6 @@
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { labelsText } from "../../../core/routing/label-subset.ts";
+import { labelsText } from "../../../routing/core/label-subset.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Verdict } from "./core/analysis.ts";
 import { isLongLived } from "./core/recent-use.ts";
 import { isRolloutFinished } from "./core/rollout-spec.ts";

@@ -1,4 +1,6 @@
 import { z } from "zod";
+import { explainRolloutOverride } from "../../../routing/core/pinned-versions.ts";
+import { ROLLOUT_KIND, ROUTE_KIND } from "../../../routing/core/route-spec.ts";
 import {
   errorIncreaseField,
   latencyRatioField,
@@ -6,11 +8,9 @@ import {
   STEP_TIME,
   STEP_TIMEOUT,
   stepsField,
-} from "../../../config/rollout-schema.ts";
-import { labelsField, rolloutTrafficShape } from "../../../config/route-schema.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { explainRolloutOverride } from "../../../core/routing/pinned-versions.ts";
-import { ROLLOUT_KIND, ROUTE_KIND } from "../../../core/routing/route-spec.ts";
+} from "../../../routing/schema/rollout-schema.ts";
+import { labelsField, rolloutTrafficShape } from "../../../routing/schema/route-schema.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 import { isRolloutFinished, ROLLOUT_STATES, type RolloutSpec } from "./core/rollout-spec.ts";
 

@@ -1,10 +1,10 @@
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
-import { labelsText } from "../../../core/routing/label-subset.ts";
 import type {
   OperationComparison,
   RolloutStatus,
   VersionFigures,
 } from "../../../gen/weir/v1/route.ts";
+import { labelsText } from "../../../routing/core/label-subset.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { comparisonOf, lacksEvidence } from "./core/rollout.ts";
 import { isPromotedOrAdopted, isRolloutFinished } from "./core/rollout-spec.ts";
 import { NO_SAMPLE, quantileMs, type Sample, successesOf, totalOf } from "./core/sample.ts";

@@ -1,10 +1,10 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { AdminPages } from "../../../ports/admin-pages.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import type { AdminPages } from "../../../api/admin-pages.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Traffic } from "../traffic/traffic.ts";
-import type { RolloutService } from "./ports/rollout-service.ts";
+import type { RolloutService } from "./rollout-service.ts";
 
 /** About one or two screens of output. */
 const MAX_ROWS = 50;

@@ -10,10 +10,10 @@ import {
   someLocations,
   someMatches,
 } from "../../../../test/support/mesh/generated-routes.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import { hasFilterFields, hasGuardFields } from "../../../core/routing/guarded-route.ts";
-import type { MatchSpec, RouteSpec } from "../../../core/routing/route-spec.ts";
-import type { ServiceRules } from "../../../core/routing/service-rules.ts";
+import { hasFilterFields, hasGuardFields } from "../../../routing/core/guarded-route.ts";
+import type { MatchSpec, RouteSpec } from "../../../routing/core/route-spec.ts";
+import type { ServiceRules } from "../../../routing/core/service-rules.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import { bypassedGuards } from "./core/bypassed-guards.ts";
 import { ROUTE } from "./route-kind.ts";
 

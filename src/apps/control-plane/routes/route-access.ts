@@ -1,25 +1,25 @@
-import { readRules, routingResources } from "../../../config/route-documents.ts";
-import { SPEC_READERS } from "../../../config/route-schema.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import { type Decision, decideRoute, stickyKeyOf } from "../../../core/routing/decide.ts";
-import { pinnedRules } from "../../../core/routing/pinned-versions.ts";
-import { fieldOf, type RouteRequest } from "../../../core/routing/request-match.ts";
-import { withoutQuery } from "../../../core/routing/request-target.ts";
-import { ROUTE_KIND } from "../../../core/routing/route-spec.ts";
-import type { ServiceRules } from "../../../core/routing/service-rules.ts";
-import { serviceNamed } from "../../../core/routing/split.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import { rulesOf } from "../../../discovery/view-rules.ts";
+import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type {
   ExplainRouteRequest,
   ExplainRouteResponse,
   RouteStep,
 } from "../../../gen/weir/v1/route.ts";
-import type { Discovery } from "../discovery/discovery.ts";
-import { rulesOf } from "../discovery/view-rules.ts";
+import { type Decision, decideRoute, stickyKeyOf } from "../../../routing/core/decide.ts";
+import { pinnedRules } from "../../../routing/core/pinned-versions.ts";
+import { fieldOf, type RouteRequest } from "../../../routing/core/request-match.ts";
+import { withoutQuery } from "../../../routing/core/request-target.ts";
+import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
+import type { ServiceRules } from "../../../routing/core/service-rules.ts";
+import { serviceNamed } from "../../../routing/core/split.ts";
+import { readRules, routingResources } from "../../../routing/schema/route-documents.ts";
+import { SPEC_READERS } from "../../../routing/schema/route-schema.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
 import { checkSpec } from "../resources/specs.ts";
 import type { Guard } from "../rights/guard.ts";
-import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import { bypassedGuards } from "./core/bypassed-guards.ts";
 import {
@@ -42,8 +42,8 @@ import {
   unreachableRules,
   weakGuardWarnings,
 } from "./core/review.ts";
-import type { RouteService } from "./ports/route-service.ts";
 import { ROUTE } from "./route-kind.ts";
+import type { RouteService } from "./route-service.ts";
 
 /** Limits the output when many rules have the same mistake. */
 const MAX_WARNINGS = 50;

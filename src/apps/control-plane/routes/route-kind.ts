@@ -1,18 +1,18 @@
-import { routeSchema } from "../../../config/route-schema.ts";
-import { changeFault } from "../../../config/rule-parts.ts";
 import {
   hasFilterFields,
   hasGuardFields,
   withoutFilterFields,
   withoutGuardFields,
-} from "../../../core/routing/guarded-route.ts";
+} from "../../../routing/core/guarded-route.ts";
 import {
   FILTERED_ROUTE_KIND,
   GUARDED_ROUTE_KIND,
   ROUTE_KIND,
   type RouteSpec,
-} from "../../../core/routing/route-spec.ts";
-import { referencedGroupNumbers } from "../../../core/routing/rule-path.ts";
+} from "../../../routing/core/route-spec.ts";
+import { referencedGroupNumbers } from "../../../routing/core/rule-path.ts";
+import { routeSchema } from "../../../routing/schema/route-schema.ts";
+import { changeFault } from "../../../routing/schema/rule-parts.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 export const ROUTE: ResourceKind<RouteSpec> = {

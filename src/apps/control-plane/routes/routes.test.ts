@@ -9,9 +9,9 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { markedCodeBlocksIn } from "../../../../test/support/docs/text-fences.ts";
 import { sendOtherReleaseHeartbeats } from "../../../../test/support/replication/other-release.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { resourceKey } from "../../../core/resources/resource.ts";
-import { guardlessRulesOf } from "../discovery/view-rules.ts";
+import { guardlessRulesOf } from "../../../discovery/view-rules.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { resourceKey } from "../../../shared/core/resource.ts";
 import { DEFAULT_PLAN } from "../rollouts/core/rollout-spec.ts";
 import type { ControlPlane } from "../start.ts";
 

@@ -3,9 +3,9 @@ import {
   ACCESS_KIND,
   type AccessSpec,
   isCallerPattern,
-} from "../../../core/identity/access-rules.ts";
-import { SECURITY_MODES } from "../../../core/identity/trust.ts";
-import { normalPath } from "../../../core/model/normal-path.ts";
+} from "../../../identity/core/access-rules.ts";
+import { normalPath } from "../../../shared/core/normal-path.ts";
+import { SECURITY_MODES } from "../../../shared/core/trust.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 /** The limit for each list, because a request is compared with all entries of its caller's rules. */

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
-import { BACKEND_TLS_KIND } from "../../../core/identity/access-rules.ts";
-import type { BackendTlsSpec } from "../../../core/model/mesh-tls.ts";
+import { BACKEND_TLS_KIND } from "../../../identity/core/access-rules.ts";
+import type { BackendTlsSpec } from "../../../shared/core/mesh-tls.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;

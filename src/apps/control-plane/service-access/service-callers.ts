@@ -1,7 +1,7 @@
 import type { ServiceCallers } from "../../../api/callers.ts";
-import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
-import type { Discovery } from "../discovery/discovery.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import { transportRulesOf } from "./transport-rules.ts";
 

@@ -2,10 +2,10 @@ import {
   ACCESS_KIND,
   BACKEND_TLS_KIND,
   readAccessSpec,
-} from "../../../core/identity/access-rules.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
-import type { DeliveredResource } from "../../../core/resources/resource.ts";
+} from "../../../identity/core/access-rules.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
+import type { DeliveredResource } from "../../../shared/core/resource.ts";
 
 interface TransportRules {
   readonly access: ReturnType<typeof readAccessSpec>;

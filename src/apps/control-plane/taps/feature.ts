@@ -1,8 +1,8 @@
-import { mergeBatches } from "../../../core/tap/merge-batches.ts";
-import type { TapBatch, TapQuery } from "../../../core/tap/tap.ts";
-import type { AdminRequest } from "../../../ports/admin-http.ts";
+import type { Contact } from "../../../registry/contact.ts";
+import type { AdminRequest } from "../../../shared/http/admin-http.ts";
+import { mergeBatches } from "../../../telemetry/core/tap/merge-batches.ts";
+import type { TapBatch, TapQuery } from "../../../telemetry/core/tap/tap.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
-import type { Contact } from "../contact.ts";
 import type { TopicPeers } from "../topic.ts";
 import { tapCodec as codec } from "./io/tap-codec.ts";
 import { tapService } from "./io/tap-server.ts";

@@ -1,7 +1,7 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { TAP_ENDS_AFTER_MS } from "../../../core/tap/tap.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import { pause } from "../../../timing/pause.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { pause } from "../../../shared/timing/pause.ts";
+import { TAP_ENDS_AFTER_MS } from "../../../telemetry/core/tap/tap.ts";
 
 /** With 100 agents and two polls a second per tap, this allows 8,000 messages a second. */
 const MAX_TAPS = 20;

@@ -1,16 +1,16 @@
-import type { ClusterMember } from "../../../api/cluster.ts";
+import type { Contact } from "../../../registry/contact.ts";
+import type { ClusterMember } from "../../../replication/cluster-status.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { BusMessage } from "../../../shared/nats/bus.ts";
 import {
   TAP_COUNT_INTERVAL_MS,
   type TapBatch,
   type TapQuery,
   tapBatchWithGap,
-} from "../../../core/tap/tap.ts";
-import type { BusMessage } from "../../../ports/bus.ts";
-import type { Log } from "../../../ports/log.ts";
-import type { Contact } from "../contact.ts";
+} from "../../../telemetry/core/tap/tap.ts";
 import type { TopicPeers } from "../topic.ts";
 import { TAP_ANSWER_TIMEOUT_MS } from "./own-agents.ts";
-import type { TapCodec } from "./ports/tap-service.ts";
+import type { TapCodec } from "./tap-service.ts";
 
 /** The allowance for the bus round trip, added to the time that the other replica waits for its agents. */
 const BUS_MS = 1_000;

@@ -1,6 +1,10 @@
-import { formatCountOf } from "../../../core/model/counted.ts";
-import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { mergeBatches, truncateTappedTraffic } from "../../../core/tap/merge-batches.ts";
+import type { Follower } from "../../../discovery/follower.ts";
+import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
+import type { Watcher } from "../../../discovery/watch/watcher.ts";
+import type { WatchHello } from "../../../discovery/watch-service.ts";
+import { formatCountOf } from "../../../shared/core/counted.ts";
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { mergeBatches, truncateTappedTraffic } from "../../../telemetry/core/tap/merge-batches.ts";
 import {
   MAX_REQUESTS,
   MAX_ROWS,
@@ -8,11 +12,7 @@ import {
   type TapBatch,
   type TapQuery,
   tapBatchWithGap,
-} from "../../../core/tap/tap.ts";
-import type { Follower } from "../../../ports/follower.ts";
-import type { WatchHello } from "../../../ports/watch-service.ts";
-import type { WatchSessions } from "../watch/watch-sessions.ts";
-import type { Watcher } from "../watch/watcher.ts";
+} from "../../../telemetry/core/tap/tap.ts";
 
 /** The maximum number of agents polled per replica. Each agent costs two messages per poll. */
 const MAX_ASKED = 100;

@@ -1,16 +1,16 @@
-import { hash64 } from "../../../core/model/hash.ts";
-import { NO_METADATA } from "../../../core/model/instance.ts";
-import { DEFAULT_NAMESPACE, isInstanceId, isName, serviceKey } from "../../../core/model/names.ts";
-import { echo } from "../../../core/model/text.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { TapBatch, TapQuery } from "../../../core/tap/tap.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { Log } from "../../../ports/log.ts";
+import { hash64 } from "../../../shared/core/hash.ts";
+import { NO_METADATA } from "../../../shared/core/instance.ts";
+import { DEFAULT_NAMESPACE, isInstanceId, isName, serviceKey } from "../../../shared/core/names.ts";
+import { echo } from "../../../shared/core/text.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import type { TapBatch, TapQuery } from "../../../telemetry/core/tap/tap.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
 import { OpenTaps } from "./open-taps.ts";
-import type { TapService } from "./ports/tap-service.ts";
+import type { TapService } from "./tap-service.ts";
 
 export interface TapAccessOptions {
   readonly guard: Guard;

@@ -1,9 +1,9 @@
-import { splitServiceKey } from "../../../core/model/names.ts";
-import type { AdminRequest } from "../../../ports/admin-http.ts";
-import { serviceFromQuery } from "../../../ports/admin-http.ts";
-import type { AdminPages } from "../../../ports/admin-pages.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { TapService } from "./ports/tap-service.ts";
+import type { AdminPages } from "../../../api/admin-pages.ts";
+import { splitServiceKey } from "../../../shared/core/names.ts";
+import type { AdminRequest } from "../../../shared/http/admin-http.ts";
+import { serviceFromQuery } from "../../../shared/http/admin-http.ts";
+import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
+import type { TapService } from "./tap-service.ts";
 
 /** `/tap?service=NAME&id=TAP`, optionally with `&failed` and `&agent=ID`: the requests since the last poll with this id. */
 export async function tapPage(

@@ -2,16 +2,16 @@ import { beforeEach, expect, test } from "vitest";
 import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import { aTappedRequest, aTappedService } from "../../../../test/support/telemetry/tapped.ts";
-import { NO_LOCALITY } from "../../../core/model/instance.ts";
-import type { MeshError } from "../../../core/model/mesh-error.ts";
+import type { WatchHello } from "../../../discovery/watch-service.ts";
+import { NO_LOCALITY } from "../../../shared/core/instance.ts";
+import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import {
   NOTHING_TAPPED,
   type TapAnswer,
   type TapBatch,
   type TapQuery,
   type TapQuestion,
-} from "../../../core/tap/tap.ts";
-import type { WatchHello } from "../../../ports/watch-service.ts";
+} from "../../../telemetry/core/tap/tap.ts";
 import type { ControlPlane } from "../start.ts";
 
 let cluster: FakeCluster;

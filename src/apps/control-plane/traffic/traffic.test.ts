@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { aRegisterInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
-import { serviceKey } from "../../../core/model/names.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import { AlarmCollector } from "../alarms/alarm-facts.ts";
 import type { ControlPlane } from "../start.ts";
 

@@ -1,19 +1,19 @@
-import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import type { Registry } from "../../../core/registry/registry.ts";
-import { sweepIntervalMs } from "../../../core/registry/retention.ts";
-import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
-import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
+import type { Registry } from "../../../registry/core/registry.ts";
+import { sweepIntervalMs } from "../../../registry/core/retention.ts";
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
+import { findsNoInstance } from "../../../telemetry/core/request-rows.ts";
+import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
 import {
   isToUnknownService,
   type OutboundTraffic,
   type ServiceTraffic,
-} from "../../../core/telemetry/traffic-report.ts";
-import { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
-import { TrafficTally } from "../../../core/telemetry/traffic-tally.ts";
-import { UnreportedTraffic } from "../../../core/telemetry/unreported-traffic.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { TrafficCodec } from "../../../ports/traffic-codec.ts";
-import { repeat } from "../../../timing/repeat.ts";
+} from "../../../telemetry/core/traffic-report.ts";
+import { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
+import { TrafficTally } from "../../../telemetry/core/traffic-tally.ts";
+import { UnreportedTraffic } from "../../../telemetry/core/unreported-traffic.ts";
+import type { TrafficCodec } from "../../../telemetry/wire/traffic-codec.ts";
 import type { TopicPeers } from "../topic.ts";
 
 /** How often agents' reports are summed and sent to the other replicas. */

@@ -1,6 +1,6 @@
-import type { Clock } from "../../../ports/clock.ts";
-import type { Discovery } from "../discovery/discovery.ts";
-import type { JournaledRegistry } from "../registry/journaled-registry.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { JournaledRegistry } from "../../../registry/journaled-registry.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { isInstanceId } from "../../../core/model/names.ts";
-import { MAX_WEIGHT } from "../../../core/model/validate-instance.ts";
-import { checkMetadata } from "../../../core/model/validate-metadata.ts";
+import { isInstanceId } from "../../../shared/core/names.ts";
+import { MAX_WEIGHT } from "../../../shared/core/validate-instance.ts";
+import { checkMetadata } from "../../../shared/core/validate-metadata.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 /** Limited because each instance is matched against every rule. */

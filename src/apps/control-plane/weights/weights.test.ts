@@ -7,7 +7,7 @@ import {
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
-import { type InstanceId, type RegistrationId, serviceKey } from "../../../core/model/names.ts";
+import { type InstanceId, type RegistrationId, serviceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
 import type { WeightSettings } from "./core/effective-weight.ts";
 

@@ -1,12 +1,12 @@
-import { asRegistered } from "../../../core/discovery/weighted-endpoint.ts";
-import type { Endpoint, EndpointState } from "../../../core/model/endpoint.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
-import { hlcWallMs } from "../../../core/registry/hlc.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
-import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
-import { repeat } from "../../../timing/repeat.ts";
-import type { Discovery } from "../discovery/discovery.ts";
+import { asRegistered } from "../../../discovery/core/weighted-endpoint.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import { hlcWallMs } from "../../../registry/core/hlc.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
+import type { RegistryObserver } from "../../../registry/core/registry-listener.ts";
+import type { Endpoint, EndpointState } from "../../../shared/core/endpoint.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { ExplainedWeight } from "../../../shared/core/weight-source.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import {
   baseWeight,

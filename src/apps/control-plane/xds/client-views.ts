@@ -1,4 +1,4 @@
-import type { AgentState, AgentView } from "../watch/agent-views.ts";
+import type { AgentState, AgentView } from "../../../discovery/watch/agent-views.ts";
 import type { XdsSubscription } from "./subscription.ts";
 import type { TypeStream } from "./type-stream.ts";
 import type { XdsStream } from "./xds-stream.ts";

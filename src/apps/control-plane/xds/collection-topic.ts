@@ -1,6 +1,6 @@
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import type { RegistrationId } from "../../../core/model/names.ts";
-import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import type { XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
+import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { GroupMember } from "./core/assignment.ts";
 import { memberName } from "./core/collection-name.ts";
 import { type MemberChanges, MemberLog } from "./core/member-log.ts";

@@ -1,9 +1,9 @@
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { RegistrationId, ServiceKey } from "../../../core/model/names.ts";
-import { ReplacedSessions } from "../../../core/routing/replaced-sessions.ts";
-import type { RolloutTraffic } from "../../../core/routing/route-spec.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import { ReplacedSessions } from "../../../routing/core/replaced-sessions.ts";
+import type { RolloutTraffic } from "../../../routing/core/route-spec.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { RegistrationId, ServiceKey } from "../../../shared/core/names.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 
 interface Drain {
   isOver: boolean;

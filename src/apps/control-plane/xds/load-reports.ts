@@ -1,5 +1,5 @@
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { XdsLoad } from "./ports/xds-service.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { XdsLoad } from "./xds-service.ts";
 
 /** The interval is short because reports are small, and a drain waits for two of them. */
 export const LOAD_INTERVAL_MS = 2_000;

@@ -1,6 +1,9 @@
-import { LOST_AGENT_MS, type ServiceAgent } from "../../../core/drains/drain-barrier.ts";
-import { CALLS_END_WITHIN_MS } from "../../../core/drains/quiet-client.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
+import {
+  LOST_AGENT_MS,
+  type ServiceAgent,
+} from "../../../discovery/core/drain-state/drain-barrier.ts";
+import { CALLS_END_WITHIN_MS } from "../../../discovery/core/drain-state/quiet-client.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { XdsSubscription } from "./subscription.ts";
 
 interface Lost {

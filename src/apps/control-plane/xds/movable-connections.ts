@@ -1,5 +1,5 @@
-import { withoutPort } from "../../../core/model/host-port.ts";
-import type { MovableStream, StreamTurnover } from "../stream-turnover.ts";
+import { withoutPort } from "../../../shared/core/host-port.ts";
+import type { MovableStream, StreamTurnover } from "../../../shared/streams/stream-turnover.ts";
 
 /** A stream on an xDS client's connection. */
 export interface ConnectionStream {

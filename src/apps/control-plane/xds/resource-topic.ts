@@ -1,6 +1,6 @@
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import type { RegistrationId } from "../../../core/model/names.ts";
-import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import type { XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
+import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { Topic, TopicUpdate, TopicUpdateEncoder, XdsAnswer, XdsForm } from "./topic.ts";
 

@@ -1,6 +1,6 @@
 import type { XdsResource, XdsType } from "./core/resource.ts";
-import type { XdsEncoder, XdsVariant } from "./ports/xds-service.ts";
 import type { XdsAnswer, XdsForm } from "./topic.ts";
+import type { XdsEncoder, XdsVariant } from "./xds-service.ts";
 
 /** The content of an xDS response. */
 export interface XdsList {

@@ -1,10 +1,10 @@
-import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
+import type { ServiceAgent } from "../../../discovery/core/drain-state/drain-barrier.ts";
 import {
   AppliedVersions,
   CALLS_END_WITHIN_MS,
   type EarlierCalls,
-} from "../../../core/drains/quiet-client.ts";
-import type { RegistrationId } from "../../../core/model/names.ts";
+} from "../../../discovery/core/drain-state/quiet-client.ts";
+import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { Topic, TopicUpdate } from "./topic.ts";
 
 /** The per-type stream that owns a subscription. */

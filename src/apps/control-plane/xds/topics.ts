@@ -1,17 +1,21 @@
 import type { HostAddresses } from "../../../client/host-addresses.ts";
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import { sharesOf, splitNamed } from "../../../core/discovery/split-shares.ts";
-import type { Trust } from "../../../core/identity/trust.ts";
-import { hash64 } from "../../../core/model/hash.ts";
-import type { Address, Protocol } from "../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { Traffic } from "../../../core/routing/port-choice.ts";
-import { selectsWithoutRollout } from "../../../core/routing/split.ts";
-import { balancingFor } from "../../../core/xds/client-balancing.ts";
-import { isEnvoy, type XdsClientKind } from "../../../core/xds/client-kind.ts";
-import { clusterName, type NamedPort, parseResourceName } from "../../../core/xds/resource-name.ts";
-import type { FollowedServices } from "../../../ports/follower.ts";
-import { guardlessRulesOf, rulesOf } from "../discovery/view-rules.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import { sharesOf, splitNamed } from "../../../discovery/core/split-shares.ts";
+import { balancingFor } from "../../../discovery/core/xds/client-balancing.ts";
+import { isEnvoy, type XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
+import type { FollowedServices } from "../../../discovery/follower.ts";
+import { guardlessRulesOf, rulesOf } from "../../../discovery/view-rules.ts";
+import type { Traffic } from "../../../routing/core/port-choice.ts";
+import { selectsWithoutRollout } from "../../../routing/core/split.ts";
+import {
+  clusterName,
+  type NamedPort,
+  parseResourceName,
+} from "../../../routing/core/xds-resource-name.ts";
+import { hash64 } from "../../../shared/core/hash.ts";
+import type { Address, Protocol } from "../../../shared/core/instance.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Trust } from "../../../shared/core/trust.ts";
 import { type CollectionContent, CollectionTopic } from "./collection-topic.ts";
 import {
   type Assignment,
@@ -27,11 +31,11 @@ import { clusterTlsOf, reachableEndpoints } from "./core/cluster-tls.ts";
 import { collectionName, groupId, parseCollectionName } from "./core/collection-name.ts";
 import type { XdsContent, XdsResource, XdsType } from "./core/resource.ts";
 import type { DrainingSessions } from "./draining-sessions.ts";
-import type { XdsEncoder } from "./ports/xds-service.ts";
 import { ResourceTopic, type TopicContent } from "./resource-topic.ts";
 import type { ListResponseCache } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
 import type { Topic, TopicUpdateEncoder } from "./topic.ts";
+import type { XdsEncoder } from "./xds-service.ts";
 
 export interface TopicsOptions {
   readonly discovery: FollowedServices;

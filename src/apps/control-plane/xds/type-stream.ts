@@ -1,17 +1,17 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { FollowedServices } from "../../../ports/follower.ts";
+import type { FollowedServices } from "../../../discovery/follower.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import { groupVersionsByCollection } from "./core/collection-name.ts";
 import type { XdsType } from "./core/resource.ts";
 import type { LoadReports } from "./load-reports.ts";
 import type { LostClients } from "./lost-clients.ts";
-import type { XdsNode, XdsRequest, XdsVariant } from "./ports/xds-service.ts";
 import type { ListResponseCache } from "./shared-lists.ts";
 import { type SubscriptionOwner, XdsSubscription } from "./subscription.ts";
 import type { Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
 import type { Topics, WatchRefusalCheck } from "./topics.ts";
+import type { XdsNode, XdsRequest, XdsVariant } from "./xds-service.ts";
 
 /** The limit on subscribed names per type. A proxy that needs more uses a wildcard subscription. */
 const MAX_NAMES = 10_000;

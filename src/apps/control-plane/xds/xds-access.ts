@@ -1,5 +1,5 @@
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
 import { LOAD_INTERVAL_MS } from "./load-reports.ts";
@@ -10,7 +10,7 @@ import type {
   XdsSession,
   XdsSink,
   XdsVariant,
-} from "./ports/xds-service.ts";
+} from "./xds-service.ts";
 import type { XdsSessions } from "./xds-sessions.ts";
 
 /** Adds access checks to xDS: a client needs the `watch` permission for each service that it requests. */

@@ -10,8 +10,8 @@ import {
 } from "../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
-import { serviceKey } from "../../../core/model/names.ts";
-import type { DrainResult } from "../drains/drain-waits.ts";
+import type { DrainResult } from "../../../drains/drain-waits.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
 
 let clock: FakeClock;

@@ -1,17 +1,17 @@
 import { HostAddresses, ONE_ADDRESS } from "../../../client/host-addresses.ts";
-import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
-import type { Trust } from "../../../core/identity/trust.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { parseResourceName } from "../../../core/xds/resource-name.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { FollowedServices, Follower } from "../../../ports/follower.ts";
-import type { NameResolver } from "../../../ports/name-resolver.ts";
-import { repeat } from "../../../timing/repeat.ts";
-import { inSlices } from "../in-slices.ts";
-import type { StreamTurnover } from "../stream-turnover.ts";
-import type { AgentView } from "../watch/agent-views.ts";
+import type { ServiceAgent } from "../../../discovery/core/drain-state/drain-barrier.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import type { FollowedServices, Follower } from "../../../discovery/follower.ts";
+import type { AgentView } from "../../../discovery/watch/agent-views.ts";
+import { parseResourceName } from "../../../routing/core/xds-resource-name.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Trust } from "../../../shared/core/trust.ts";
+import type { NameResolver } from "../../../shared/network/name-resolver.ts";
+import type { StreamTurnover } from "../../../shared/streams/stream-turnover.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { inSlices } from "../../../shared/timing/in-slices.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import { clientViews } from "./client-views.ts";
 import type { RoutedClient } from "./core/client-routes.ts";
 import type { XdsType } from "./core/resource.ts";
@@ -19,18 +19,12 @@ import { DrainingSessions } from "./draining-sessions.ts";
 import { LoadReports, type ReportedRequests } from "./load-reports.ts";
 import { LostClients } from "./lost-clients.ts";
 import { type ConnectionStream, MovableConnections } from "./movable-connections.ts";
-import type {
-  XdsEncoder,
-  XdsLoad,
-  XdsLoadSession,
-  XdsSession,
-  XdsSink,
-} from "./ports/xds-service.ts";
 import { ListResponseCache } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
 import type { Topic } from "./topic.ts";
 import { clusterNamesOf, Topics } from "./topics.ts";
 import type { TypeStream, XdsClient } from "./type-stream.ts";
+import type { XdsEncoder, XdsLoad, XdsLoadSession, XdsSession, XdsSink } from "./xds-service.ts";
 import { XdsStream, type XdsStreamContext } from "./xds-stream.ts";
 
 /** The limit is high because the gRPC libraries of three languages open one stream per service. */

@@ -1,7 +1,6 @@
-import { agentRun } from "../../../core/drains/agent-run.ts";
-import { clientKindOf, isEnvoy } from "../../../core/xds/client-kind.ts";
+import { agentRun } from "../../../discovery/core/drain-state/agent-run.ts";
+import { clientKindOf, isEnvoy } from "../../../discovery/core/xds/client-kind.ts";
 import type { XdsType } from "./core/resource.ts";
-import type { XdsRequest, XdsSession, XdsSink } from "./ports/xds-service.ts";
 import type { XdsForm } from "./topic.ts";
 import {
   type ParentXdsStream,
@@ -9,6 +8,7 @@ import {
   type XdsClient,
   type XdsContext,
 } from "./type-stream.ts";
+import type { XdsRequest, XdsSession, XdsSink } from "./xds-service.ts";
 
 /** How long a new client waits at a just-started replica. Instances register again within one lease renewal. */
 const STARTUP_WAIT_MS = 5_000;

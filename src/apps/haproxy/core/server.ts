@@ -1,4 +1,4 @@
-import type { Endpoint } from "../../../core/model/endpoint.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
 
 /** A server of an HAProxy backend. */
 export interface HaproxyServer {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { Endpoint, EndpointState } from "../../../core/model/endpoint.ts";
-import { NO_LOCALITY, NO_METADATA } from "../../../core/model/instance.ts";
-import type { InstanceId, RegistrationId, ServiceKey } from "../../../core/model/names.ts";
-import { compileRules } from "../../../core/routing/service-rules.ts";
+import { compileRules } from "../../../routing/core/service-rules.ts";
+import type { Endpoint, EndpointState } from "../../../shared/core/endpoint.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../shared/core/instance.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../../shared/core/names.ts";
 import { isOwnServer, serverName } from "./server.ts";
 import { servingEndpoints } from "./serving-endpoints.ts";
 

@@ -3,10 +3,10 @@ import {
   endpointClass,
   ORDINARY,
   UNUSABLE,
-} from "../../../core/balancing/endpoint-class.ts";
-import { type Share, sharesOf } from "../../../core/discovery/split-shares.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { ServiceRules } from "../../../core/routing/service-rules.ts";
+} from "../../../balancing/core/endpoint-class.ts";
+import { type Share, sharesOf } from "../../../discovery/core/split-shares.ts";
+import type { ServiceRules } from "../../../routing/core/service-rules.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
 
 /** HAProxy's maximum server weight. */
 const MAX_WEIGHT = 256;

@@ -1,8 +1,8 @@
-import { joinHostPort } from "../../../core/model/host-port.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { joinHostPort } from "../../../shared/core/host-port.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServerChange } from "../core/plan-changes.ts";
 import { isBackup } from "../core/server.ts";
-import type { Haproxy } from "../ports/haproxy.ts";
+import type { Haproxy } from "../haproxy.ts";
 import { readServers } from "./server-list.ts";
 import { sendHaproxyCommands } from "./stats-socket.ts";
 

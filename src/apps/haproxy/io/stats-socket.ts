@@ -1,5 +1,5 @@
-import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { dial } from "../../../io/listener/dial.ts";
+import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
+import { dial } from "../../../shared/listener/dial.ts";
 
 /** HAProxy responds within milliseconds, so a process that exceeds this timeout is hung. */
 const ANSWER_TIMEOUT_MS = 5_000;

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
-import type { KubernetesKind, KubernetesObject } from "../../../core/kubernetes/object.ts";
+import type { KubernetesKind, KubernetesObject } from "../../../shared/kubernetes/core/object.ts";
 import type {
   FollowedObjects,
   KubernetesApi,
   ObjectFilter,
-} from "../../../ports/kubernetes-api.ts";
+} from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import { KINDS } from "./core/kinds.ts";
 import {
   type Cluster,

@@ -1,8 +1,8 @@
-import { errorMessage } from "../../../core/model/mesh-error.ts";
-import type { MetricsText } from "../../../core/model/metrics-text.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import { pause } from "../../../timing/pause.ts";
-import { SerialQueue } from "../../../timing/serial-queue.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import type { MetricsText } from "../../../shared/core/metrics-text.ts";
+import { pause } from "../../../shared/timing/pause.ts";
+import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { ClusterView, type Snapshot } from "./cluster-view.ts";
 import { Reconciler, type ReconcilerSettings } from "./reconciler.ts";

@@ -1,5 +1,5 @@
-import { type KubernetesObject, objectKey } from "../../../core/kubernetes/object.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { type KubernetesObject, objectKey } from "../../../shared/kubernetes/core/object.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import type { Snapshot } from "./cluster-view.ts";
 import type { GatewayPlan } from "./core/attachment.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import type { KubernetesKind, KubernetesObject } from "../../../core/kubernetes/object.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { KubernetesKind, KubernetesObject } from "../../../shared/kubernetes/core/object.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import { API_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
 import type { Snapshot } from "./cluster-view.ts";

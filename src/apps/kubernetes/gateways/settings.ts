@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { flag } from "../../../config/fields.ts";
-import type { SettingViolation } from "../../../config/parse-settings.ts";
-import { setting } from "../../../config/setting.ts";
-import { wholeNumber } from "../../../config/word-fields.ts";
+import { flag } from "../../../shared/config/fields.ts";
+import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
+import { setting } from "../../../shared/config/setting.ts";
+import { wholeNumber } from "../../../shared/config/word-fields.ts";
 
 /** The controller's settings for the Gateway API. */
 export const gatewayApiShape = {

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
-import { routeSchema } from "../../../config/route-schema.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
-import { ROUTE_KIND, type RouteSpec, type RuleSpec } from "../../../core/routing/route-spec.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import type { Log } from "../../../ports/log.ts";
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { ROUTE_KIND, type RouteSpec, type RuleSpec } from "../../../routing/core/route-spec.ts";
+import { routeSchema } from "../../../routing/schema/route-schema.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import type { Log } from "../../../shared/log/log.ts";
 
 /** The Routes that Weir holds, by `NAMESPACE/NAME`. */
 export interface StoredRoutes {

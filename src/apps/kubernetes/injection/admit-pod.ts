@@ -1,8 +1,8 @@
-import { SERVICE } from "../../../core/kubernetes/service-selector.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { KubernetesApi } from "../../../ports/kubernetes-api.ts";
-import type { Log } from "../../../ports/log.ts";
-import { pause } from "../../../timing/pause.ts";
+import { SERVICE } from "../../../shared/kubernetes/core/service-selector.ts";
+import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-types.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { pause } from "../../../shared/timing/pause.ts";
 import type { ServiceObject } from "../services/core/objects.ts";
 import { type Admission, admit, lacksAgent } from "./core/admission.ts";
 import type { InjectionOptions } from "./core/inject.ts";

@@ -1,9 +1,9 @@
-import type { KubernetesObject } from "../../../core/kubernetes/object.ts";
-import { errorMessage } from "../../../core/model/mesh-error.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { KubernetesApi } from "../../../ports/kubernetes-api.ts";
-import type { Log } from "../../../ports/log.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import type { KubernetesObject } from "../../../shared/kubernetes/core/object.ts";
+import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-types.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 
 export const WEBHOOKS = {
   apiVersion: "admissionregistration.k8s.io/v1",

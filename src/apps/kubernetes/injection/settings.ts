@@ -1,10 +1,10 @@
 import { parseDocument } from "yaml";
 import { z } from "zod";
-import { address, addresses } from "../../../config/fields.ts";
-import type { SettingViolation } from "../../../config/parse-settings.ts";
-import { filePath } from "../../../config/security-fields.ts";
-import { setting } from "../../../config/setting.ts";
-import { oneOf } from "../../../config/word-fields.ts";
+import { address, addresses } from "../../../shared/config/fields.ts";
+import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
+import { filePath } from "../../../shared/config/security-fields.ts";
+import { setting } from "../../../shared/config/setting.ts";
+import { oneOf } from "../../../shared/config/word-fields.ts";
 
 const QUANTITY = /^\d+(\.\d+)?([mkMGT]|[KMGT]i|e\d+)?$/;
 

@@ -1,7 +1,7 @@
 import type { CachedService } from "../../../client/endpoint-cache.ts";
 import { ALL_ADDRESSES, HostAddresses } from "../../../client/host-addresses.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import { exportedSlices, nonKubernetesEndpoints } from "./core/exported-slices.ts";
 import { ServiceWriter } from "./service-writer.ts";
 import type { OwnSlice, ServiceSyncContext } from "./sides.ts";

@@ -1,16 +1,16 @@
+import type { LeaseName } from "../../../client/attach-source.ts";
 import {
   leaseOf,
   registerImportedInstance,
   rethrowUnlessNotFound,
 } from "../../../client/copied-instances.ts";
+import { OneWayMirror } from "../../../client/core/one-way.ts";
 import type { CachedService } from "../../../client/endpoint-cache.ts";
 import { OneWayCopy } from "../../../client/one-way-copy.ts";
-import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
-import { changedPart } from "../../../core/model/changed-part.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { CLUSTER_KEY } from "../../../core/model/kubernetes-metadata.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { LeaseName } from "../../../ports/attach-source.ts";
+import { changedPart } from "../../../shared/core/changed-part.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { CLUSTER_KEY } from "../../../shared/core/kubernetes-metadata.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import { ImportPlan, instanceEntryKey } from "./core/import-plan.ts";
 import { instanceContentHash, isTerminating } from "./core/imported-instance.ts";
 import type { KnownPod, KnownSlice } from "./core/objects.ts";

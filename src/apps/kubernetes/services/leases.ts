@@ -1,9 +1,9 @@
+import type { LeaseName } from "../../../client/attach-source.ts";
 import { leaseOf, renewImportedLeases } from "../../../client/copied-instances.ts";
-import { CLUSTER_KEY } from "../../../core/model/kubernetes-metadata.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { LeaseName } from "../../../ports/attach-source.ts";
-import type { Log } from "../../../ports/log.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import { CLUSTER_KEY } from "../../../shared/core/kubernetes-metadata.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import type { MeshSide } from "./sides.ts";
 

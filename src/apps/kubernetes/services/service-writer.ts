@@ -1,8 +1,8 @@
+import { OneWayMirror } from "../../../client/core/one-way.ts";
 import { OneWayCopy } from "../../../client/one-way-copy.ts";
-import { SERVICE } from "../../../core/kubernetes/service-selector.ts";
-import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import { SERVICE } from "../../../shared/kubernetes/core/service-selector.ts";
 import { createdPorts, createdService, matchesExportPattern } from "./core/created-service.ts";
 import { EXPORT_LABEL, type KnownService, type KubernetesPort } from "./core/objects.ts";
 import type { ServiceSyncContext } from "./sides.ts";

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { words } from "../../../config/fields.ts";
-import { setting } from "../../../config/setting.ts";
-import { isName } from "../../../core/model/names.ts";
+import { words } from "../../../shared/config/fields.ts";
+import { setting } from "../../../shared/config/setting.ts";
+import { isName } from "../../../shared/core/names.ts";
 
 function isPattern(text: string): boolean {
   const [namespace = "", service = "", ...more] = text.split("/");

@@ -1,13 +1,13 @@
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { ControlPlaneClient } from "../../../client/control-plane-client.ts";
 import { type CachedService, EndpointCache } from "../../../client/endpoint-cache.ts";
 import type { EndpointWatch } from "../../../client/endpoint-watch.ts";
 import { WatchedReplica } from "../../../client/watched-replica.ts";
-import { POD } from "../../../core/kubernetes/pod-readiness.ts";
-import { SERVICE } from "../../../core/kubernetes/service-selector.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import type { FollowedObjects } from "../../../ports/kubernetes-api.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { POD } from "../../../shared/kubernetes/core/pod-readiness.ts";
+import { SERVICE } from "../../../shared/kubernetes/core/service-selector.ts";
+import type { FollowedObjects } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import { sliceContent } from "./core/exported-slices.ts";
 import {

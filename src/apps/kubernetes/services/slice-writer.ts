@@ -1,6 +1,6 @@
+import { OneWayMirror } from "../../../client/core/one-way.ts";
 import { OneWayCopy } from "../../../client/one-way-copy.ts";
-import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { type ExportedSlices, sliceContent } from "./core/exported-slices.ts";
 import { SLICE } from "./core/objects.ts";
 import { type ServiceSyncContext, STARTUP_TRUST_MS } from "./sides.ts";

@@ -1,6 +1,6 @@
-import type { MetricsText } from "../../../core/model/metrics-text.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { repeat } from "../../../timing/repeat.ts";
+import type { MetricsText } from "../../../shared/core/metrics-text.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
 import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { API_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
 import { Exporter } from "./exporter.ts";

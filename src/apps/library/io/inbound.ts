@@ -1,9 +1,9 @@
-import type { Admission } from "../../../io/listener/admission.ts";
-import { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
-import { openInbound } from "../../../io/proxy/inbound-listener.ts";
-import type { InboundListenerSpec, OpenListeners } from "../../../ports/inbound-listener-spec.ts";
-import type { OpenListener } from "../../../ports/listener.ts";
-import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
+import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
+import type { InboundListenerSpec, OpenListeners } from "../../../proxy/inbound-listener-spec.ts";
+import { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
+import { openInbound } from "../../../proxy/relay/inbound-listener.ts";
+import type { Admission } from "../../../shared/listener/admission.ts";
+import type { OpenListener } from "../../../shared/listener/listener.ts";
 
 /** The grace period for idle connections. It is short, because callers do not reuse them after a drain. */
 const IDLE_GRACE_MS = 100;

@@ -5,10 +5,10 @@ import {
   isReserved,
   tagsFromMetadata,
   tagsToMetadata,
-} from "../../../core/consul/consul-metadata.ts";
-import { serviceNameOf } from "../../../core/consul/names.ts";
-import type { Metadata } from "../../../core/model/instance.ts";
-import { jsonText } from "../../../core/model/json-limits.ts";
+} from "../../../shared/core/consul-metadata.ts";
+import { serviceNameOf } from "../../../shared/core/consul-names.ts";
+import type { Metadata } from "../../../shared/core/instance.ts";
+import { jsonText } from "../../../shared/core/json-limits.ts";
 import { type EntryFormat, isObject, jsonObject, validHostPort } from "./stored-instance.ts";
 
 /** The instance fields that Weir and Consul share, with Consul's field names. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { NO_METADATA } from "../../../core/model/instance.ts";
+import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { ENTRY_FORMATS, type EntryFormatName } from "./entry-formats.ts";
 
 /** Values that real clients wrote: etcd's client 3.6, Curator 5.9, and a serverset as Finagle documents it. */

@@ -1,4 +1,4 @@
-import { formatAddress, NO_METADATA } from "../../../core/model/instance.ts";
+import { formatAddress, NO_METADATA } from "../../../shared/core/instance.ts";
 import { CONSUL_FORMAT } from "./consul-format.ts";
 import { EUREKA_FORMAT } from "./eureka-format.ts";
 import {

@@ -1,7 +1,7 @@
-import { joinMetadata, partsOfMetadata } from "../../../core/eureka/joined-metadata.ts";
-import type { Metadata } from "../../../core/model/instance.ts";
-import { jsonText } from "../../../core/model/json-limits.ts";
-import { checkAddress } from "../../../core/model/validate-address.ts";
+import { joinMetadata, partsOfMetadata } from "../../../shared/core/eureka-metadata.ts";
+import type { Metadata } from "../../../shared/core/instance.ts";
+import { jsonText } from "../../../shared/core/json-limits.ts";
+import { checkAddress } from "../../../shared/core/validate-address.ts";
 import {
   addressOf,
   type EntryFormat,

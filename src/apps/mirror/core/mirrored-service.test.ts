@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { anInstance } from "../../../../test/support/registry/builders.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { Instance } from "../../../core/model/instance.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { Instance } from "../../../shared/core/instance.ts";
 import { ENTRY_FORMATS } from "./entry-formats.ts";
 import {
   endpointsFromStore,

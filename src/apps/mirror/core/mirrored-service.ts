@@ -1,16 +1,16 @@
-import { endpointsToMirror } from "../../../core/mirroring/serving.ts";
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { hash64 } from "../../../core/model/hash.ts";
+import { endpointsToMirror } from "../../../client/core/serving.ts";
+import { choosePort } from "../../../routing/core/port-choice.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { hash64 } from "../../../shared/core/hash.ts";
 import {
   DEFAULT_WEIGHT,
   formatAddress,
   type Instance,
   NO_LOCALITY,
   type Port,
-} from "../../../core/model/instance.ts";
-import { type InstanceId, isInstanceId, type RegistrationId } from "../../../core/model/names.ts";
-import { MAX_LEASE_MS } from "../../../core/model/validate-instance.ts";
-import { choosePort } from "../../../core/routing/port-choice.ts";
+} from "../../../shared/core/instance.ts";
+import { type InstanceId, isInstanceId, type RegistrationId } from "../../../shared/core/names.ts";
+import { MAX_LEASE_MS } from "../../../shared/core/validate-instance.ts";
 import {
   addressOf,
   type EntryFormat,

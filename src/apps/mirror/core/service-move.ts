@@ -1,5 +1,5 @@
-import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { instanceViolations } from "../../../core/model/validate-instance.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { instanceViolations } from "../../../shared/core/validate-instance.ts";
 import {
   foreignEntries,
   foreignEntryToInstance,

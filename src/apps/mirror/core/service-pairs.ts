@@ -1,5 +1,5 @@
-import { serviceNameOf } from "../../../core/consul/names.ts";
-import { isName } from "../../../core/model/names.ts";
+import { serviceNameOf } from "../../../shared/core/consul-names.ts";
+import { isName } from "../../../shared/core/names.ts";
 
 /** A service's name in Weir and in the source registry. */
 export interface ServicePair {

@@ -1,7 +1,7 @@
-import { parseHostPort } from "../../../core/model/host-port.ts";
-import { type Address, type Metadata, NO_METADATA } from "../../../core/model/instance.ts";
-import { exceededJsonLimit } from "../../../core/model/json-limits.ts";
-import type { Traffic } from "../../../core/routing/port-choice.ts";
+import type { Traffic } from "../../../routing/core/port-choice.ts";
+import { parseHostPort } from "../../../shared/core/host-port.ts";
+import { type Address, type Metadata, NO_METADATA } from "../../../shared/core/instance.ts";
+import { exceededJsonLimit } from "../../../shared/core/json-limits.ts";
 
 /** The host and port of an instance. */
 export interface InstanceHostPort {

@@ -1,7 +1,7 @@
 /** Objects for the namespace `shop`, all valid under Pod Security `restricted`. */
 import { readFileSync } from "node:fs";
 import { RESTRICTED_SECURITY_CONTEXT } from "../../../../src/apps/kubernetes/injection/core/pod-access.ts";
-import type { PairFiles } from "../../../support/security/certificates.ts";
+import type { PairFiles } from "../../../support/identity/certificates.ts";
 
 const API = "gateway.networking.k8s.io/v1";
 

@@ -5,7 +5,7 @@ import { connect } from "node:tls";
 import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
-import { TestCa } from "../../../support/security/certificates.ts";
+import { TestCa } from "../../../support/identity/certificates.ts";
 import type { Cluster } from "../cluster.ts";
 import { runInNamespaces } from "../inside.ts";
 import { restrictedNamespace } from "../mesh/workloads.ts";

@@ -3,7 +3,7 @@ import { get } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { SliceObject } from "../../../../src/apps/kubernetes/services/core/objects.ts";
-import { connectApi } from "../../../../src/io/grpc/client/api-client.ts";
+import { connectApi } from "../../../../src/client/grpc/api-client.ts";
 import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";

@@ -1,10 +1,10 @@
 /** Presents a credential at one port, and classifies the response. */
 import { Agent } from "node:https";
-import { CONTROL_PLANE_NAME } from "../../../../src/core/identity/trust.ts";
-import { MeshError } from "../../../../src/core/model/mesh-error.ts";
-import { joinWithNewKey, renewSavedIdentity } from "../../../../src/io/member/enrol.ts";
-import { credentialOf } from "../../../../src/io/member/join-credential.ts";
-import { systemClock as clock } from "../../../../src/io/system-clock.ts";
+import { joinWithNewKey, renewSavedIdentity } from "../../../../src/identity/member/enrol.ts";
+import { credentialOf } from "../../../../src/identity/member/join-credential.ts";
+import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
+import { CONTROL_PLANE_NAME } from "../../../../src/shared/core/trust.ts";
+import { systemClock as clock } from "../../../../src/shared/timing/system-clock.ts";
 import type { ProbeRecord } from "../history.ts";
 import { formatHttpOutcome, httpCall, KEEP_ALIVE } from "../http-call.ts";
 import type { Credential } from "./credentials.ts";

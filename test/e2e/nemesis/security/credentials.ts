@@ -3,7 +3,7 @@ import {
   idAndHolderOf,
   readIdentity,
   type SavedIdentity,
-} from "../../../../src/io/member/identity-folder.ts";
+} from "../../../../src/identity/member/identity-folder.ts";
 import { NO_IDENTITY } from "../history.ts";
 import type { Mesh } from "../mesh.ts";
 

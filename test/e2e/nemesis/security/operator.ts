@@ -1,4 +1,4 @@
-import type { Random } from "../../../../src/core/model/random.ts";
+import type { Random } from "../../../../src/shared/core/random.ts";
 import type { TrustChangeRecord } from "../history.ts";
 import type { Mesh } from "../mesh.ts";
 import { pick } from "../schedule.ts";

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { readIdentity } from "../../../../src/io/member/identity-folder.ts";
+import { readIdentity } from "../../../../src/identity/member/identity-folder.ts";
 import type { Caller } from "../callers.ts";
 import type { RootRecord, TrustRecord } from "../history.ts";
 import type { Mesh } from "../mesh.ts";

@@ -2,10 +2,10 @@ import type {
   ReplicaFiles,
   SignedAuthority,
 } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
-import type { SavedResources } from "../../../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { SavedResources } from "../../../../src/apps/control-plane/resources/resource-store.ts";
 import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
-import { MeshError } from "../../../../src/core/model/mesh-error.ts";
-import { publicKeyOf } from "../../../../src/io/identity/keys.ts";
+import { publicKeyOf } from "../../../../src/identity/tls/keys.ts";
+import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { saveResourcesOn } from "../../jetstream/sim-store.ts";
 import type { SimProcess } from "../../sim-process.ts";
 import type { SimReplica } from "../../sim-replica.ts";

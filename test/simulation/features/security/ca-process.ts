@@ -1,7 +1,3 @@
-import {
-  authorityStore,
-  missingCapabilityFinder,
-} from "../../../../src/apps/control-plane/identity/authority-store.ts";
 import { MemberCalls } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
 import { ClusterCa } from "../../../../src/apps/control-plane/identity/io/cluster-ca.ts";
 import type { RestoreMark } from "../../../../src/apps/control-plane/identity/io/revocation/stale-state-gate.ts";
@@ -9,17 +5,21 @@ import type {
   ReplicaFiles,
   SignedAuthority,
 } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
+import {
+  authorityStore,
+  missingCapabilityFinder,
+} from "../../../../src/apps/control-plane/identity/resource-authority-store.ts";
 import { UnjoinedReplicaGate } from "../../../../src/apps/control-plane/identity/unjoined.ts";
 import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
-import { MeshError } from "../../../../src/core/model/mesh-error.ts";
+import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import {
   ANONYMOUS,
   Authenticator,
   type Identity,
   principalOf,
-} from "../../../../src/io/listener/authenticator.ts";
-import type { Clock } from "../../../../src/ports/clock.ts";
-import type { Member } from "../../../../src/ports/mesh-callers.ts";
+} from "../../../../src/shared/listener/authenticator.ts";
+import type { Member } from "../../../../src/shared/listener/mesh-callers.ts";
+import type { Clock } from "../../../../src/shared/timing/clock.ts";
 import { quietLog } from "../../../support/control-plane/control-plane.ts";
 import type { SimProcess } from "../../sim-process.ts";
 import { simSigner } from "./sim-signer.ts";

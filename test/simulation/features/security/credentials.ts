@@ -1,8 +1,8 @@
 import type { Refusals } from "../../../../src/apps/control-plane/identity/core/refusals.ts";
 import { validToken } from "../../../../src/apps/control-plane/identity/core/tokens.ts";
-import { readJoinToken } from "../../../../src/core/identity/token-text.ts";
-import { isRevoked } from "../../../../src/core/identity/trust.ts";
-import { digestOf } from "../../../../src/io/identity/keys.ts";
+import { readJoinToken } from "../../../../src/identity/core/token-text.ts";
+import { digestOf } from "../../../../src/identity/tls/keys.ts";
+import { isRevoked } from "../../../../src/shared/core/trust.ts";
 import type { CaProcess } from "./ca-process.ts";
 import type { SimMember } from "./sim-member.ts";
 

@@ -15,7 +15,7 @@ import {
   seal,
 } from "../../../../src/apps/control-plane/identity/io/state/sealed-secrets.ts";
 import { signAuthorityState } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
-import { newKey, publicKeyOf } from "../../../../src/io/identity/keys.ts";
+import { newKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
 import type { World } from "../../world.ts";
 import { CaMachine, type StateFolder } from "./ca-machine.ts";
 import type { CaProcess } from "./ca-process.ts";

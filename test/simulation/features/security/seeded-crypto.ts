@@ -1,6 +1,6 @@
 import crypto, { type KeyObject } from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
-import type { Random } from "../../../../src/core/model/random.ts";
+import type { Random } from "../../../../src/shared/core/random.ts";
 import { patchMember } from "../../breaks.ts";
 
 /** The length of half of all DER-encoded ECDSA P-256 signatures. */

@@ -1,9 +1,12 @@
-import { readJoinToken } from "../../../../src/core/identity/token-text.ts";
-import { type EnrolmentOptions, joinWithNewKey } from "../../../../src/io/member/enrol.ts";
-import { followTrust } from "../../../../src/io/member/follow-trust.ts";
-import { idAndHolderOf, type SavedIdentity } from "../../../../src/io/member/identity-folder.ts";
-import { tokenCredential } from "../../../../src/io/member/join-credential.ts";
-import { ManagedIdentity } from "../../../../src/io/member/kept-identity.ts";
+import { readJoinToken } from "../../../../src/identity/core/token-text.ts";
+import { type EnrolmentOptions, joinWithNewKey } from "../../../../src/identity/member/enrol.ts";
+import { followTrust } from "../../../../src/identity/member/follow-trust.ts";
+import {
+  idAndHolderOf,
+  type SavedIdentity,
+} from "../../../../src/identity/member/identity-folder.ts";
+import { tokenCredential } from "../../../../src/identity/member/join-credential.ts";
+import { ManagedIdentity } from "../../../../src/identity/member/managed-identity.ts";
 import { quietLog } from "../../../support/control-plane/control-plane.ts";
 import { SimProcess } from "../../sim-process.ts";
 import type { World } from "../../world.ts";

@@ -2,7 +2,7 @@ import { sign, X509Certificate } from "node:crypto";
 import type {
   CertificateOrder,
   Signer,
-} from "../../../../src/apps/control-plane/identity/ports/signer.ts";
+} from "../../../../src/apps/control-plane/identity/signer.ts";
 
 interface Content {
   /** In the format of `X509Certificate.subject`. */

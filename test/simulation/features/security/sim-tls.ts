@@ -1,5 +1,5 @@
 import type { X509Certificate } from "node:crypto";
-import { certificatesIn } from "../../../../src/io/identity/keys.ts";
+import { certificatesIn } from "../../../../src/identity/tls/keys.ts";
 
 /** The period in which all certificates of a chain are valid. */
 type Validity = readonly [fromMs: number, untilMs: number];

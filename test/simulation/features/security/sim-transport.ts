@@ -1,15 +1,15 @@
 import type { MemberCalls } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
-import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import {
   type IdentityApi,
   type IdentityConnection,
   type IdentityTransport,
   trustAnchorsForPin,
-} from "../../../../src/io/grpc/client/identity-client.ts";
-import { ANONYMOUS, principalOf } from "../../../../src/io/listener/authenticator.ts";
-import type { Principal } from "../../../../src/ports/authorizer.ts";
-import type { Clock } from "../../../../src/ports/clock.ts";
-import type { MeshIdentity } from "../../../../src/ports/mesh-identity.ts";
+} from "../../../../src/identity/member/identity-client.ts";
+import type { MeshIdentity } from "../../../../src/identity/mesh-identity.ts";
+import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
+import { ANONYMOUS, principalOf } from "../../../../src/shared/listener/authenticator.ts";
+import type { Principal } from "../../../../src/shared/listener/authorizer.ts";
+import type { Clock } from "../../../../src/shared/timing/clock.ts";
 import type { World } from "../../world.ts";
 import type { CaProcess } from "./ca-process.ts";
 

@@ -1,7 +1,7 @@
 import { DAY_MS } from "../../../../src/apps/control-plane/identity/core/authority.ts";
 import type { Administration } from "../../../../src/apps/control-plane/identity/io/api/administration.ts";
-import { isRevoked } from "../../../../src/core/identity/trust.ts";
-import { MeshError } from "../../../../src/core/model/mesh-error.ts";
+import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
+import { isRevoked } from "../../../../src/shared/core/trust.ts";
 import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
 import { storeInvariantsOf } from "../../jetstream/store-laws.ts";
 import type { Step } from "../../plan.ts";

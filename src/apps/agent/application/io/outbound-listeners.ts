@@ -1,18 +1,18 @@
-import { joinHostPort } from "../../../../core/model/host-port.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
-import { destinationOf } from "../../../../core/routing/upstream.ts";
-import type { PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
-import type { Admission } from "../../../../io/listener/admission.ts";
-import { ProxyListener } from "../../../../io/proxy/proxy-listener.ts";
+import { ProxyListener } from "../../../../proxy/relay/proxy-listener.ts";
 import {
   TcpListener,
   type TcpListenerOptions,
   type TcpListenerSpec,
-} from "../../../../io/proxy/tcp/tcp-listener.ts";
-import type { ListenerSpec, OpenListener } from "../../../../ports/listener.ts";
-import type { ListenerSecurity } from "../../../../ports/listener-security.ts";
+} from "../../../../proxy/tcp/tcp-listener.ts";
+import { destinationOf } from "../../../../routing/core/upstream.ts";
+import type { PlacedUpstream } from "../../../../routing/core/upstream-places.ts";
+import { joinHostPort } from "../../../../shared/core/host-port.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
+import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { ListenerSpec, OpenListener } from "../../../../shared/listener/listener.ts";
+import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
 import { uniqueKeys } from "../../runtime/core/unique-keys.ts";
-import type { ServicePort } from "../ports/service-port.ts";
+import type { ServicePort } from "../service-port.ts";
 
 /** The key of the port to which applications send requests for any service. */
 export const LISTEN_KEY = "listen";

@@ -1,8 +1,8 @@
-import { formatDuration } from "../../../../core/model/duration-text.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
+import { formatDuration } from "../../../../shared/core/duration-text.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { Authority } from "./acme.ts";
 import { orderBackoffMs } from "./core/turns.ts";
-import type { Authority } from "./ports/acme.ts";
 
 /** The time is resynchronized this often, because the monotonic clock stops while a machine is suspended. */
 const ASK_EVERY_MS = 3_600_000;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { AcmeFixture, Disk, SHOP } from "../../../../../test/support/security/acme-fixture.ts";
+import { AcmeFixture, Disk, SHOP } from "../../../../../test/support/identity/acme-fixture.ts";
 import { partitionOrderableHosts } from "./core/hosts.ts";
 import { orderBackoffMs } from "./core/turns.ts";
 

@@ -1,14 +1,14 @@
-import { formatDuration } from "../../../../core/model/duration-text.ts";
-import type { CertificateState, GatewayNotes } from "../../../../core/model/gateway-report.ts";
-import type { AcmeIssuedState } from "../../../../ports/gateway.ts";
-import { pause } from "../../../../timing/pause.ts";
+import type { AcmeIssuedState } from "../../../../proxy/gateway.ts";
+import { formatDuration } from "../../../../shared/core/duration-text.ts";
+import type { CertificateState, GatewayNotes } from "../../../../shared/core/gateway-report.ts";
+import { pause } from "../../../../shared/timing/pause.ts";
+import type { Authority, AuthorityFailure, Challenge } from "./acme.ts";
 import { AuthorityClock } from "./authority-clock.ts";
 import { partitionOrderableHosts } from "./core/hosts.ts";
 import { ALONE_AFTER_MS, decideOrderAction, failureForPeers, isRenewalDue } from "./core/turns.ts";
 import type { GatewayPeerNote } from "./note.ts";
 import { completeOrder } from "./order.ts";
 import { Peers } from "./peers.ts";
-import type { Authority, AuthorityFailure, Challenge } from "./ports/acme.ts";
 import { Site, type SiteDependencies } from "./site.ts";
 
 /** The limit on concurrent orders. Certificate authorities allow about twenty requests per second. */

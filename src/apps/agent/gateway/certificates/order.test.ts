@@ -7,8 +7,8 @@ import {
   BoulderMock,
   ORDER_STEPS,
   type Reply,
-} from "../../../../../test/support/security/boulder-mock.ts";
-import type { Clock } from "../../../../ports/clock.ts";
+} from "../../../../../test/support/identity/boulder-mock.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import { acmeAuthority } from "./io/acme-authority.ts";
 import { AcmeFolder } from "./io/acme-folder.ts";
 import { siteKeys } from "./io/site-keys.ts";

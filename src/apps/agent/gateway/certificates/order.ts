@@ -1,5 +1,5 @@
-import type { Clock } from "../../../../ports/clock.ts";
-import { pause } from "../../../../timing/pause.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { pause } from "../../../../shared/timing/pause.ts";
 import type {
   Authority,
   AuthorityFailure,
@@ -9,7 +9,7 @@ import type {
   OrderState,
   PemCertificatePair,
   SavedOrder,
-} from "./ports/acme.ts";
+} from "./acme.ts";
 import type { Site } from "./site.ts";
 
 /** An order takes seconds, so the polling interval starts at this value and grows by it. */

@@ -1,7 +1,7 @@
-import type { GatewayNotes } from "../../../../core/model/gateway-report.ts";
+import type { GatewayNotes } from "../../../../shared/core/gateway-report.ts";
+import type { Challenge } from "./acme.ts";
 import type { OrderDecisionInput } from "./core/turns.ts";
 import { type GatewayPeerNote, type Peer, parsePeerNote } from "./note.ts";
-import type { Challenge } from "./ports/acme.ts";
 import type { Site, SiteDependencies } from "./site.ts";
 
 /** The limit on certificates per note, in characters: a third of the note limit, or about twenty certificates. */

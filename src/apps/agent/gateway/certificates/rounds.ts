@@ -3,10 +3,10 @@ import {
   type GatewayNotes,
   REPORT_LIFE_MS,
   truncateCertificateStates,
-} from "../../../../core/model/gateway-report.ts";
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
+} from "../../../../shared/core/gateway-report.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { CertificateManager } from "./certificate-manager.ts";
 
 /** The interval between coordination rounds. An order takes about six rounds. */

@@ -1,14 +1,7 @@
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
-import { RetriedSave } from "../../../../timing/retried-save.ts";
-import {
-  type CertificateValidity,
-  type Failure,
-  type HostNote,
-  MAX_WAIT_MS,
-  orderBackoffMs,
-} from "./core/turns.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { RetriedSave } from "../../../../shared/timing/retried-save.ts";
 import type {
   AuthorityFailure,
   CertificateKeyOperations,
@@ -16,7 +9,14 @@ import type {
   PemCertificatePair,
   SavedHost,
   SavedOrder,
-} from "./ports/acme.ts";
+} from "./acme.ts";
+import {
+  type CertificateValidity,
+  type Failure,
+  type HostNote,
+  MAX_WAIT_MS,
+  orderBackoffMs,
+} from "./core/turns.ts";
 
 export interface SiteDependencies {
   readonly directory: string;

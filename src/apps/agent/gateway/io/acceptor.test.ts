@@ -3,12 +3,12 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
-import { TestCa } from "../../../../../test/support/security/certificates.ts";
-import { splitHostPort } from "../../../../core/model/host-port.ts";
-import { AdmissionQueue } from "../../../../core/resilience/admission-queue.ts";
-import { Admission } from "../../../../io/listener/admission.ts";
-import { listen } from "../../../../io/listener/listen.ts";
-import type { NamedCertificate } from "../../../../io/tls/named-certificates.ts";
+import { TestCa } from "../../../../../test/support/identity/certificates.ts";
+import { AdmissionQueue } from "../../../../shared/core/admission-queue.ts";
+import { splitHostPort } from "../../../../shared/core/host-port.ts";
+import { Admission } from "../../../../shared/listener/admission.ts";
+import { listen } from "../../../../shared/listener/listen.ts";
+import type { NamedCertificate } from "../tls/named-certificates.ts";
 import { publicAcceptor } from "./acceptor.ts";
 
 async function aPublicPort() {

@@ -1,13 +1,13 @@
 import type { Server, Socket } from "node:net";
 import { createServer } from "node:tls";
-import { withoutIpv4Mapping } from "../../../../core/model/ip-address.ts";
-import type { Admission } from "../../../../io/listener/admission.ts";
-import type { Acceptor } from "../../../../io/listener/listen.ts";
-import { HANDSHAKE_TIMEOUT_MS, SERVER_GROUPS } from "../../../../io/listener/tls-options.ts";
-import { awaitProxyHeader } from "../../../../io/proxy/tcp/await-proxy-header.ts";
-import type { ProxyHeader } from "../../../../io/proxy/tcp/proxy-protocol.ts";
-import { awaitServerName } from "../../../../io/tls/client-hello.ts";
-import type { NamedCertificate } from "../../../../io/tls/named-certificates.ts";
+import { awaitProxyHeader } from "../../../../proxy/tcp/await-proxy-header.ts";
+import type { ProxyHeader } from "../../../../proxy/tcp/proxy-protocol.ts";
+import { withoutIpv4Mapping } from "../../../../shared/core/ip-address.ts";
+import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { Acceptor } from "../../../../shared/listener/listen.ts";
+import { HANDSHAKE_TIMEOUT_MS, SERVER_GROUPS } from "../../../../shared/listener/tls-options.ts";
+import { awaitServerName } from "../tls/client-hello.ts";
+import type { NamedCertificate } from "../tls/named-certificates.ts";
 
 export interface AcceptorOptions {
   readonly admission: Admission;

@@ -1,16 +1,16 @@
-import { type CertificateState, isOverdue } from "../../../../core/model/gateway-report.ts";
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
+import type { AcmeIssuedState, PublicCertificates, PublicPort } from "../../../../proxy/gateway.ts";
+import { type CertificateState, isOverdue } from "../../../../shared/core/gateway-report.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { Change } from "../../runtime/change.ts";
 import {
   certificatesFor,
   certificatesMatchingName,
   type NamedCertificate,
   namedCertificate,
-} from "../../../../io/tls/named-certificates.ts";
-import { PublicCertificateLoader } from "../../../../io/tls/site-files.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { AcmeIssuedState, PublicCertificates, PublicPort } from "../../../../ports/gateway.ts";
-import type { Log } from "../../../../ports/log.ts";
-import type { Change } from "../../runtime/ports/change.ts";
+} from "../tls/named-certificates.ts";
+import { PublicCertificateLoader } from "../tls/site-files.ts";
 
 /** Which certificate files must be usable. */
 export type NeededFiles = "some" | "new" | "none";

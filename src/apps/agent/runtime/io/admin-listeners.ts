@@ -1,11 +1,11 @@
-import { joinHostPort } from "../../../../core/model/host-port.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { announceAgent } from "../../../../io/announced-agents.ts";
-import { startAdmin } from "../../../../io/http/admin-listener.ts";
-import type { AdminRoutes } from "../../../../ports/admin-http.ts";
-import type { ListenerSpec } from "../../../../ports/listener.ts";
-import type { ListenerSecurity } from "../../../../ports/listener-security.ts";
-import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
+import type { MeshIdentity } from "../../../../identity/mesh-identity.ts";
+import { joinHostPort } from "../../../../shared/core/host-port.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { AdminRoutes } from "../../../../shared/http/admin-http.ts";
+import { startAdmin } from "../../../../shared/http/admin-listener.ts";
+import type { ListenerSpec } from "../../../../shared/listener/listener.ts";
+import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
+import { announceAgent } from "../../../../shared/process/announced-agents.ts";
 
 export interface AdminPortOptions {
   readonly security: ListenerSecurity;
@@ -52,7 +52,7 @@ export function metricsListeners(
   if (identity === undefined)
     throw new MeshError("INVALID_ARGUMENT", "--metrics needs an identity: add --join TOKEN");
   const open: ListenerSpec["open"] = async (address, bind) => {
-    const { startMetricsPort } = await import("../../../../io/http/metrics-listener.ts");
+    const { startMetricsPort } = await import("../../admin/metrics-listener.ts");
     // Without a route to the control plane, the agent cannot tell which interface to use.
     const listen = isAuto ? joinHostPort(await ownHost().catch(() => "0.0.0.0"), 0) : address;
     return startMetricsPort(listen, page, { ...bind, identity });

@@ -1,7 +1,7 @@
-import type { Admission } from "../../../../io/listener/admission.ts";
-import { reserveOpenFiles } from "../../../../io/open-files.ts";
-import { limitHeapGrowth, releaseStartMemory } from "../../../../io/release-memory.ts";
-import type { Log } from "../../../../ports/log.ts";
+import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import { reserveOpenFiles } from "../../../../shared/process/open-files.ts";
+import { limitHeapGrowth, releaseStartMemory } from "../../../../shared/process/release-memory.ts";
 
 /** Sets the memory and file limits of the process. Call it when the start is complete. */
 export function applyProcessLimits({

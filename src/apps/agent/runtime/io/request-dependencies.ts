@@ -1,23 +1,23 @@
-import { grpcProber } from "../../../../io/grpc/client/grpc-prober.ts";
-import type { Admission } from "../../../../io/listener/admission.ts";
-import { systemNetwork } from "../../../../io/local-network.ts";
-import { countOpenFiles, openFilesLimit } from "../../../../io/open-files.ts";
-import { whyNotHttp } from "../../../../io/probe/http-detector.ts";
-import { httpProber } from "../../../../io/probe/http-prober.ts";
-import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
-import { EndpointPools } from "../../../../io/proxy/endpoint-pools.ts";
-import { openInbound } from "../../../../io/proxy/inbound-listener.ts";
-import { createInternalExchange } from "../../../../io/proxy/own-exchange.ts";
-import { tunnelProber } from "../../../../io/proxy/tcp/tunnel-prober.ts";
-import { sessionSigner } from "../../../../io/tls/session-signer.ts";
-import { openOtlpSpanWriter } from "../../../../io/traces/otlp-span-writer.ts";
-import type { CleanupStack } from "../../../../lifecycle/cleanup-stack.ts";
-import type { ConnectionPermits } from "../../../../ports/connection-permits.ts";
-import type { FilterDependencies } from "../../../../ports/filter-dependencies.ts";
-import type { InboundListenerSpec } from "../../../../ports/inbound-listener-spec.ts";
-import type { BindOptions } from "../../../../ports/listener.ts";
-import type { Log } from "../../../../ports/log.ts";
-import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
+import type { MeshIdentity } from "../../../../identity/mesh-identity.ts";
+import type { FilterDependencies } from "../../../../proxy/filters/filter-dependencies.ts";
+import type { InboundListenerSpec } from "../../../../proxy/inbound-listener-spec.ts";
+import type { ConnectionPermits } from "../../../../proxy/relay/connection-permits.ts";
+import { EndpointPools } from "../../../../proxy/relay/endpoint-pools.ts";
+import { openInbound } from "../../../../proxy/relay/inbound-listener.ts";
+import { createInternalExchange } from "../../../../proxy/relay/own-exchange.ts";
+import { tunnelProber } from "../../../../proxy/tcp/tunnel-prober.ts";
+import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { BindOptions } from "../../../../shared/listener/listener.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import { systemNetwork } from "../../../../shared/network/local-network.ts";
+import { grpcProber } from "../../../../shared/probe/grpc-prober.ts";
+import { httpProber } from "../../../../shared/probe/http-prober.ts";
+import { tcpProber } from "../../../../shared/probe/tcp-prober.ts";
+import type { CleanupStack } from "../../../../shared/process/cleanup-stack.ts";
+import { countOpenFiles, openFilesLimit } from "../../../../shared/process/open-files.ts";
+import { sessionSigner } from "../../../../shared/tls/session-signer.ts";
+import { openOtlpSpanWriter } from "../../../../telemetry/traces/otlp-span-writer.ts";
+import { whyNotHttp } from "../http-detector.ts";
 
 export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
 
@@ -63,9 +63,9 @@ function filterDependencies(pools: EndpointPools, stateDir: string): FilterDepen
     exchangeFor: (call, done) => createInternalExchange(pools, call, done),
     async tokenTools() {
       const [{ parseVerifyingKeys: keysOf }, { download }, { keySetFiles }] = await Promise.all([
-        import("../../../../io/tokens/verifying-keys.ts"),
-        import("../../../../io/tokens/download.ts"),
-        import("../../../../io/file/key-set-files.ts"),
+        import("../../../../proxy/filters/verifying-keys.ts"),
+        import("../../../../proxy/filters/download.ts"),
+        import("../../../../proxy/filters/key-set-files.ts"),
       ]);
       return { keysOf, download, ...keySetFiles(stateDir) };
     },

@@ -1,9 +1,9 @@
 import { existsSync, rmdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { hash64 } from "../../../../core/model/hash.ts";
-import { isHeldByAnother, lockFolder } from "../../../../io/file/folder-lock.ts";
-import { makeFolder } from "../../../../io/file/make-folder.ts";
-import type { Log } from "../../../../ports/log.ts";
+import { hash64 } from "../../../../shared/core/hash.ts";
+import { isHeldByAnother, lockFolder } from "../../../../shared/files/folder-lock.ts";
+import { makeFolder } from "../../../../shared/files/make-folder.ts";
+import type { Log } from "../../../../shared/log/log.ts";
 
 /** How often an agent checks whether the agent whose files it shares has exited. */
 const RETRY_MS = 1_000;

@@ -1,12 +1,12 @@
-import type { PodReadiness } from "../../../../core/kubernetes/pod-readiness.ts";
-import type { MeshError } from "../../../../core/model/mesh-error.ts";
-import { Backoff } from "../../../../core/resilience/backoff.ts";
 import {
   GRPC_TRANSPORT,
   type IdentityConnection,
-} from "../../../../io/grpc/client/identity-client.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
+} from "../../../../identity/member/identity-client.ts";
+import type { MeshIdentity } from "../../../../identity/mesh-identity.ts";
+import { Backoff } from "../../../../shared/core/backoff.ts";
+import type { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { PodReadiness } from "../../../../shared/kubernetes/core/pod-readiness.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 
 /** The timeout of the readiness long poll, which a replica answers within 25 s. */
 const POLL_TIMEOUT_MS = 35_000;

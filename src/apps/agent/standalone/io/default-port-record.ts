@@ -1,8 +1,8 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeFolder } from "../../../../io/file/make-folder.ts";
-import { storageFailed } from "../../../../io/file/storage-error.ts";
-import type { Log } from "../../../../ports/log.ts";
+import { makeFolder } from "../../../../shared/files/make-folder.ts";
+import { storageFailed } from "../../../../shared/files/storage-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
 import type { CacheDirectory } from "../../runtime/io/state-directory.ts";
 
 /** The names of empty marker files. An agent writes one of them at its first start. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
+import type { PlacedUpstream } from "../../../../routing/core/upstream-places.ts";
 import { captureRules, captureTableName } from "./capture-rules.ts";
 
 const placed = (names: string[], address: string) =>

@@ -1,7 +1,7 @@
-import { hash64 } from "../../../../core/model/hash.ts";
-import { splitHostPort } from "../../../../core/model/host-port.ts";
-import { loopbackAddress } from "../../../../core/routing/upstream.ts";
-import { CAPTURE_PORT, type PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
+import { loopbackAddress } from "../../../../routing/core/upstream.ts";
+import { CAPTURE_PORT, type PlacedUpstream } from "../../../../routing/core/upstream-places.ts";
+import { hash64 } from "../../../../shared/core/hash.ts";
+import { splitHostPort } from "../../../../shared/core/host-port.ts";
 
 export interface CaptureOptions {
   /** A value that is stable across an agent's restarts, so that the agent replaces its own rules. */

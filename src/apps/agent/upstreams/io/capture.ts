@@ -1,13 +1,13 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import type { HostPort } from "../../../../core/model/host-port.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
-import { listen } from "../../../../io/listener/listen.ts";
-import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
-import type { Log } from "../../../../ports/log.ts";
-import { SerialQueue } from "../../../../timing/serial-queue.ts";
-import type { Change } from "../../runtime/ports/change.ts";
+import { CAPTURE_PORT } from "../../../../routing/core/upstream-places.ts";
+import type { HostPort } from "../../../../shared/core/host-port.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { listen } from "../../../../shared/listener/listen.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import { tcpProber } from "../../../../shared/probe/tcp-prober.ts";
+import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
+import type { Change } from "../../runtime/change.ts";
 import {
   type CaptureOptions,
   type CaptureRules,

@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { errorText } from "../../../../io/error-text.ts";
+import { errorText } from "../../../../shared/network/error-text.ts";
 
 const HOSTS = "/etc/hosts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { serviceKey } from "../../../../core/model/names.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
 import { agentDemand, processShares, rateLimitKey } from "./process-shares.ts";
 
 const NAME = { service: serviceKey("default", "orders"), limit: "all", key: "" };

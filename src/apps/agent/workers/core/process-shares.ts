@@ -1,5 +1,9 @@
-import { shareOf } from "../../../../core/limits/division.ts";
-import type { LimitDemand, LimitName, LimitShare } from "../../../../core/limits/limit-spec.ts";
+import { shareOf } from "../../../../routing/core/limits/division.ts";
+import type {
+  LimitDemand,
+  LimitName,
+  LimitShare,
+} from "../../../../routing/core/limits/limit-spec.ts";
 
 /** One process's demand for a rate limit, whether or not agents share the limit. */
 export interface ProcessDemand extends LimitDemand {

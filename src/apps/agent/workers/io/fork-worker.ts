@@ -1,6 +1,6 @@
 import { fork } from "node:child_process";
 import { extname } from "node:path";
-import type { ToPrimary, WorkerProcess } from "../ports/messages.ts";
+import type { ToPrimary, WorkerProcess } from "../messages.ts";
 
 /** The worker's entry file: `main.ts` in the sources, or a sibling file in the bundle. */
 const ENTRY = new URL(

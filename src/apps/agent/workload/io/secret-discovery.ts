@@ -1,11 +1,11 @@
-import { echo } from "../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import { SECRET_NAMES } from "../../../../core/xds/workload.ts";
+import { SECRET_NAMES } from "../../../../discovery/core/xds/workload.ts";
 import { Secret } from "../../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
 import type { SecretDiscoveryServiceServer } from "../../../../gen/envoy/service/secret/v3/sds.ts";
-import { duplex } from "../../../../io/grpc/server/handler.ts";
-import { digestOf } from "../../../../io/identity/keys.ts";
-import type { Log } from "../../../../ports/log.ts";
+import { digestOf } from "../../../../identity/tls/keys.ts";
+import { echo } from "../../../../shared/core/text.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import { duplex } from "../../../../shared/grpc/server/handler.ts";
+import type { Log } from "../../../../shared/log/log.ts";
 import type { WorkloadIdentity } from "./workload-identity.ts";
 
 const TYPE_URL = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret";

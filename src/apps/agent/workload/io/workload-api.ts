@@ -1,7 +1,7 @@
 import { createPrivateKey } from "node:crypto";
 import { type ServerWritableStream, status } from "@grpc/grpc-js";
 import type { SpiffeWorkloadAPIServer } from "../../../../gen/spiffe/workload.ts";
-import { certificatesIn } from "../../../../io/identity/keys.ts";
+import { certificatesIn } from "../../../../identity/tls/keys.ts";
 import type { WorkloadIdentity } from "./workload-identity.ts";
 
 /** A mandatory header that guards against accidentally relayed requests. Source: The SPIFFE Workload Endpoint, 3. */

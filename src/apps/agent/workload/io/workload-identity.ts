@@ -1,5 +1,5 @@
-import type { Trust } from "../../../../core/identity/trust.ts";
-import type { MeshIdentity, Svid } from "../../../../ports/mesh-identity.ts";
+import type { MeshIdentity, Svid } from "../../../../identity/mesh-identity.ts";
+import type { Trust } from "../../../../shared/core/trust.ts";
 
 /** One of an agent's identities. */
 export interface WorkloadIdentity {

@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
-import { splitHostPort } from "../../../../core/model/host-port.ts";
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import { nameInCertificate } from "../../../../io/listener/credentials.ts";
-import type { Log } from "../../../../ports/log.ts";
+import { splitHostPort } from "../../../../shared/core/host-port.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import { parseSpiffeId } from "../../../../shared/core/spiffe-id.ts";
+import { nameInCertificate } from "../../../../shared/listener/credentials.ts";
+import type { Log } from "../../../../shared/log/log.ts";
 import type { WorkloadIdentity } from "./workload-identity.ts";
 
 /** A timeout is needed because a frozen replica accepts connections, but never finishes the handshake. */

@@ -1,14 +1,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { replaceFile } from "../../../../io/file/atomic-file.ts";
-import { readChecksummed } from "../../../../io/file/checksummed.ts";
-import { lockFolder } from "../../../../io/file/folder-lock.ts";
-import { formatOfServerFile } from "../../../../io/file/formats.ts";
-import { makeFolder } from "../../../../io/file/make-folder.ts";
-import { markRestored } from "../../../../io/file/restore-mark.ts";
-import { errorCode, storageFailed } from "../../../../io/file/storage-error.ts";
-import type { BackupFolder } from "../ports/backup-folder.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { replaceFile } from "../../../../shared/files/atomic-file.ts";
+import { readChecksummed } from "../../../../shared/files/checksummed.ts";
+import { lockFolder } from "../../../../shared/files/folder-lock.ts";
+import { formatOfServerFile } from "../../../../shared/files/formats.ts";
+import { makeFolder } from "../../../../shared/files/make-folder.ts";
+import { markRestored } from "../../../../shared/files/restore-mark.ts";
+import { errorCode, storageFailed } from "../../../../shared/files/storage-error.ts";
+import type { BackupFolder } from "../backup-folder.ts";
 
 export function backupFolder(folder: string): BackupFolder {
   return {

@@ -8,8 +8,8 @@ import {
 } from "@bufbuild/protobuf";
 import type { FileDescriptorProto } from "@bufbuild/protobuf/wkt";
 import { Client, status as Code, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
-import type { CallEnd, MethodCall, MethodCaller } from "../ports/method-caller.ts";
+import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { CallEnd, MethodCall, MethodCaller } from "../method-caller.ts";
 import { fetchDescriptorsByReflection } from "./method-reflection.ts";
 import { MethodRegistry, pathName } from "./method-registry.ts";
 

@@ -8,7 +8,7 @@ import {
   FileDescriptorProtoSchema,
 } from "@bufbuild/protobuf/wkt";
 import { load } from "@grpc/proto-loader";
-import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
 
 /**
  * Reads `.proto` files. Their imports are searched in every folder above them.

@@ -1,14 +1,14 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { type FileDescriptorProto, FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { type Client, status as Code, credentials, type ServiceError } from "@grpc/grpc-js";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
 import {
   type ServerReflectionRequest,
   type ServerReflectionResponse,
   ServerReflectionClient as V1,
 } from "../../../../gen/grpc/reflection/v1/reflection.ts";
 import { ServerReflectionClient as V1Alpha } from "../../../../gen/grpc/reflection/v1alpha/reflection.ts";
-import { fromServiceError } from "../../../../io/grpc/status.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { fromServiceError } from "../../../../shared/grpc/status.ts";
 
 /** A limit above any real schema, which stops a server that keeps naming new imports. */
 const MAX_FILES = 10_000;

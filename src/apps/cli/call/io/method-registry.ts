@@ -12,7 +12,7 @@ import {
   type FileDescriptorProto,
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
-import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
 
 /** Methods that are known only at run time, with every type that they use. */
 export class MethodRegistry {

@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { DEFAULT_IDENTITY, NO_IDENTITY } from "../../../../core/identity/trust.ts";
-import { readChecksummed } from "../../../../io/file/checksummed.ts";
-import { IDENTITY_FILE } from "../../../../io/file/formats.ts";
-import type { SavedIdentity } from "../../../../io/member/identity-folder.ts";
-import type { ControlPlaneAccessSettings } from "../../../../ports/control-plane-access.ts";
+import type { ControlPlaneAccessSettings } from "../../../../client/control-plane-access.ts";
+import type { SavedIdentity } from "../../../../identity/member/identity-folder.ts";
+import { DEFAULT_IDENTITY, NO_IDENTITY } from "../../../../shared/core/trust.ts";
+import { readChecksummed } from "../../../../shared/files/checksummed.ts";
+import { IDENTITY_FILE } from "../../../../shared/files/formats.ts";
 
 /**
  * The identity folder that a command uses. Without other credentials, defaults to the folder that `weir init` and `weir

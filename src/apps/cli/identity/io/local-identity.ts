@@ -1,19 +1,18 @@
 import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { join } from "node:path";
-import { joinHostPort, parseHostPort, withoutBrackets } from "../../../../core/model/host-port.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { mainAddress } from "../../../../io/main-address.ts";
 import {
   hasIdentity,
   prepareFolder,
   readIdentity,
   saveIdentity,
-} from "../../../../io/member/identity-folder.ts";
-import { joinReplacingIdentity } from "../../../../io/member/open-identity.ts";
-import { findNatsProgram } from "../../../../io/nats/nats-program.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
+} from "../../../../identity/member/identity-folder.ts";
+import { joinReplacingIdentity } from "../../../../identity/member/open-identity.ts";
+import { joinHostPort, parseHostPort, withoutBrackets } from "../../../../shared/core/host-port.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import { findNatsProgram } from "../../../../shared/nats/nats-program.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import { describeAcceptedCallers } from "../../../control-plane/identity/core/accepted.ts";
 import { trustOf } from "../../../control-plane/identity/core/authority.ts";
 import { whyNotAdvertised } from "../../../control-plane/identity/core/nats-members.ts";
@@ -22,7 +21,8 @@ import {
   ownNatsMemberIn,
   readAuthority,
 } from "../../../control-plane/identity/io/state/signed-authority.ts";
-import type { LocalIdentity, NewClusterOptions } from "../ports/local-identity.ts";
+import { mainAddress } from "../../main-address.ts";
+import type { LocalIdentity, NewClusterOptions } from "../local-identity.ts";
 
 const GRPC_PORT = 7400;
 

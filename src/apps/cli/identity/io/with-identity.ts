@@ -1,8 +1,8 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { ManagedIdentity } from "../../../../io/member/kept-identity.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { ControlPlaneAccessSettings } from "../../../../ports/control-plane-access.ts";
-import type { Log } from "../../../../ports/log.ts";
+import type { ControlPlaneAccessSettings } from "../../../../client/control-plane-access.ts";
+import type { ManagedIdentity } from "../../../../identity/member/managed-identity.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import { identityFolderOf } from "./joined-servers.ts";
 
 /** The delay before renewal and trust updates start. Shorter commands need neither. */
@@ -27,9 +27,9 @@ async function loadFreshIdentity(
   deps: Parameters<typeof withIdentity>[1],
 ): Promise<ManagedIdentity> {
   const [{ loadIdentity }, { followTrust }, { refreshIdentityOnce: catchUp }] = await Promise.all([
-    import("../../../../io/member/open-identity.ts"),
-    import("../../../../io/member/follow-trust.ts"),
-    import("../../../../io/member/catch-up.ts"),
+    import("../../../../identity/member/open-identity.ts"),
+    import("../../../../identity/member/follow-trust.ts"),
+    import("../../../../identity/member/catch-up.ts"),
   ]);
   const identity = await loadIdentity({ ...deps, folder });
   await catchUp(identity).catch((error: unknown) => {

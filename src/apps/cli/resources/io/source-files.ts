@@ -1,7 +1,7 @@
 import { readdirSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
-import { readTextFile } from "../../../../io/text-file.ts";
+import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
+import { readTextFile } from "../../../../shared/files/text-file.ts";
 
 const DOCUMENT = /(?<![.]schema)[.](ya?ml|json)$/i;
 

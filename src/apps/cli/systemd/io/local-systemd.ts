@@ -1,9 +1,9 @@
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
-import { errorCode, storageFailed } from "../../../../io/file/storage-error.ts";
+import { errorCode, storageFailed } from "../../../../shared/files/storage-error.ts";
 import { parseEnvironmentFile, parseEnvironmentProperty } from "../core/unit-text.ts";
-import type { Systemd, UnitSettings } from "../ports/systemd.ts";
+import type { Systemd, UnitSettings } from "../systemd.ts";
 
 /** systemd responds within milliseconds, except while it reloads. */
 const TIMEOUT_MS = 10_000;

@@ -1,4 +1,4 @@
-import { formatCountOf } from "../../../../core/model/counted.ts";
+import { formatCountOf } from "../../../../shared/core/counted.ts";
 import type { Alarm, AlarmNotice } from "./alarm.ts";
 
 /** Control characters, line separators and bidirectional marks, with which an agent id could forge a line. */

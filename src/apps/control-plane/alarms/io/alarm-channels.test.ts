@@ -8,11 +8,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { FakeLog } from "../../../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
-import { TestCa } from "../../../../../test/support/security/certificates.ts";
+import { TestCa } from "../../../../../test/support/identity/certificates.ts";
+import type { SendResult } from "../alarm-channel.ts";
+import { ChannelNotifier } from "../channel-notifier.ts";
 import type { Alarm, AlarmNotice } from "../core/alarm.ts";
-import type { SendResult } from "../ports/alarm-channel.ts";
 import { parseAlarmSettings } from "../settings.ts";
-import { ChannelNotifier } from "../told-alarms.ts";
 import { alarmChannels, testAlarms } from "./alarm-channels.ts";
 
 const ALARM: Alarm = {

@@ -1,8 +1,8 @@
-import type { SettingsFile } from "../../../../config/settings-file.ts";
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import { readSecretFile } from "../../../../io/tls/file-error.ts";
+import type { SettingsFile } from "../../../../shared/config/settings-file.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import { readSecretFile } from "../../../../shared/tls/file-error.ts";
+import type { AlarmChannel, SendResult } from "../alarm-channel.ts";
 import type { AlarmNotice, AlarmSeverity } from "../core/alarm.ts";
-import type { AlarmChannel, SendResult } from "../ports/alarm-channel.ts";
 import { type AlarmSettings, parseAlarmSettings } from "../settings.ts";
 import { sendMail } from "./email.ts";
 import { parseChatBotError, post } from "./post.ts";

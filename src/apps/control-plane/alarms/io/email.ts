@@ -1,9 +1,9 @@
 import type { SMTPTransportOptions } from "nodemailer";
-import { splitHostPort } from "../../../../core/model/host-port.ts";
-import { errorText } from "../../../../io/error-text.ts";
+import { splitHostPort } from "../../../../shared/core/host-port.ts";
+import { errorText } from "../../../../shared/network/error-text.ts";
+import type { SendResult } from "../alarm-channel.ts";
 import type { AlarmNotice } from "../core/alarm.ts";
 import { noticeText, noticeTitle } from "../core/notice-text.ts";
-import type { SendResult } from "../ports/alarm-channel.ts";
 
 const TIMEOUT_MS = 10_000;
 

@@ -1,8 +1,8 @@
-import { basicAuthFromUrl } from "../../../../config/url-login.ts";
-import { errorText } from "../../../../io/error-text.ts";
-import { type HttpResponse, sendRequest } from "../../../../io/http-request.ts";
+import { type HttpResponse, sendRequest } from "../../../../shared/http/http-request.ts";
+import { errorText } from "../../../../shared/network/error-text.ts";
+import { basicAuthFromUrl } from "../../url-login.ts";
+import type { SendResult } from "../alarm-channel.ts";
 import { oneLine } from "../core/notice-text.ts";
-import type { SendResult } from "../ports/alarm-channel.ts";
 
 const TIMEOUT_MS = 10_000;
 

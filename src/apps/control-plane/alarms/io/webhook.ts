@@ -1,4 +1,4 @@
-import { hash64 } from "../../../../core/model/hash.ts";
+import { hash64 } from "../../../../shared/core/hash.ts";
 import type { Alarm, AlarmNotice } from "../core/alarm.ts";
 import { alarmKey } from "../core/alarm.ts";
 

@@ -1,8 +1,8 @@
+import { asBuffer } from "../../../../discovery/wire/update.ts";
 import { type BackupServiceServer, BackupServiceService } from "../../../../gen/weir/v1/backup.ts";
-import { unary } from "../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { asBuffer } from "../../../../io/wire/update.ts";
-import type { BackupService } from "../ports/backup-service.ts";
+import { unary } from "../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
+import type { BackupService } from "../backup-service.ts";
 
 /** Implements `weir.v1.BackupService`. */
 export function backupService(backups: BackupService): GrpcService {

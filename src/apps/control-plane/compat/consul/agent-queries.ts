@@ -1,10 +1,10 @@
-import { SERVER_PORT } from "../../../../core/consul/names.ts";
-import { echo } from "../../../../core/model/text.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import { notSynced } from "../../../../registry/find-record.ts";
+import { SERVER_PORT } from "../../../../shared/core/consul-names.ts";
+import { echo } from "../../../../shared/core/text.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { jsonObject } from "../../reads/long-text.ts";
 import { Pace } from "../../reads/pace.ts";
-import { notSynced } from "../../registry/find-record.ts";
+import type { RegistryRequest } from "../http/registry-http.ts";
 import type { CheckStatus } from "./check-definition.ts";
 import { mayLackPeerServices, throwUnknownService } from "./consul-agent.ts";
 import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";

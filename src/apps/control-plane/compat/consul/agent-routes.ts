@@ -1,6 +1,6 @@
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import type { RegistryRequest } from "../http/registry-http.ts";
 import { type CheckStatus, readCheck, readReport } from "./check-definition.ts";
 import type { Sender } from "./consul-agent.ts";
 import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";

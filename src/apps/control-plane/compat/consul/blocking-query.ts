@@ -1,11 +1,11 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import type { RegistryRequest } from "../../../../ports/registry-http.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
-import type { Contact } from "../../contact.ts";
+import type { RegistryService } from "../../../../api/registry-service.ts";
+import type { Contact } from "../../../../registry/contact.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { WaitingQueries } from "../../waiting-queries.ts";
+import type { RegistryRequest } from "../http/registry-http.ts";
 import { goDurationMs } from "./go-duration.ts";
 import type { SharedAnswer } from "./shared-answer.ts";
 

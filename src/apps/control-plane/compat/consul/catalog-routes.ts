@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import { leaseOf } from "../../registry/attach-sessions.ts";
+import { leaseOf } from "../../../../registry/attach-sessions.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { type CheckDefinition, STATUSES } from "./check-definition.ts";
 import type { Sender } from "./consul-agent.ts";
 import { object, readJson, text } from "./consul-json.ts";

@@ -1,9 +1,9 @@
 import { z } from "zod";
 import type { ProbePlan } from "../../../../client/health-monitor.ts";
-import { basicAuthFromUrl } from "../../../../config/url-login.ts";
-import { withoutBrackets } from "../../../../core/model/host-port.ts";
-import { isLoopback } from "../../../../core/model/loopback.ts";
-import type { ProbeTarget } from "../../../../ports/prober.ts";
+import { withoutBrackets } from "../../../../shared/core/host-port.ts";
+import { isLoopback } from "../../../../shared/core/loopback.ts";
+import type { ProbeTarget } from "../../../../shared/probe/prober.ts";
+import { basicAuthFromUrl } from "../../url-login.ts";
 import { duration, object, readJson, text } from "./consul-json.ts";
 
 /** The limit per service, because each check needs a timer and appears in every response. */

@@ -1,22 +1,22 @@
-import { registeredConsulNameOf } from "../../../../core/consul/consul-metadata.ts";
+import { leaseOf } from "../../../../registry/attach-sessions.ts";
+import type { InstanceRecord } from "../../../../registry/core/record.ts";
+import type { LeaseKey } from "../../../../registry/core/registry.ts";
+import { notSynced } from "../../../../registry/find-record.ts";
+import { registeredConsulNameOf } from "../../../../shared/core/consul-metadata.ts";
 import {
   hasNonAsciiCharacters,
   instanceIdOf,
   serviceKeysOf,
-} from "../../../../core/consul/names.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
-import { echo } from "../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { InstanceRecord } from "../../../../core/registry/record.ts";
-import type { LeaseKey } from "../../../../core/registry/registry.ts";
-import type { Principal } from "../../../../ports/authorizer.ts";
-import { leaseOf } from "../../registry/attach-sessions.ts";
-import { notSynced } from "../../registry/find-record.ts";
+} from "../../../../shared/core/consul-names.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
+import { echo } from "../../../../shared/core/text.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import { serviceFor } from "../named-services.ts";
 import type { CheckDefinition } from "./check-definition.ts";
-import type { RegistryPlacement } from "./kept-service.ts";
 import { isOfAnotherMachine, type Origin, selectServiceForCaller } from "./machines.ts";
+import type { RegistryPlacement } from "./owned-consul-service.ts";
 import type { PeerReports } from "./peer-reports.ts";
 import { callerOf, multipleServicesOf, type Registration } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";

@@ -1,4 +1,4 @@
-import type { RegistryApi } from "../../../../ports/registry-http.ts";
+import type { RegistryApi } from "../http/registry-http.ts";
 import { agentQueries } from "./agent-queries.ts";
 import { agentRoutes } from "./agent-routes.ts";
 import { catalogRoutes } from "./catalog-routes.ts";

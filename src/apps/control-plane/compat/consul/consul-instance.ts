@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import type { RegisterInput } from "../../../../registry/core/admission.ts";
 import {
   CONSUL_AGENT_KEY,
   CONSUL_CHECKS_KEY,
@@ -7,24 +8,23 @@ import {
   CONSUL_NO_PORT_KEY,
   CONSUL_OVERFLOW_KEY,
   tagsToMetadata,
-} from "../../../../core/consul/consul-metadata.ts";
-import { addMetadataWithinLimits } from "../../../../core/model/fitting-metadata.ts";
+} from "../../../../shared/core/consul-metadata.ts";
+import { addMetadataWithinLimits } from "../../../../shared/core/fitting-metadata.ts";
 import {
   DEFAULT_WEIGHT,
   type Instance,
   type ServiceDefaults,
-} from "../../../../core/model/instance.ts";
-import type { FieldViolation } from "../../../../core/model/mesh-error.ts";
-import { type RegistrationId, splitServiceKey } from "../../../../core/model/names.ts";
+} from "../../../../shared/core/instance.ts";
+import type { FieldViolation } from "../../../../shared/core/mesh-error.ts";
+import { type RegistrationId, splitServiceKey } from "../../../../shared/core/names.ts";
 import {
   instanceViolations,
   MAX_WEIGHT,
   type ValidInstance,
-} from "../../../../core/model/validate-instance.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { RegisterInput } from "../../../../core/registry/admission.ts";
+} from "../../../../shared/core/validate-instance.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { CheckStatus } from "./check-definition.ts";
-import type { RegistryPlacement } from "./kept-service.ts";
+import type { RegistryPlacement } from "./owned-consul-service.ts";
 import { type Registration, toNative } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { limitJson } from "../../../../core/model/json-limits.ts";
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import { limitJson } from "../../../../shared/core/json-limits.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { goDurationMs } from "./go-duration.ts";
 
 /** Parsers for Consul request bodies. Keys ignore case and underscores, and `null` counts as omitted. */

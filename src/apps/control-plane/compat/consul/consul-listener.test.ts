@@ -6,7 +6,7 @@ import {
 } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
-import type { Verb } from "../../../../ports/authorizer.ts";
+import type { Verb } from "../../../../shared/listener/authorizer.ts";
 import type { ControlPlane } from "../../start.ts";
 
 let clock: FakeClock;

@@ -1,5 +1,5 @@
-import type { RegistryApi } from "../../../../ports/registry-http.ts";
-import type { PersistedDocument } from "../../../../ports/saved-body.ts";
+import type { PersistedDocument } from "../../saved-body.ts";
+import type { RegistryApi } from "../http/registry-http.ts";
 import { ConsulAgent } from "./consul-agent.ts";
 import { consulApi } from "./consul-api.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { TestConsul } from "../../../../../test/support/control-plane/consul-listener.ts";
 import { aControlPlane } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
-import type { JournalEntry, RegistryStore } from "../../../../ports/registry-store.ts";
+import type { JournalEntry, RegistryStore } from "../../../../registry/store/registry-store.ts";
 
 const REGISTER = "/v1/agent/service/register";
 

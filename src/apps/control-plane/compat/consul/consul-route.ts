@@ -1,6 +1,6 @@
-import type { ReplicaAddress } from "../../../../ports/destination.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import type { ReplicaAddress } from "../../../../shared/grpc/client/destination.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import type { RegistryRequest } from "../http/registry-http.ts";
 import type { ConsulAgent, Sender } from "./consul-agent.ts";
 import { originOf } from "./machines.ts";
 import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";

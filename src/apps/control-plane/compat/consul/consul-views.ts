@@ -1,5 +1,7 @@
 import { hash } from "node:crypto";
 import { isIPv4, isIPv6 } from "node:net";
+import type { ServiceView } from "../../../../discovery/core/service-view.ts";
+import { asRegistered } from "../../../../discovery/core/weighted-endpoint.ts";
 import {
   CONSUL_CHECKS_KEY,
   CONSUL_ID_KEY,
@@ -7,12 +9,10 @@ import {
   consulMetaFromMetadata,
   NATIVE_PREFIX,
   tagsFromMetadata,
-} from "../../../../core/consul/consul-metadata.ts";
-import { SERVER_PORT } from "../../../../core/consul/names.ts";
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
-import { asRegistered } from "../../../../core/discovery/weighted-endpoint.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { DEFAULT_WEIGHT } from "../../../../core/model/instance.ts";
+} from "../../../../shared/core/consul-metadata.ts";
+import { SERVER_PORT } from "../../../../shared/core/consul-names.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { DEFAULT_WEIGHT } from "../../../../shared/core/instance.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
 import { type CatalogNode, fromNative, type Registration } from "./registration.ts";

@@ -1,5 +1,5 @@
-import { echo } from "../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import { echo } from "../../../../shared/core/text.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 
 /** Consul's filter expressions. Source: developer.hashicorp.com/consul/api-docs/features/filtering. */
 

@@ -1,5 +1,5 @@
 import { MAX_REDIRECTS, probeRedirectTarget } from "../../../../client/probe-redirect.ts";
-import type { HttpProbeTarget, ProbeResult, Prober } from "../../../../ports/prober.ts";
+import type { HttpProbeTarget, ProbeResult, Prober } from "../../../../shared/probe/prober.ts";
 
 /** The HTTP status of an overloaded application, which gives the check the status `warning`. */
 export const BUSY_HTTP_STATUS = 429;

@@ -1,6 +1,10 @@
-import { instanceIdOf, serviceKeysOf, serviceNameOf } from "../../../../core/consul/names.ts";
-import type { RegistrationId } from "../../../../core/model/names.ts";
-import type { PersistedDocument } from "../../../../ports/saved-body.ts";
+import {
+  instanceIdOf,
+  serviceKeysOf,
+  serviceNameOf,
+} from "../../../../shared/core/consul-names.ts";
+import type { RegistrationId } from "../../../../shared/core/names.ts";
+import type { PersistedDocument } from "../../saved-body.ts";
 import type { Registration } from "./registration.ts";
 import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 

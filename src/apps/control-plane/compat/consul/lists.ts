@@ -1,12 +1,12 @@
+import type { Catalog } from "../../../../api/registry-service.ts";
+import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import {
   CONSUL_CHECKS_KEY,
   registeredConsulNameOf,
   tagsOf,
-} from "../../../../core/consul/consul-metadata.ts";
-import { hasNonAsciiCharacters } from "../../../../core/consul/names.ts";
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import type { Catalog } from "../../../../ports/registry-service.ts";
+} from "../../../../shared/core/consul-metadata.ts";
+import { hasNonAsciiCharacters } from "../../../../shared/core/consul-names.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import {
   EndpointIndex,
   iterateServiceEndpoints,

@@ -1,9 +1,9 @@
 import { isIP } from "node:net";
-import { hostOf, joinHostPort } from "../../../../core/model/host-port.ts";
-import { isLoopback } from "../../../../core/model/loopback.ts";
-import { echo } from "../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
+import { isLoopback } from "../../../../shared/core/loopback.ts";
+import { echo } from "../../../../shared/core/text.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import type { RegistryRequest } from "../http/registry-http.ts";
 import type { ProgramHost } from "./check-definition.ts";
 import type { Registration } from "./registration.ts";
 

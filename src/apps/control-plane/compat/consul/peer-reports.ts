@@ -1,8 +1,8 @@
 import { z } from "zod";
-import type { InstanceRecord } from "../../../../core/registry/record.ts";
-import type { LeaseKey } from "../../../../core/registry/registry.ts";
-import type { BusMessage } from "../../../../ports/bus.ts";
-import { leaseOf } from "../../registry/attach-sessions.ts";
+import { leaseOf } from "../../../../registry/attach-sessions.ts";
+import type { InstanceRecord } from "../../../../registry/core/record.ts";
+import type { LeaseKey } from "../../../../registry/core/registry.ts";
+import type { BusMessage } from "../../../../shared/nats/bus.ts";
 import { fromJsonBytes, jsonBytes, type TopicPeers } from "../../topic.ts";
 import { STATUSES } from "./check-definition.ts";
 import type { CheckResult } from "./running-check.ts";

@@ -1,11 +1,11 @@
-import { SERVER_PORT } from "../../../../core/consul/names.ts";
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
-import { hostOf, joinHostPort } from "../../../../core/model/host-port.ts";
-import type { RegistryRequest } from "../../../../ports/registry-http.ts";
-import type { Catalog } from "../../../../ports/registry-service.ts";
+import type { Catalog } from "../../../../api/registry-service.ts";
+import type { ServiceView } from "../../../../discovery/core/service-view.ts";
+import { SERVER_PORT } from "../../../../shared/core/consul-names.ts";
+import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
 import { iterateServiceEndpoints, type ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { jsonList } from "../../reads/long-text.ts";
 import { Pace } from "../../reads/pace.ts";
+import type { RegistryRequest } from "../http/registry-http.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
 import {
   allCheckEntries,

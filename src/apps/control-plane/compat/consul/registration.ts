@@ -1,8 +1,8 @@
-import { NATIVE_PREFIX } from "../../../../core/consul/consul-metadata.ts";
-import { joinHostPort } from "../../../../core/model/host-port.ts";
-import { MAX_NATIVE_LENGTH } from "../../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
-import type { Principal } from "../../../../ports/authorizer.ts";
+import { NATIVE_PREFIX } from "../../../../shared/core/consul-metadata.ts";
+import { joinHostPort } from "../../../../shared/core/host-port.ts";
+import { MAX_NATIVE_LENGTH } from "../../../../shared/core/instance.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
+import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { CheckResult } from "./running-check.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 

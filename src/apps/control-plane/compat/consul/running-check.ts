@@ -1,8 +1,8 @@
 import { HealthMonitor } from "../../../../client/health-monitor.ts";
-import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../../core/health/probe-state.ts";
-import type { Random } from "../../../../core/model/random.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Prober } from "../../../../ports/prober.ts";
+import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../../shared/core/probe-state.ts";
+import type { Random } from "../../../../shared/core/random.ts";
+import type { Prober } from "../../../../shared/probe/prober.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
 
 import { BUSY_HTTP_STATUS, consulProber } from "./http-check.ts";

@@ -1,4 +1,4 @@
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
 import { type InstanceView, SAMPLE_INSTANCE_VIEW, statusOf } from "./consul-views.ts";
 import { parseFilter } from "./filter.ts";

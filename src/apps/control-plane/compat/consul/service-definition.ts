@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
 import { z } from "zod";
-import { isReserved } from "../../../../core/consul/consul-metadata.ts";
-import { type Address, DEFAULT_WEIGHT } from "../../../../core/model/instance.ts";
-import { MAX_WEIGHT } from "../../../../core/model/validate-instance.ts";
+import { isReserved } from "../../../../shared/core/consul-metadata.ts";
+import { type Address, DEFAULT_WEIGHT } from "../../../../shared/core/instance.ts";
+import { MAX_WEIGHT } from "../../../../shared/core/validate-instance.ts";
 import { type CheckDefinition, checkSchema, type ProgramHost } from "./check-definition.ts";
 import { object, readJson, text } from "./consul-json.ts";
 

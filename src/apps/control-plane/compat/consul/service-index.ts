@@ -1,5 +1,5 @@
-import { NATIVE_PREFIX } from "../../../../core/consul/consul-metadata.ts";
-import type { InstanceRecord } from "../../../../core/registry/record.ts";
+import type { InstanceRecord } from "../../../../registry/core/record.ts";
+import { NATIVE_PREFIX } from "../../../../shared/core/consul-metadata.ts";
 import { fromNative, type Registration } from "./registration.ts";
 
 /** A registry record with its decoded Consul registration. Any replica may own the record. */

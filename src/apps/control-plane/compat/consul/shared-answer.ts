@@ -1,6 +1,6 @@
-import type { Principal } from "../../../../ports/authorizer.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import { pause } from "../../../../timing/pause.ts";
+import type { Principal } from "../../../../shared/listener/authorizer.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { pause } from "../../../../shared/timing/pause.ts";
 import { SharedRuns } from "../../reads/pace.ts";
 import { bodyHashOfIndex, buildConsulIndex, hashOfBody } from "./consul-index.ts";
 

@@ -1,4 +1,4 @@
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 
 const NO_CONNECT =
   "Weir has no Connect: programs reach services through `weir agent` or gRPC's xds:/// names";

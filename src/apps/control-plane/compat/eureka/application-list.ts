@@ -1,8 +1,8 @@
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import type { Catalog } from "../../../../ports/registry-service.ts";
+import type { Catalog } from "../../../../api/registry-service.ts";
+import type { ServiceView } from "../../../../discovery/core/service-view.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
 import { Pace, SharedRuns } from "../../reads/pace.ts";
 import { type Application, applicationsDocument, applicationsOf } from "./applications.ts";

@@ -1,4 +1,4 @@
-import type { Catalog } from "../../../../ports/registry-service.ts";
+import type { Catalog } from "../../../../api/registry-service.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { LongText } from "../../reads/long-text.ts";
 import type { Pace } from "../../reads/pace.ts";

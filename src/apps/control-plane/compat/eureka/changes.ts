@@ -1,9 +1,9 @@
-import { renewsAnywhere } from "../../../../core/eureka/native.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { LeaseKey, LeaseResult } from "../../../../core/registry/registry.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import type { RegistryRequest } from "../../../../ports/registry-http.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
+import type { RegistryService } from "../../../../api/registry-service.ts";
+import type { LeaseKey, LeaseResult } from "../../../../registry/core/registry.ts";
+import { renewsAnywhere } from "../../../../shared/core/eureka-native.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import type { RegistryRequest } from "../http/registry-http.ts";
 import { entryOf, statusOf } from "./entry.ts";
 import { STATUSES, statusIn } from "./fields.ts";
 import { splitMetadata } from "./kept-fields.ts";

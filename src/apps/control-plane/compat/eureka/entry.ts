@@ -1,5 +1,5 @@
-import type { Endpoint, EndpointState } from "../../../../core/model/endpoint.ts";
-import { hlcWallMs } from "../../../../core/registry/hlc.ts";
+import { hlcWallMs } from "../../../../registry/core/hlc.ts";
+import type { Endpoint, EndpointState } from "../../../../shared/core/endpoint.ts";
 import type { Fields, Status } from "./fields.ts";
 import { splitMetadata } from "./kept-fields.ts";
 import { applicationOf } from "./names.ts";

@@ -6,9 +6,9 @@ import {
 } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import type { RegistryApi, RegistryRequest } from "../../../../ports/registry-http.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { ControlPlane } from "../../start.ts";
+import type { RegistryApi, RegistryRequest } from "../http/registry-http.ts";
 import { eurekaApi } from "./eureka-api.ts";
 
 let clock: FakeClock;

@@ -1,5 +1,5 @@
-import type { RegistryApi } from "../../../../ports/registry-http.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
+import type { RegistryService } from "../../../../api/registry-service.ts";
+import type { RegistryApi } from "../http/registry-http.ts";
 import { handleEurekaChange } from "./changes.ts";
 import { createEurekaReadHandler } from "./reads.ts";
 

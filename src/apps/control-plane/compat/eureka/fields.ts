@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { jsonText } from "../../../../core/model/json-limits.ts";
+import { jsonText } from "../../../../shared/core/json-limits.ts";
 
 /** A string field. Also accepts numbers and booleans, which clients use interchangeably with strings. */
 const text = z.union([z.string(), z.number().transform(String), z.boolean().transform(String)], {

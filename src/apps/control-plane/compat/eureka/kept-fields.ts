@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { partsOfMetadata } from "../../../../core/eureka/joined-metadata.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { partsOfMetadata } from "../../../../shared/core/eureka-metadata.ts";
 import { type Fields, fieldsSchema } from "./fields.ts";
 import { fromNative } from "./native.ts";
 

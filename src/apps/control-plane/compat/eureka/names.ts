@@ -1,5 +1,7 @@
-import { hashedNameOf } from "../../../../core/consul/names.ts";
-import { hash64 } from "../../../../core/model/hash.ts";
+import type { RegistryService } from "../../../../api/registry-service.ts";
+import type { InstanceRecord } from "../../../../registry/core/record.ts";
+import { hashedNameOf } from "../../../../shared/core/consul-names.ts";
+import { hash64 } from "../../../../shared/core/hash.ts";
 import {
   DEFAULT_NAMESPACE,
   hostPartOfId,
@@ -8,9 +10,7 @@ import {
   isName,
   type ServiceKey,
   serviceKey,
-} from "../../../../core/model/names.ts";
-import type { InstanceRecord } from "../../../../core/registry/record.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
+} from "../../../../shared/core/names.ts";
 import { type ServiceKeyCandidates, serviceFor } from "../named-services.ts";
 import { isOfOtherApplication } from "./native.ts";
 

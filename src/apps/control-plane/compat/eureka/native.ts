@@ -1,4 +1,4 @@
-import { EUREKA_PREFIX } from "../../../../core/eureka/native.ts";
+import { EUREKA_PREFIX } from "../../../../shared/core/eureka-native.ts";
 
 /**
  * Encodes an instance's `native` field as a JSON array: the application, `lastDirtyTimestamp`, and the Eureka fields

@@ -1,13 +1,13 @@
-import { DEFAULT_NAMESPACE } from "../../../../core/model/names.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import type { RegistryRequest } from "../../../../ports/registry-http.ts";
-import type { Catalog, RegistryService } from "../../../../ports/registry-service.ts";
+import type { Catalog, RegistryService } from "../../../../api/registry-service.ts";
+import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import {
   EndpointIndex,
   iterateServiceEndpoints,
   type ServiceEndpointEntry,
 } from "../../reads/endpoint-index.ts";
 import { Pace } from "../../reads/pace.ts";
+import type { RegistryRequest } from "../http/registry-http.ts";
 import { ApplicationList } from "./application-list.ts";
 import {
   applicationDocument,

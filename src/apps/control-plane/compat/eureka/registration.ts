@@ -1,7 +1,9 @@
 import { isIP } from "node:net";
 import { z } from "zod";
-import { joinMetadata } from "../../../../core/eureka/joined-metadata.ts";
-import { addMetadataWithinLimits } from "../../../../core/model/fitting-metadata.ts";
+import type { RegistryService } from "../../../../api/registry-service.ts";
+import type { RegisterInput } from "../../../../registry/core/admission.ts";
+import { joinMetadata } from "../../../../shared/core/eureka-metadata.ts";
+import { addMetadataWithinLimits } from "../../../../shared/core/fitting-metadata.ts";
 import {
   type Address,
   DEFAULT_WEIGHT,
@@ -9,25 +11,23 @@ import {
   type Locality,
   NO_LOCALITY,
   type Port,
-} from "../../../../core/model/instance.ts";
-import { limitJson } from "../../../../core/model/json-limits.ts";
+} from "../../../../shared/core/instance.ts";
+import { limitJson } from "../../../../shared/core/json-limits.ts";
 import {
   DEFAULT_NAMESPACE,
   type RegistrationId,
   splitServiceKey,
-} from "../../../../core/model/names.ts";
-import { checkAddress } from "../../../../core/model/validate-address.ts";
+} from "../../../../shared/core/names.ts";
+import { checkAddress } from "../../../../shared/core/validate-address.ts";
 import {
   checkLocality,
   instanceViolations,
   MAX_LEASE_MS,
   MIN_LEASE_MS,
   type ValidInstance,
-} from "../../../../core/model/validate-instance.ts";
-import { checkMetadata } from "../../../../core/model/validate-metadata.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { RegisterInput } from "../../../../core/registry/admission.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
+} from "../../../../shared/core/validate-instance.ts";
+import { checkMetadata } from "../../../../shared/core/validate-metadata.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { defaultEurekaFields, SECURE_PORT } from "./entry.ts";
 import { type Fields, fieldsSchema } from "./fields.ts";
 import { nonDefaultEurekaFields } from "./kept-fields.ts";

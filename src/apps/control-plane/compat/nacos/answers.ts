@@ -1,8 +1,8 @@
 import type { z } from "zod";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { Principal } from "../../../../ports/authorizer.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { notSynced } from "../../registry/find-record.ts";
+import type { RegistryService } from "../../../../api/registry-service.ts";
+import { notSynced } from "../../../../registry/find-record.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import { fromNative, namespaceOf, prefixOf, serviceOf } from "./names.ts";
 import type { Registrations } from "./registrations.ts";
 import {

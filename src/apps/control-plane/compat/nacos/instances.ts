@@ -1,29 +1,29 @@
 import { isIP } from "node:net";
-import { instanceIdOf } from "../../../../core/consul/names.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { addMetadataWithinLimits } from "../../../../core/model/fitting-metadata.ts";
+import type { RegisterInput } from "../../../../registry/core/admission.ts";
+import { instanceIdOf } from "../../../../shared/core/consul-names.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { addMetadataWithinLimits } from "../../../../shared/core/fitting-metadata.ts";
 import {
   type Address,
   DEFAULT_WEIGHT,
   formatAddress,
   type Instance,
   NO_LOCALITY,
-} from "../../../../core/model/instance.ts";
+} from "../../../../shared/core/instance.ts";
 import {
   type InstanceId,
   type RegistrationId,
   type ServiceKey,
   splitServiceKey,
-} from "../../../../core/model/names.ts";
+} from "../../../../shared/core/names.ts";
 import {
   checkLocality,
   DEFAULT_LEASE_MS,
   instanceViolations,
   MAX_WEIGHT,
   type ValidInstance,
-} from "../../../../core/model/validate-instance.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { RegisterInput } from "../../../../core/registry/admission.ts";
+} from "../../../../shared/core/validate-instance.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
 import { Pace } from "../../reads/pace.ts";
 import type { NamedViews } from "../named-services.ts";

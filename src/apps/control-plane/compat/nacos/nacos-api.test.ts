@@ -5,11 +5,11 @@ import {
 } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { waitUntil } from "../../../../../test/support/harness/wait-until.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
 import type { ControlPlane } from "../../start.ts";
 import { nacosApi } from "./nacos-api.ts";
 import { nacosHttpApi } from "./nacos-http.ts";
-import type { NacosApi, NacosConnection, NacosMessage } from "./ports/nacos-api.ts";
+import type { NacosApi, NacosConnection, NacosMessage } from "./nacos-service.ts";
 
 const CALLER = { name: "anonymous", peer: "10.0.0.7:40000" };
 

@@ -1,11 +1,11 @@
-import { hostOf } from "../../../../core/model/host-port.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { Principal } from "../../../../ports/authorizer.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { type Contact, STANDALONE_CONTACT } from "../../contact.ts";
+import type { RegistryService } from "../../../../api/registry-service.ts";
+import { type Contact, STANDALONE_CONTACT } from "../../../../registry/contact.ts";
+import { hostOf } from "../../../../shared/core/host-port.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Principal } from "../../../../shared/listener/authorizer.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import { NACOS_REQUEST_HANDLERS, type NacosClient } from "./answers.ts";
-import type { NacosApi, NacosConnection, NacosSink } from "./ports/nacos-api.ts";
+import type { NacosApi, NacosConnection, NacosSink } from "./nacos-service.ts";
 import { Registrations } from "./registrations.ts";
 import { Subscriptions } from "./subscriptions.ts";
 

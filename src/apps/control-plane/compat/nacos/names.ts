@@ -1,16 +1,16 @@
+import type { RegistryService } from "../../../../api/registry-service.ts";
 import {
   hashedNameOf,
   hasNonAsciiCharacters,
   serviceNameOf,
-} from "../../../../core/consul/names.ts";
+} from "../../../../shared/core/consul-names.ts";
 import {
   DEFAULT_NAMESPACE,
   isName,
   type ServiceKey,
   serviceKey,
-} from "../../../../core/model/names.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
+} from "../../../../shared/core/names.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { type ServiceKeyCandidates, serviceFor } from "../named-services.ts";
 
 /** The full name of a service in Nacos. */

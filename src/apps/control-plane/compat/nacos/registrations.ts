@@ -1,9 +1,9 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { InstanceId, RegistrationId, ServiceKey } from "../../../../core/model/names.ts";
-import type { RegisterInput } from "../../../../core/registry/admission.ts";
-import type { LeaseKey } from "../../../../core/registry/registry.ts";
-import type { AttachSession } from "../../../../ports/registry-service.ts";
-import type { NoticeKind } from "../../registry/attach-sink.ts";
+import type { AttachSession } from "../../../../api/registry-service.ts";
+import type { NoticeKind } from "../../../../registry/attach-sink.ts";
+import type { RegisterInput } from "../../../../registry/core/admission.ts";
+import type { LeaseKey } from "../../../../registry/core/registry.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../../../shared/core/names.ts";
 import { idOf, registrationOf } from "./instances.ts";
 import type { NacosName } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";

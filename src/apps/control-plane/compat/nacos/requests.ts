@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { limitBatch } from "../../../../core/model/batch-limit.ts";
-import { jsonText } from "../../../../core/model/json-limits.ts";
-import type { MeshError } from "../../../../core/model/mesh-error.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import { limitBatch } from "../../../../shared/core/batch-limit.ts";
+import { jsonText } from "../../../../shared/core/json-limits.ts";
+import type { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { DEFAULT_GROUP } from "./names.ts";
 
 /** Applies a default for a missing or null field, because Java clients send null for unset fields. */

@@ -1,11 +1,11 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { Principal } from "../../../../ports/authorizer.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
+import type { RegistryService } from "../../../../api/registry-service.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Principal } from "../../../../shared/listener/authorizer.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import { type NamedViews, viewsSince } from "../named-services.ts";
 import { type NacosServiceQuery, serviceInfoOf } from "./instances.ts";
+import type { NacosSink } from "./nacos-service.ts";
 import { nacosServiceCandidates } from "./names.ts";
-import type { NacosSink } from "./ports/nacos-api.ts";
 
 /** The limit per client, far more services than one application should call. */
 const MAX_SUBSCRIPTIONS = 1_000;

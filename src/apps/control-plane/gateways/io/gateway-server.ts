@@ -2,9 +2,9 @@ import {
   type GatewayServiceServer,
   GatewayServiceService,
 } from "../../../../gen/weir/v1/gateway.ts";
-import { unary } from "../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import type { GatewayService } from "../ports/gateway-service.ts";
+import { unary } from "../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
+import type { GatewayService } from "../gateway-service.ts";
 
 /** Creates the gRPC handlers of `weir.v1.GatewayService`. */
 export function gatewayService(gateways: GatewayService): GrpcService {

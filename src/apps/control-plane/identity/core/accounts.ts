@@ -1,7 +1,7 @@
-import type { Role } from "../../../../core/identity/spiffe-id.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { isName } from "../../../../core/model/names.ts";
-import { echo } from "../../../../core/model/text.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { isName } from "../../../../shared/core/names.ts";
+import type { Role } from "../../../../shared/core/spiffe-id.ts";
+import { echo } from "../../../../shared/core/text.ts";
 import type { Token } from "./authority.ts";
 
 /** A Kubernetes service account, as confirmed by the API server. */

@@ -4,7 +4,7 @@ import {
   anAuthorityReplica,
   aToken,
   BASE_AUTHORITY,
-} from "../../../../../test/support/security/authorities.ts";
+} from "../../../../../test/support/identity/authorities.ts";
 import {
   type Authority,
   chainOf,

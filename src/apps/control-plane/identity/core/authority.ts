@@ -1,11 +1,11 @@
-import type { Role } from "../../../../core/identity/spiffe-id.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Role } from "../../../../shared/core/spiffe-id.ts";
 import {
   isRevoked,
   type MemberTrust,
   type RootLink,
   type SecurityMode,
-} from "../../../../core/identity/trust.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+} from "../../../../shared/core/trust.ts";
 
 export const AUTHORITY_KIND = "Authority";
 

@@ -1,4 +1,4 @@
-import { isRevoked } from "../../../../core/identity/trust.ts";
+import { isRevoked } from "../../../../shared/core/trust.ts";
 import { type Authority, type Holder, trustOf } from "./authority.ts";
 
 /** JSON size limits for the holder records (about 450 records) and for the state, which must fit in one resource. */

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import {
   anAuthorityReplica,
   BASE_AUTHORITY,
-} from "../../../../../test/support/security/authorities.ts";
+} from "../../../../../test/support/identity/authorities.ts";
 import type { Authority } from "./authority.ts";
 import {
   checkNatsMember,

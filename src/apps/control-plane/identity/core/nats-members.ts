@@ -3,9 +3,9 @@ import {
   joinHostPort,
   parseHostPort,
   splitHostPort,
-} from "../../../../core/model/host-port.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { echo } from "../../../../core/model/text.ts";
+} from "../../../../shared/core/host-port.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { echo } from "../../../../shared/core/text.ts";
 import type { Authority, NatsMember, OwnNats, Replica } from "./authority.ts";
 
 /** The offsets of a replica's NATS ports from its gRPC port. */

@@ -3,7 +3,7 @@ import {
   anAuthorityReplica,
   aToken,
   BASE_AUTHORITY,
-} from "../../../../../test/support/security/authorities.ts";
+} from "../../../../../test/support/identity/authorities.ts";
 import { describeAcceptedCallers } from "./accepted.ts";
 import {
   type Authority,

@@ -1,4 +1,4 @@
-import { isRevoked } from "../../../../core/identity/trust.ts";
+import { isRevoked } from "../../../../shared/core/trust.ts";
 import type { Authority, RefusedName } from "./authority.ts";
 
 /** The maximum number of deleted tokens on record. Beyond it, the earliest to expire are dropped. */

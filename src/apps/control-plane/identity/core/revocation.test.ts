@@ -3,7 +3,7 @@ import {
   anAuthorityReplica,
   aToken,
   BASE_AUTHORITY,
-} from "../../../../../test/support/security/authorities.ts";
+} from "../../../../../test/support/identity/authorities.ts";
 import type { Authority, Holder } from "./authority.ts";
 import { creatorChainFor, holdersOf, trimHolders, UNKNOWN_JOIN, withHolder } from "./holders.ts";
 import { revocationOf, withRevocation } from "./revocation.ts";

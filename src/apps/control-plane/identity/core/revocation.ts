@@ -1,7 +1,7 @@
-import { isRevoked } from "../../../../core/identity/trust.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { echo } from "../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { echo } from "../../../../shared/core/text.ts";
+import { isRevoked } from "../../../../shared/core/trust.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { type Authority, type Holder, type Token, withRevoked } from "./authority.ts";
 import { holdersOf, revokedHoldersOf } from "./holders.ts";
 import { withTokensDeleted } from "./refusals.ts";

@@ -1,4 +1,4 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import {
   type Authority,
   activeRoot,

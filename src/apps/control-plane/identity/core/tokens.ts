@@ -1,9 +1,9 @@
-import { isIdSegment, ROLES, type Role, spiffeId } from "../../../../core/identity/spiffe-id.ts";
-import { isRevoked } from "../../../../core/identity/trust.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { isName } from "../../../../core/model/names.ts";
-import { echo } from "../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { isName } from "../../../../shared/core/names.ts";
+import { isIdSegment, ROLES, type Role, spiffeId } from "../../../../shared/core/spiffe-id.ts";
+import { echo } from "../../../../shared/core/text.ts";
+import { isRevoked } from "../../../../shared/core/trust.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { type Authority, DAY_MS, type Token } from "./authority.ts";
 
 /** Limits on the number and JSON size of usable tokens, because the CA state must fit in one resource. */

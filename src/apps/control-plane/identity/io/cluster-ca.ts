@@ -1,15 +1,17 @@
-import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
-import { isAccountHolder } from "../../../../core/identity/token-text.ts";
-import type { CaExpiryStatus } from "../../../../core/identity/trust.ts";
-import { hostOf } from "../../../../core/model/host-port.ts";
-import { isThisMachine } from "../../../../core/model/loopback.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { systemNetwork } from "../../../../io/local-network.ts";
-import type { Principal } from "../../../../ports/authorizer.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
-import type { MeshCallers } from "../../../../ports/mesh-callers.ts";
-import { repeat } from "../../../../timing/repeat.ts";
+import { isAccountHolder } from "../../../../identity/core/token-text.ts";
+import { hostOf } from "../../../../shared/core/host-port.ts";
+import { isThisMachine } from "../../../../shared/core/loopback.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { parseSpiffeId } from "../../../../shared/core/spiffe-id.ts";
+import type { CaExpiryStatus } from "../../../../shared/core/trust.ts";
+import type { Principal } from "../../../../shared/listener/authorizer.ts";
+import type { MeshCallers } from "../../../../shared/listener/mesh-callers.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import { systemNetwork } from "../../../../shared/network/local-network.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { repeat } from "../../../../shared/timing/repeat.ts";
+import type { Accounts } from "../accounts.ts";
+import type { AuthorityStore, SharedGuards } from "../authority-store.ts";
 import {
   type Authority,
   activeRoot,
@@ -21,9 +23,7 @@ import {
 } from "../core/authority.ts";
 import { UNKNOWN_JOIN, withHolder } from "../core/holders.ts";
 import { SharedHolders } from "../core/shared-holders.ts";
-import type { Accounts } from "../ports/accounts.ts";
-import type { AuthorityStore, SharedGuards } from "../ports/authority-store.ts";
-import type { Signer } from "../ports/signer.ts";
+import type { Signer } from "../signer.ts";
 import { Administration, type AdministrationOptions } from "./api/administration.ts";
 import type { BusKeys } from "./bus/authenticated-bus.ts";
 import { valueSigner } from "./bus/value-signer.ts";

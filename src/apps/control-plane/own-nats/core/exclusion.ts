@@ -1,4 +1,4 @@
-import { isRevoked } from "../../../../core/identity/trust.ts";
+import { isRevoked } from "../../../../shared/core/trust.ts";
 import type { Authority } from "../../identity/core/authority.ts";
 import { removedNatsServerNames } from "../../identity/core/nats-members.ts";
 

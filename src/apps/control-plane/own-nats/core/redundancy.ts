@@ -1,5 +1,5 @@
-import { hostOf } from "../../../../core/model/host-port.ts";
-import { isLoopback } from "../../../../core/model/loopback.ts";
+import { hostOf } from "../../../../shared/core/host-port.ts";
+import { isLoopback } from "../../../../shared/core/loopback.ts";
 import type { NatsReplica } from "../../identity/core/nats-members.ts";
 import { faultsOf, type ReplicaFacts, type ReplicaFault } from "./replica-faults.ts";
 

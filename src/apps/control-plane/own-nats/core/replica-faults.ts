@@ -1,5 +1,5 @@
-import { formatDuration } from "../../../../core/model/duration-text.ts";
-import { splitHostPort } from "../../../../core/model/host-port.ts";
+import { formatDuration } from "../../../../shared/core/duration-text.ts";
+import { splitHostPort } from "../../../../shared/core/host-port.ts";
 import type { NatsReplica } from "../../identity/core/nats-members.ts";
 import type { OwnFault, PeerReport, PortFailure } from "./peer-report.ts";
 

@@ -1,5 +1,5 @@
-import { spiffeId } from "../../../../core/identity/spiffe-id.ts";
-import { publicKeyOf } from "../../../../io/identity/keys.ts";
+import { publicKeyOf } from "../../../../identity/tls/keys.ts";
+import { spiffeId } from "../../../../shared/core/spiffe-id.ts";
 import {
   natsCaKeyOf,
   natsKeyOf,
@@ -7,7 +7,7 @@ import {
   natsPinOf,
 } from "../../identity/io/bus/nats-keys.ts";
 import type { OpenAuthority } from "../../identity/io/state/sealed-secrets.ts";
-import type { Signer } from "../../identity/ports/signer.ts";
+import type { Signer } from "../../identity/signer.ts";
 
 /**
  * NATS certificates effectively never expire, so a wrong clock or long downtime cannot isolate a replica. Pins control

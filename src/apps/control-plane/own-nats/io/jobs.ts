@@ -1,7 +1,7 @@
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import { RepeatedMessages } from "../../../../core/model/repeated-messages.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import { RepeatedMessages } from "../../../../shared/core/repeated-messages.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 
 /** Failures are logged only after this time, because elections and restarts cause shorter ones. */
 const WARN_AFTER_MS = 15_000;

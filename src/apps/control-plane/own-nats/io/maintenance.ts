@@ -1,5 +1,5 @@
-import { bucketsOf } from "../../../../io/cluster-bus.ts";
-import { bucketStreamName } from "../../../../io/nats/kv-bucket.ts";
+import { bucketsOf } from "../../../../replication/bus/cluster-bus.ts";
+import { bucketStreamName } from "../../../../shared/nats/kv-bucket.ts";
 import type { Authority } from "../../identity/core/authority.ts";
 import { natsReplicas, removedNatsServerNames } from "../../identity/core/nats-members.ts";
 import { USERS } from "../core/nats-config.ts";

@@ -1,7 +1,7 @@
-import { bucketsOf } from "../../../../io/cluster-bus.ts";
-import { ensureLeaseBucket } from "../../../../io/nats/lease-cell.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
+import { bucketsOf } from "../../../../replication/bus/cluster-bus.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import { ensureLeaseBucket } from "../../../../shared/nats/lease-cell.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import { USERS } from "../core/nats-config.ts";
 import { COPIES } from "../core/redundancy.ts";
 import type { DesiredNatsServers, NatsMemberServers } from "./nats-member-servers.ts";

@@ -7,15 +7,15 @@ import {
   isWildcard,
   joinHostPort,
   splitHostPort,
-} from "../../../../core/model/host-port.ts";
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import { replaceFile } from "../../../../io/file/atomic-file.ts";
-import { makeFolder } from "../../../../io/file/make-folder.ts";
-import { dialNats } from "../../../../io/nats/nats-dial.ts";
-import { parseServers } from "../../../../io/nats/nats-settings.ts";
-import type { ClientCertificates } from "../../../../ports/certificates.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
+} from "../../../../shared/core/host-port.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import { replaceFile } from "../../../../shared/files/atomic-file.ts";
+import { makeFolder } from "../../../../shared/files/make-folder.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import { dialNats } from "../../../../shared/nats/nats-dial.ts";
+import { parseServers } from "../../../../shared/nats/nats-settings.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
 import { natsAddress } from "../../identity/core/nats-members.ts";
 import { natsConfigOf, type ServerPlan, TLS_FILES, USERS } from "../core/nats-config.ts";
 import type { Exposure } from "../core/phases.ts";

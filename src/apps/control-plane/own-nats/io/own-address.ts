@@ -1,10 +1,10 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hostOf, joinHostPort, splitHostPort } from "../../../../core/model/host-port.ts";
-import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { LocalNetwork } from "../../../../ports/local-network.ts";
-import type { Log } from "../../../../ports/log.ts";
+import { hostOf, joinHostPort, splitHostPort } from "../../../../shared/core/host-port.ts";
+import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { LocalNetwork } from "../../../../shared/network/local-network-types.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { OwnFault } from "../core/peer-report.ts";
 
 /** An empty marker file: the advertised address was a local interface address, not a host name or NAT address. */

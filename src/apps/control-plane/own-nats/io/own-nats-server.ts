@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
-import type { LiveServers } from "../../../../io/nats/nats-settings.ts";
-import type { ClientCertificates } from "../../../../ports/certificates.ts";
-import { repeat } from "../../../../timing/repeat.ts";
+import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { LiveServers } from "../../../../shared/nats/nats-settings.ts";
+import { repeat } from "../../../../shared/timing/repeat.ts";
+import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
 import type { Authority, OwnNats, Replica } from "../../identity/core/authority.ts";
 import {
   checkNatsMember,

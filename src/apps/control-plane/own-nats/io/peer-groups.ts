@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { JetStreamManager, NatsConnection } from "nats";
 import { z } from "zod";
-import { bucketStreamName } from "../../../../io/nats/kv-bucket.ts";
+import { bucketStreamName } from "../../../../shared/nats/kv-bucket.ts";
 import { COPIES, type RaftGroupStatus, type StreamCopy } from "../core/redundancy.ts";
 
 /** The inactivity after which a follower is not current. Followers answer a heartbeat every second. */

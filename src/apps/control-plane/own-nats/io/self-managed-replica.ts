@@ -1,10 +1,10 @@
 import { setMaxListeners } from "node:events";
-import type { Redundancy } from "../../../../api/cluster.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { publicKeyOf } from "../../../../io/identity/keys.ts";
-import { systemNetwork } from "../../../../io/local-network.ts";
-import type { CleanupStack } from "../../../../lifecycle/cleanup-stack.ts";
-import { repeat } from "../../../../timing/repeat.ts";
+import { publicKeyOf } from "../../../../identity/tls/keys.ts";
+import type { Redundancy } from "../../../../replication/cluster-status.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { systemNetwork } from "../../../../shared/network/local-network.ts";
+import type { CleanupStack } from "../../../../shared/process/cleanup-stack.ts";
+import { repeat } from "../../../../shared/timing/repeat.ts";
 import type { OwnNats } from "../../identity/core/authority.ts";
 import { natsReplicas } from "../../identity/core/nats-members.ts";
 import type { PeerReport } from "../core/peer-report.ts";

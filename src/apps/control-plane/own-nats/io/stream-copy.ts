@@ -1,10 +1,14 @@
 import { isDeepStrictEqual } from "node:util";
 import { headers, type JetStreamManager, type NatsConnection, type StreamInfo } from "nats";
-import { bucketStreamName, isMissingStream, nextMessage } from "../../../../io/nats/kv-bucket.ts";
+import {
+  bucketStreamName,
+  isMissingStream,
+  nextMessage,
+} from "../../../../shared/nats/kv-bucket.ts";
 import { descriptionOf, entryKey } from "../../resources/io/nats-bucket.ts";
 import { ensureResourceBucket, type StreamOptions } from "../../resources/io/nats-stream.ts";
 import { revisionToJson } from "../../resources/io/stored-json.ts";
-import type { SavedResources, ValueSigner } from "../../resources/ports/resource-store.ts";
+import type { SavedResources, ValueSigner } from "../../resources/resource-store.ts";
 
 /** The stream description that marks an unfinished copy. Replacing the description commits the copy. */
 const UNFINISHED = "Weir copy in progress";

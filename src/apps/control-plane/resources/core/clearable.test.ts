@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { serviceKey } from "../../../../core/model/names.ts";
-import { resourceKey } from "../../../../core/resources/resource.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
+import { resourceKey } from "../../../../shared/core/resource.ts";
 import { findClearable, KEEP_HISTORY_MS, MAX_CLEARED_AT_ONCE } from "./clearable.ts";
 import type { Revision } from "./revision.ts";
 

@@ -1,4 +1,7 @@
-import type { PendingAgent, ServiceAgent } from "../../../../core/drains/drain-barrier.ts";
+import type {
+  PendingAgent,
+  ServiceAgent,
+} from "../../../../discovery/core/drain-state/drain-barrier.ts";
 
 /** The versions of a service that carry a change of one of its resources. */
 export interface CarryingVersions {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { keyOfName } from "../../../../core/resources/resource.ts";
+import { keyOfName } from "../../../../shared/core/resource.ts";
 import { planRepairWrites } from "./forks.ts";
 import { isGenuine, isUndone, totalGuardChanges, withNextChangeCount } from "./guards.ts";
 import { ResourceHistory } from "./resource-history.ts";

@@ -1,4 +1,4 @@
-import { type ResourceKey, splitResourceKey } from "../../../../core/resources/resource.ts";
+import { type ResourceKey, splitResourceKey } from "../../../../shared/core/resource.ts";
 import type { NewRevision, Revision } from "./revision.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { serviceKey } from "../../../../core/model/names.ts";
-import { type ResourceKey, resourceKey } from "../../../../core/resources/resource.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
+import { type ResourceKey, resourceKey } from "../../../../shared/core/resource.ts";
 import { MAX_HISTORY_BYTES, ResourceHistory } from "./resource-history.ts";
 import type { Revision } from "./revision.ts";
 

@@ -1,6 +1,6 @@
-import { hash64 } from "../../../../core/model/hash.ts";
-import { utf8Length } from "../../../../core/model/text.ts";
-import { MAX_TOTAL_BYTES, type ResourceKey } from "../../../../core/resources/resource.ts";
+import { hash64 } from "../../../../shared/core/hash.ts";
+import { MAX_TOTAL_BYTES, type ResourceKey } from "../../../../shared/core/resource.ts";
+import { utf8Length } from "../../../../shared/core/text.ts";
 import { withoutCount } from "./guards.ts";
 import { MAX_REVISIONS, type Revision } from "./revision.ts";
 import { TermGate } from "./term-gate.ts";

@@ -1,10 +1,10 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import {
   ETAG_OF_NONE,
   type ResourceKey,
   serviceOfResource,
   splitResourceKey,
-} from "../../../../core/resources/resource.ts";
+} from "../../../../shared/core/resource.ts";
 
 /** A change before the store has numbered it. */
 export interface NewRevision {

@@ -8,11 +8,11 @@ import {
 } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
-import { resourceKey } from "../../../../core/resources/resource.ts";
-import { storageFailed } from "../../../../io/file/storage-error.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
+import { resourceKey } from "../../../../shared/core/resource.ts";
+import { storageFailed } from "../../../../shared/files/storage-error.ts";
 import { KEEP_HISTORY_MS } from "../core/clearable.ts";
-import type { ResourceStore } from "../ports/resource-store.ts";
+import type { ResourceStore } from "../resource-store.ts";
 import { openFileStore, readResourceFile, shedHistoryIfFull } from "./file-store.ts";
 
 const key = serviceKey("default", "orders");

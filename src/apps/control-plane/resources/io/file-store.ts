@@ -1,24 +1,24 @@
 import { dirname } from "node:path";
-import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
-import { SET_ASIDE } from "../../../../core/model/problem-phrases.ts";
-import { splitResourceKey } from "../../../../core/resources/resource.ts";
-import { hasGuardFields, hasGuards } from "../../../../core/routing/guarded-route.ts";
-import { ROUTE_KIND } from "../../../../core/routing/route-spec.ts";
+import { hasGuardFields, hasGuards } from "../../../../routing/core/guarded-route.ts";
+import { ROUTE_KIND } from "../../../../routing/core/route-spec.ts";
+import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
+import { SET_ASIDE } from "../../../../shared/core/problem-phrases.ts";
+import { splitResourceKey } from "../../../../shared/core/resource.ts";
 import {
   checksummedBytes,
   readChecksummed,
   setAsideCorruptFile,
   writeChecksummed,
-} from "../../../../io/file/checksummed.ts";
-import { type FileFormat, POLICY_FILE } from "../../../../io/file/formats.ts";
-import { makeFolder } from "../../../../io/file/make-folder.ts";
-import { isOutOfSpaceError, storageFailed } from "../../../../io/file/storage-error.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import { SerialQueue } from "../../../../timing/serial-queue.ts";
+} from "../../../../shared/files/checksummed.ts";
+import { type FileFormat, POLICY_FILE } from "../../../../shared/files/formats.ts";
+import { makeFolder } from "../../../../shared/files/make-folder.ts";
+import { isOutOfSpaceError, storageFailed } from "../../../../shared/files/storage-error.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import { isGuard } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import { isPlainPolicy, type Revision } from "../core/revision.ts";
-import type { LastGoodCopy, ResourceStore, SavedResources } from "../ports/resource-store.ts";
+import type { LastGoodCopy, ResourceStore, SavedResources } from "../resource-store.ts";
 import { LocalStore } from "./local-store.ts";
 import { fileChunks, fileFromJson } from "./stored-json.ts";
 

@@ -1,7 +1,7 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { ResourceKey } from "../../../../core/resources/resource.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { ResourceKey } from "../../../../shared/core/resource.ts";
+import type { PolicyStoreState } from "../../../../shared/nats/policy-store.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import { findClearable } from "../core/clearable.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import {
@@ -10,7 +10,7 @@ import {
   matchesExpectedEtag,
   type Revision,
 } from "../core/revision.ts";
-import type { ResourceChange, ResourceStore, SavedResources } from "../ports/resource-store.ts";
+import type { ResourceChange, ResourceStore, SavedResources } from "../resource-store.ts";
 
 /** The limit on queued writes, enough for several full requests. A longer queue means that the disk is stalled. */
 const MAX_WAITING = 4_000;

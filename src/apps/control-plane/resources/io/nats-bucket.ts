@@ -1,13 +1,14 @@
-import { LaterFormatError } from "../../../../core/model/later-format.ts";
-import { isName } from "../../../../core/model/names.ts";
-import type { Random } from "../../../../core/model/random.ts";
+import { LaterFormatError } from "../../../../shared/core/later-format.ts";
+import { isName } from "../../../../shared/core/names.ts";
+import type { Random } from "../../../../shared/core/random.ts";
 import {
   isKindName,
   keyOfName,
   type ResourceKey,
   splitResourceKey,
-} from "../../../../core/resources/resource.ts";
-import type { Clock } from "../../../../ports/clock.ts";
+} from "../../../../shared/core/resource.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { BucketStream, PublishOptions, StreamFacts, StreamMessage } from "../bucket-stream.ts";
 import type { FetchedStoreState } from "../core/forks.ts";
 import {
   assignRevision,
@@ -17,13 +18,7 @@ import {
   type Revision,
 } from "../core/revision.ts";
 import { StreamUsage } from "../core/stream-usage.ts";
-import type {
-  BucketStream,
-  PublishOptions,
-  StreamFacts,
-  StreamMessage,
-} from "../ports/bucket-stream.ts";
-import type { ValueSigner } from "../ports/resource-store.ts";
+import type { ValueSigner } from "../resource-store.ts";
 import { type ParsedRevision, revisionFromJson, revisionToJson } from "./stored-json.ts";
 import { StreamFeed } from "./stream-feed.ts";
 

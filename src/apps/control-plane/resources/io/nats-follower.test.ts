@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
 import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
 import { assignRevision, type Revision } from "../core/revision.ts";
 import { StreamUsage } from "../core/stream-usage.ts";
 import type { BucketEntry, NatsBucket } from "./nats-bucket.ts";

@@ -1,8 +1,8 @@
-import type { ResourceKey } from "../../../../core/resources/resource.ts";
-import { TimedOutError } from "../../../../io/nats/within-time.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
-import { RetriedSave } from "../../../../timing/retried-save.ts";
+import type { ResourceKey } from "../../../../shared/core/resource.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import { TimedOutError } from "../../../../shared/nats/within-time.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { RetriedSave } from "../../../../shared/timing/retried-save.ts";
 import {
   type FetchedStoreState,
   type KnownStoreState,
@@ -12,7 +12,7 @@ import {
 import { isGenuine, isGuard } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import type { Revision } from "../core/revision.ts";
-import type { LastGoodCopy, SavedResources, ValueSigner } from "../ports/resource-store.ts";
+import type { LastGoodCopy, SavedResources, ValueSigner } from "../resource-store.ts";
 import type { BucketEntry, BucketState, NatsBucket, RevisionFilter } from "./nats-bucket.ts";
 
 /** Reading the whole stream fails when no entry arrives for this long. */

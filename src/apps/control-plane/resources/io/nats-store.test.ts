@@ -9,8 +9,8 @@ import {
 import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
 import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
-import type { BucketStream } from "../ports/bucket-stream.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
+import type { BucketStream } from "../bucket-stream.ts";
 import { entryKey } from "./nats-bucket.ts";
 import { NatsStore } from "./nats-store.ts";
 import { revisionToJson } from "./stored-json.ts";

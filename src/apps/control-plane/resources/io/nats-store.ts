@@ -1,16 +1,17 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { outageInfo } from "../../../../core/resources/quorum-outage.ts";
-import type { ResourceKey } from "../../../../core/resources/resource.ts";
-import type { SharedBucket } from "../../../../io/cluster-bus.ts";
+import type { SharedBucket } from "../../../../replication/bus/cluster-bus.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { outageInfo } from "../../../../shared/core/quorum-outage.ts";
+import type { ResourceKey } from "../../../../shared/core/resource.ts";
 import {
   disconnectedTrouble,
   isStorageFull,
   type PolicyTrouble,
   streamTrouble,
-} from "../../../../io/nats/jetstream-trouble.ts";
-import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
-import { repeat } from "../../../../timing/repeat.ts";
-import { SerialQueue } from "../../../../timing/serial-queue.ts";
+} from "../../../../shared/nats/jetstream-trouble.ts";
+import type { PolicyStoreState } from "../../../../shared/nats/policy-store.ts";
+import { repeat } from "../../../../shared/timing/repeat.ts";
+import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
+import type { BucketStream } from "../bucket-stream.ts";
 import { planRepairWrites } from "../core/forks.ts";
 import { withNextChangeCount } from "../core/guards.ts";
 import type { ResourceHistory } from "../core/resource-history.ts";
@@ -20,19 +21,18 @@ import {
   type NewRevision,
   type Revision,
 } from "../core/revision.ts";
-import type { BucketStream } from "../ports/bucket-stream.ts";
 import type {
   ResourceChange,
   ResourceStore,
   SavedResources,
   SharedStore,
   ValueSigner,
-} from "../ports/resource-store.ts";
+} from "../resource-store.ts";
 import { NatsBucket } from "./nats-bucket.ts";
 import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
 import { POLL_INTERVAL_MS } from "./stream-feed.ts";
 import { natsStreamLink, type StreamLink } from "./stream-link.ts";
-import { StreamStorageManager, type StreamStorageOptions } from "./stream-room.ts";
+import { StreamStorageManager, type StreamStorageOptions } from "./stream-storage-manager.ts";
 import { WriteDeadline } from "./write-deadline.ts";
 
 /** How often this replica's copy is compared with the stream. */

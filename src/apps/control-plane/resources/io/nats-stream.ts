@@ -8,8 +8,7 @@ import {
   type StoredMsg,
   type StreamInfo,
 } from "nats";
-import { MAX_TOTAL_BYTES } from "../../../../core/resources/resource.ts";
-import { createAccountQuotaCheck } from "../../../../io/nats/account-room.ts";
+import { MAX_TOTAL_BYTES } from "../../../../shared/core/resource.ts";
 import {
   bucketStreamName,
   ensureBucket,
@@ -18,11 +17,12 @@ import {
   ignoreRevisionConflict,
   nextMessage,
   retryWhileWritePending,
-} from "../../../../io/nats/kv-bucket.ts";
-import { TimedOutError } from "../../../../io/nats/within-time.ts";
-import type { Clock } from "../../../../ports/clock.ts";
+} from "../../../../shared/nats/kv-bucket.ts";
+import { TimedOutError } from "../../../../shared/nats/within-time.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { BucketStream, StreamFacts, StreamMessage } from "../bucket-stream.ts";
 import { MAX_REVISIONS } from "../core/revision.ts";
-import type { BucketStream, StreamFacts, StreamMessage } from "../ports/bucket-stream.ts";
+import { createAccountQuotaCheck } from "./account-room.ts";
 
 /** A quorum responds within milliseconds. An election after a crash takes 4 to 9 s, and requests fail meanwhile. */
 const ANSWER_WITHIN_MS = 1_500;

@@ -9,8 +9,8 @@ import {
 } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
-import type { ResourceStore } from "../ports/resource-store.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
+import type { ResourceStore } from "../resource-store.ts";
 import { readResourceFile } from "./file-store.ts";
 import { openResourceStore } from "./open-store.ts";
 

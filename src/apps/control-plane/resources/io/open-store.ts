@@ -1,16 +1,16 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { SharedBucket } from "../../../../io/cluster-bus.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
+import type { SharedBucket } from "../../../../replication/bus/cluster-bus.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import type {
   LastGoodCopy,
   ResourceStore,
   SavedResources,
   ValueSigner,
-} from "../ports/resource-store.ts";
+} from "../resource-store.ts";
 import { fileBytes, lastGoodFile, openFileStore } from "./file-store.ts";
 import { memoryStore } from "./local-store.ts";
 import { NatsStore } from "./nats-store.ts";

@@ -1,23 +1,23 @@
-import { limitBatch } from "../../../../core/model/batch-limit.ts";
-import { DEFAULT_NAMESPACE } from "../../../../core/model/names.ts";
-import { checkName } from "../../../../core/model/validate-names.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
-import { type ResourceName, splitResourceKey } from "../../../../core/resources/resource.ts";
+import { pageFromWire } from "../../../../api/grpc/lease-keys.ts";
+import { changeFromWire } from "../../../../api/grpc/policy-server.ts";
 import {
   type Resource,
   type ResourceChange,
   type ResourceServiceServer,
   ResourceServiceService,
 } from "../../../../gen/weir/v1/resource.ts";
-import { unary } from "../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { pageFromWire } from "../../../../io/grpc/services/lease-keys.ts";
-import { changeFromWire } from "../../../../io/grpc/services/policy-server.ts";
-import { durationToMs } from "../../../../io/wire/duration.ts";
-import { safeIntegerFromWire } from "../../../../io/wire/parts.ts";
-import { pendingReasonToWire } from "../../../../io/wire/pending-reason.ts";
+import { limitBatch } from "../../../../shared/core/batch-limit.ts";
+import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
+import { type ResourceName, splitResourceKey } from "../../../../shared/core/resource.ts";
+import { checkName } from "../../../../shared/core/validate-names.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import { unary } from "../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
+import { durationToMs } from "../../../../shared/wire/duration.ts";
+import { safeIntegerFromWire } from "../../../../shared/wire/parts.ts";
+import { pendingReasonToWire } from "../../../../shared/wire/pending-reason.ts";
 import type { Revision } from "../core/revision.ts";
-import type { ResourceChangeResult, ResourceService } from "../ports/resource-service.ts";
+import type { ResourceChangeResult, ResourceService } from "../resource-service.ts";
 
 const DEFAULT_DEADLINE_MS = 30_000;
 const MAX_DEADLINE_MS = 600_000;

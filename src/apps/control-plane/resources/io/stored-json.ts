@@ -1,11 +1,11 @@
 import { z } from "zod";
-import { MAX_BALANCING_CHARACTERS } from "../../../../core/balancing/balancing.ts";
-import { LaterFormatError } from "../../../../core/model/later-format.ts";
-import { isName } from "../../../../core/model/names.ts";
-import { isKindName, keyOfName, splitResourceKey } from "../../../../core/resources/resource.ts";
+import { MAX_BALANCING_CHARACTERS } from "../../../../balancing/core/balancing.ts";
+import { LaterFormatError } from "../../../../shared/core/later-format.ts";
+import { isName } from "../../../../shared/core/names.ts";
+import { isKindName, keyOfName, splitResourceKey } from "../../../../shared/core/resource.ts";
 import { withoutCount } from "../core/guards.ts";
 import { assignRevision, isPlainPolicy, type NewRevision, POLICY_KIND } from "../core/revision.ts";
-import type { SavedResources, ValueSigner } from "../ports/resource-store.ts";
+import type { SavedResources, ValueSigner } from "../resource-store.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
 const stored = z

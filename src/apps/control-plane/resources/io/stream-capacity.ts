@@ -1,5 +1,5 @@
-import { MAX_TOTAL_BYTES } from "../../../../core/resources/resource.ts";
-import { isStorageFull, natsStorageFullError } from "../../../../io/nats/jetstream-trouble.ts";
+import { MAX_TOTAL_BYTES } from "../../../../shared/core/resource.ts";
+import { isStorageFull, natsStorageFullError } from "../../../../shared/nats/jetstream-trouble.ts";
 import type { NatsBucket } from "./nats-bucket.ts";
 
 const MIB = 2 ** 20;

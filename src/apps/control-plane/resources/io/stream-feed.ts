@@ -1,8 +1,8 @@
-import { streamTrouble } from "../../../../io/nats/jetstream-trouble.ts";
-import { withinTime } from "../../../../io/nats/within-time.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import { repeat } from "../../../../timing/repeat.ts";
-import type { BucketStream, StreamFacts, StreamMessage } from "../ports/bucket-stream.ts";
+import { streamTrouble } from "../../../../shared/nats/jetstream-trouble.ts";
+import { withinTime } from "../../../../shared/nats/within-time.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { repeat } from "../../../../shared/timing/repeat.ts";
+import type { BucketStream, StreamFacts, StreamMessage } from "../bucket-stream.ts";
 
 /** A missed change is noticed within two intervals, which leaves a second to fetch it. */
 export const POLL_INTERVAL_MS = 500;

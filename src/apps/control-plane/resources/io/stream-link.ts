@@ -3,11 +3,11 @@ import {
   onForbidden,
   type PolicyTrouble,
   policyTrouble,
-} from "../../../../io/nats/jetstream-trouble.ts";
-import { dialNats, type NatsDialOptions } from "../../../../io/nats/nats-dial.ts";
-import { NatsLink } from "../../../../io/nats/nats-link.ts";
-import { serversToDial } from "../../../../io/nats/nats-settings.ts";
-import type { BucketStream } from "../ports/bucket-stream.ts";
+} from "../../../../shared/nats/jetstream-trouble.ts";
+import { dialNats, type NatsDialOptions } from "../../../../shared/nats/nats-dial.ts";
+import { NatsLink } from "../../../../shared/nats/nats-link.ts";
+import { serversToDial } from "../../../../shared/nats/nats-settings.ts";
+import type { BucketStream } from "../bucket-stream.ts";
 import { openNatsStream, type StreamOptions } from "./nats-stream.ts";
 
 /** Subjects that only storage cleanup needs. Writes work without them, and the cleanup reports its own errors. */

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../../ports/clock.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 
 /** The CLI waits 5 s. This leaves time for its connection and the response, even on a busy machine. */
 const DEADLINE_MS = 3_500;

@@ -1,5 +1,5 @@
-import type { Role } from "../../../../core/identity/spiffe-id.ts";
-import { ROUTE_KIND } from "../../../../core/routing/route-spec.ts";
+import { ROUTE_KIND } from "../../../../routing/core/route-spec.ts";
+import type { Role } from "../../../../shared/core/spiffe-id.ts";
 import { isNamedBy, type Subject } from "./subject.ts";
 
 /** The verbs that a grant can give. The verb `identity` is reserved for operators. */

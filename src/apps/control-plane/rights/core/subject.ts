@@ -1,5 +1,5 @@
-import { parseSpiffeId, type Role } from "../../../../core/identity/spiffe-id.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
+import { parseSpiffeId, type Role } from "../../../../shared/core/spiffe-id.ts";
 
 /** A caller's identity, in the form that authorization rules match against. */
 export interface Subject {

@@ -1,7 +1,7 @@
 import { type RightsServiceServer, RightsServiceService } from "../../../../gen/weir/v1/rights.ts";
-import { unary } from "../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import type { RightsService } from "../ports/rights-service.ts";
+import { unary } from "../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
+import type { RightsService } from "../rights-service.ts";
 
 /** Implements `weir.v1.RightsService`. */
 export function rightsService(rights: RightsService): GrpcService {

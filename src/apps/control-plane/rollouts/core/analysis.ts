@@ -1,4 +1,4 @@
-import { halfBucketOf } from "../../../../core/telemetry/latency-histogram.ts";
+import { halfBucketOf } from "../../../../telemetry/core/latency-histogram.ts";
 import { quantileMs, type Sample, type Samples, successesOf, totalOf } from "./sample.ts";
 import {
   evidenceOfBad,

@@ -1,6 +1,6 @@
-import type { Metadata } from "../../../../core/model/instance.ts";
-import { hasLabels, labelsText } from "../../../../core/routing/label-subset.ts";
-import type { Labels } from "../../../../core/routing/route-spec.ts";
+import { hasLabels, labelsText } from "../../../../routing/core/label-subset.ts";
+import type { Labels } from "../../../../routing/core/route-spec.ts";
+import type { Metadata } from "../../../../shared/core/instance.ts";
 import {
   isPromotedOrAdopted,
   isRolloutFinished,

@@ -1,5 +1,5 @@
-import { labelsText } from "../../../../core/routing/label-subset.ts";
-import type { Labels } from "../../../../core/routing/route-spec.ts";
+import { labelsText } from "../../../../routing/core/label-subset.ts";
+import type { Labels } from "../../../../routing/core/route-spec.ts";
 import { isPromotedOrAdopted, isRolloutFinished, type RolloutSpec } from "./rollout-spec.ts";
 import {
   type RolloutContext,

@@ -1,7 +1,7 @@
 import {
   type ConnectionCounts,
   closedCount,
-} from "../../../../core/telemetry/connection-counts.ts";
+} from "../../../../telemetry/core/connection-counts.ts";
 import { COARSE_GAP, FALSE_ALARM, type Tolerance, type Verdict } from "./analysis.ts";
 import { evidenceOfBad, type Share } from "./share-test.ts";
 

@@ -1,4 +1,4 @@
-import type { ConnectionCounts } from "../../../../core/telemetry/connection-counts.ts";
+import type { ConnectionCounts } from "../../../../telemetry/core/connection-counts.ts";
 import { type Samples, totalOf } from "./sample.ts";
 import { SIDES, type Side, type Version } from "./step-traffic.ts";
 

@@ -1,5 +1,5 @@
-import { SlidingWindow } from "../../../../core/telemetry/sliding-window.ts";
-import type { EndpointTraffic } from "../../../../core/telemetry/traffic-report.ts";
+import { SlidingWindow } from "../../../../telemetry/core/sliding-window.ts";
+import type { EndpointTraffic } from "../../../../telemetry/core/traffic-report.ts";
 import type { Side } from "./step-traffic.ts";
 
 /** The recent traffic of some instances. */

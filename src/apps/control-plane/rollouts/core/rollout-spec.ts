@@ -1,4 +1,4 @@
-import type { Labels, RolloutTraffic } from "../../../../core/routing/route-spec.ts";
+import type { Labels, RolloutTraffic } from "../../../../routing/core/route-spec.ts";
 import type { Tolerance } from "./analysis.ts";
 import type { Baseline } from "./step-traffic.ts";
 

@@ -1,4 +1,4 @@
-import { halfBucketBoundMs } from "../../../../core/telemetry/latency-histogram.ts";
+import { halfBucketBoundMs } from "../../../../telemetry/core/latency-histogram.ts";
 
 /** Statistics of the requests that one version finished. */
 export interface Sample {

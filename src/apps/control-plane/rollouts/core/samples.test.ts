@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { aReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
-import { ABANDONED } from "../../../../core/model/request-outcome.ts";
-import { resultOfStatus } from "../../../../core/resilience/outcome.ts";
-import { RequestCounter } from "../../../../core/telemetry/request-counter.ts";
+import { resultOfStatus } from "../../../../proxy/core/outcome.ts";
+import { ABANDONED } from "../../../../shared/core/request-outcome.ts";
+import { RequestCounter } from "../../../../telemetry/core/request-counter.ts";
 import { compareVersionSamples } from "./analysis.ts";
 import { DEFAULT_PLAN } from "./rollout-spec.ts";
 import type { Samples } from "./sample.ts";

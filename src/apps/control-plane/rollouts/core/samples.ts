@@ -1,8 +1,8 @@
-import { isAnswered, RESULT_OF_ATTEMPT } from "../../../../core/model/request-outcome.ts";
-import { addLatencies, type LatencySum } from "../../../../core/telemetry/latency-histogram.ts";
-import { requestsOfAttempts, scaleCounts } from "../../../../core/telemetry/request-rows.ts";
-import { countOf } from "../../../../core/telemetry/request-stats.ts";
-import type { RequestCount, ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
+import { isAnswered, RESULT_OF_ATTEMPT } from "../../../../shared/core/request-outcome.ts";
+import { addLatencies, type LatencySum } from "../../../../telemetry/core/latency-histogram.ts";
+import { requestsOfAttempts, scaleCounts } from "../../../../telemetry/core/request-rows.ts";
+import { countOf } from "../../../../telemetry/core/request-stats.ts";
+import type { RequestCount, ServiceTraffic } from "../../../../telemetry/core/traffic-report.ts";
 import type { Sample, Samples } from "./sample.ts";
 
 /**

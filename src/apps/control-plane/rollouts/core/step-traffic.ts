@@ -1,10 +1,10 @@
-import { OTHER_OPERATION } from "../../../../core/model/operation.ts";
+import { OTHER_OPERATION } from "../../../../shared/core/operation.ts";
 import {
   type ConnectionCounts,
   NO_CONNECTIONS,
   sumOfConnections,
-} from "../../../../core/telemetry/connection-counts.ts";
-import { SlidingWindow, type WindowOptions } from "../../../../core/telemetry/sliding-window.ts";
+} from "../../../../telemetry/core/connection-counts.ts";
+import { SlidingWindow, type WindowOptions } from "../../../../telemetry/core/sliding-window.ts";
 import {
   compareVersionSamples,
   RECENT_FALSE_ALARM,

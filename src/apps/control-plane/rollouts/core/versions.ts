@@ -1,8 +1,8 @@
-import { endpointClass, ORDINARY } from "../../../../core/balancing/endpoint-class.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import type { Metadata } from "../../../../core/model/instance.ts";
-import { hasLabels, labelsText } from "../../../../core/routing/label-subset.ts";
-import type { Labels } from "../../../../core/routing/route-spec.ts";
+import { endpointClass, ORDINARY } from "../../../../balancing/core/endpoint-class.ts";
+import { hasLabels, labelsText } from "../../../../routing/core/label-subset.ts";
+import type { Labels } from "../../../../routing/core/route-spec.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import type { Metadata } from "../../../../shared/core/instance.ts";
 import type { RolloutSpec } from "./rollout-spec.ts";
 
 export type Member = Pick<Endpoint, "metadata" | "state" | "weight" | "firstRegistered">;

@@ -1,12 +1,12 @@
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import { serviceKeyFromWire } from "../../../../api/grpc/lease-keys.ts";
+import { changeFromWire } from "../../../../api/grpc/policy-server.ts";
 import { type RolloutServiceServer, RolloutServiceService } from "../../../../gen/weir/v1/route.ts";
-import { unary } from "../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { serviceKeyFromWire } from "../../../../io/grpc/services/lease-keys.ts";
-import { changeFromWire } from "../../../../io/grpc/services/policy-server.ts";
-import { durationToMs } from "../../../../io/wire/duration.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import { unary } from "../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
+import { durationToMs } from "../../../../shared/wire/duration.ts";
 import { ROLLOUT_ACTIONS } from "../core/commands.ts";
-import type { RolloutService } from "../ports/rollout-service.ts";
+import type { RolloutService } from "../rollout-service.ts";
 
 /** Implements `weir.v1.RolloutService`. */
 export function rolloutService(rollouts: RolloutService): GrpcService {

@@ -1,7 +1,7 @@
-import type { FilterField } from "../../../../core/routing/filter-spec.ts";
-import type { Match } from "../../../../core/routing/request-match.ts";
-import { mandatoryFiltersOf } from "../../../../core/routing/route-fields.ts";
-import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
+import type { FilterField } from "../../../../routing/core/filter-spec.ts";
+import type { Match } from "../../../../routing/core/request-match.ts";
+import { mandatoryFiltersOf } from "../../../../routing/core/route-fields.ts";
+import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { coversOverlap, examplesOf, mayOverlap } from "./match-overlap.ts";
 
 /** The number of pairs grows with the square of the rules, and the search runs on the replica's main thread. */

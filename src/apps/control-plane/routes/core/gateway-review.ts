@@ -1,11 +1,11 @@
 /** Finds guards, claim requirements and error pages that are valid, but cannot have their intended effect. */
-import { SCOPE_CLAIMS } from "../../../../core/identity/token-claims.ts";
-import { renderErrorPage } from "../../../../core/routing/error-pages.ts";
-import type { ClaimRequirement, ClaimValue } from "../../../../core/routing/filter-spec.ts";
-import { commonHost, compileMatch } from "../../../../core/routing/request-match.ts";
-import { guardName, type SpecReaders } from "../../../../core/routing/route-spec.ts";
-import { normalMatch } from "../../../../core/routing/rule-path.ts";
-import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
+import { SCOPE_CLAIMS } from "../../../../proxy/core/token-claims.ts";
+import { renderErrorPage } from "../../../../routing/core/error-pages.ts";
+import type { ClaimRequirement, ClaimValue } from "../../../../routing/core/filter-spec.ts";
+import { commonHost, compileMatch } from "../../../../routing/core/request-match.ts";
+import { guardName, type SpecReaders } from "../../../../routing/core/route-spec.ts";
+import { normalMatch } from "../../../../routing/core/rule-path.ts";
+import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { coversOverlap } from "./match-overlap.ts";
 import { type EndpointsOf, namesOf } from "./review.ts";
 

@@ -1,4 +1,3 @@
-import { normalPath } from "../../../../core/model/normal-path.ts";
 import {
   type Condition,
   commonHost,
@@ -6,7 +5,8 @@ import {
   isUnderPrefix,
   type Match,
   type RouteRequest,
-} from "../../../../core/routing/request-match.ts";
+} from "../../../../routing/core/request-match.ts";
+import { normalPath } from "../../../../shared/core/normal-path.ts";
 import { literalStart, samplesOf } from "./pattern-samples.ts";
 
 /** Compares the sets of requests that matches select. */

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { readRules } from "../../../../config/route-documents.ts";
-import { SPEC_READERS } from "../../../../config/route-schema.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
-import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
+import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
+import { readRules } from "../../../../routing/schema/route-documents.ts";
+import { SPEC_READERS } from "../../../../routing/schema/route-schema.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { serviceKey } from "../../../../shared/core/names.ts";
 import {
   scopesWithSpaces,
   unknownPlaceholders,

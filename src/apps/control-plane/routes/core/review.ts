@@ -1,13 +1,13 @@
-import { endpointClass, ORDINARY } from "../../../../core/balancing/endpoint-class.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
-import { findForeignRegexSyntax } from "../../../../core/routing/foreign-syntax.ts";
-import { isInSubset } from "../../../../core/routing/label-subset.ts";
-import type { Match } from "../../../../core/routing/request-match.ts";
-import { groupCount, referencedGroupNumbers } from "../../../../core/routing/rule-path.ts";
-import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
-import { type Backend, serviceNamed } from "../../../../core/routing/split.ts";
-import type { XdsClientKind } from "../../../../core/xds/client-kind.ts";
+import { endpointClass, ORDINARY } from "../../../../balancing/core/endpoint-class.ts";
+import type { XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
+import { findForeignRegexSyntax } from "../../../../routing/core/foreign-syntax.ts";
+import { isInSubset } from "../../../../routing/core/label-subset.ts";
+import type { Match } from "../../../../routing/core/request-match.ts";
+import { groupCount, referencedGroupNumbers } from "../../../../routing/core/rule-path.ts";
+import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
+import { type Backend, serviceNamed } from "../../../../routing/core/split.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { type RoutedClient, settingsIgnoredByClient } from "../../xds/core/client-routes.ts";
 import { implies } from "./match-overlap.ts";
 

@@ -1,9 +1,9 @@
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import { serviceKeyFromWire } from "../../../../api/grpc/lease-keys.ts";
 import { type RouteServiceServer, RouteServiceService } from "../../../../gen/weir/v1/route.ts";
-import { unary } from "../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { serviceKeyFromWire } from "../../../../io/grpc/services/lease-keys.ts";
-import type { RouteService } from "../ports/route-service.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import { unary } from "../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
+import type { RouteService } from "../route-service.ts";
 
 /** The limit on path and headers together, as in an agent, because regular expressions run over them. */
 const MAX_HEAD_LENGTH = 64 * 1024;

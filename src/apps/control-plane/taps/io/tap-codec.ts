@@ -1,6 +1,6 @@
 import { TapRequest, TapResponse } from "../../../../gen/weir/v1/tap.ts";
-import { batchFromWire, batchToWire } from "../../../../io/wire/tap.ts";
-import type { TapCodec } from "../ports/tap-service.ts";
+import { batchFromWire, batchToWire } from "../../../../telemetry/wire/tap.ts";
+import type { TapCodec } from "../tap-service.ts";
 
 /** Replicas exchange the same protobuf messages as the public Tap RPC. */
 export const tapCodec: TapCodec = {

@@ -1,8 +1,8 @@
 import { type TapServiceServer, TapServiceService } from "../../../../gen/weir/v1/tap.ts";
-import { unary } from "../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { batchToWire } from "../../../../io/wire/tap.ts";
-import type { TapService } from "../ports/tap-service.ts";
+import { unary } from "../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
+import { batchToWire } from "../../../../telemetry/wire/tap.ts";
+import type { TapService } from "../tap-service.ts";
 
 /** Implements `weir.v1.TapService`. */
 export function tapService(taps: TapService): GrpcService {

@@ -1,6 +1,6 @@
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { MAX_WEIGHT } from "../../../../core/model/validate-instance.ts";
-import type { ExplainedWeight, WeightSource } from "../../../../core/model/weight-source.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { MAX_WEIGHT } from "../../../../shared/core/validate-instance.ts";
+import type { ExplainedWeight, WeightSource } from "../../../../shared/core/weight-source.ts";
 
 /** The number of steps is small, because each step sends an update to every client. */
 const SLOW_START_STEPS = 10;

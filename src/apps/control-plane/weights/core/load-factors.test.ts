@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../../test/support/determinism/seeded-random.ts";
 import { aReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
-import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
-import { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
-import type { EndpointTraffic } from "../../../../core/telemetry/traffic-report.ts";
+import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
+import { ServedCounter } from "../../../../telemetry/core/served-counter.ts";
+import type { EndpointTraffic } from "../../../../telemetry/core/traffic-report.ts";
 import { type LoadFactor, MAX_FACTOR, MIN_FACTOR, nextFactors } from "./load-factors.ts";
 import { RequestCosts } from "./request-costs.ts";
 

@@ -1,6 +1,6 @@
-import { AttemptCounter } from "../../../../core/telemetry/attempt-counter.ts";
-import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../../core/telemetry/latency-histogram.ts";
-import type { ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
+import { AttemptCounter } from "../../../../telemetry/core/attempt-counter.ts";
+import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../../telemetry/core/latency-histogram.ts";
+import type { ServiceTraffic } from "../../../../telemetry/core/traffic-report.ts";
 
 /** An instance's load measurement expires after this time. */
 export const STALE_AFTER_MS = 30_000;

@@ -1,8 +1,8 @@
+import { serviceNameFromWire } from "../../../../api/grpc/lease-keys.ts";
+import type { WeightService } from "../../../../api/weight-service.ts";
 import { type WeightServiceServer, WeightServiceService } from "../../../../gen/weir/v1/weight.ts";
-import { unary } from "../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { serviceNameFromWire } from "../../../../io/grpc/services/lease-keys.ts";
-import type { WeightService } from "../../../../ports/weight-service.ts";
+import { unary } from "../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 
 export function weightService(weights: WeightService): GrpcService {
   const handlers: WeightServiceServer = {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { Endpoint, EndpointState } from "../../../../core/model/endpoint.ts";
-import { NO_LOCALITY, NO_METADATA } from "../../../../core/model/instance.ts";
-import type { InstanceId, RegistrationId } from "../../../../core/model/names.ts";
+import type { Endpoint, EndpointState } from "../../../../shared/core/endpoint.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../../shared/core/instance.ts";
+import type { InstanceId, RegistrationId } from "../../../../shared/core/names.ts";
 import { type AssignmentRules, assignmentOf, type EndpointGroup } from "./assignment.ts";
 
 const RULES: AssignmentRules = {

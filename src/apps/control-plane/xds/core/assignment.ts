@@ -3,14 +3,14 @@ import {
   endpointClass,
   ORDINARY,
   UNUSABLE,
-} from "../../../../core/balancing/endpoint-class.ts";
-import type { Share } from "../../../../core/discovery/split-shares.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { hash32 } from "../../../../core/model/hash.ts";
-import type { Address, Locality } from "../../../../core/model/instance.ts";
-import { speaksMeshTls } from "../../../../core/model/mesh-tls.ts";
-import type { InstanceId, RegistrationId } from "../../../../core/model/names.ts";
-import { choosePort, type Traffic } from "../../../../core/routing/port-choice.ts";
+} from "../../../../balancing/core/endpoint-class.ts";
+import type { Share } from "../../../../discovery/core/split-shares.ts";
+import { choosePort, type Traffic } from "../../../../routing/core/port-choice.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { hash32 } from "../../../../shared/core/hash.ts";
+import type { Address, Locality } from "../../../../shared/core/instance.ts";
+import { speaksMeshTls } from "../../../../shared/core/mesh-tls.ts";
+import type { InstanceId, RegistrationId } from "../../../../shared/core/names.ts";
 
 /** The endpoints that share one xDS locality and priority. */
 export interface EndpointGroup {

@@ -1,9 +1,9 @@
-import { isFailClosedRule } from "../../../../core/routing/guarded-route.ts";
-import type { Condition, Match } from "../../../../core/routing/request-match.ts";
-import { ignoredFields, mandatoryFiltersOf } from "../../../../core/routing/route-fields.ts";
-import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
-import { isEnvoy, type XdsClientKind } from "../../../../core/xds/client-kind.ts";
-import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
+import { isEnvoy, type XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
+import { isFailClosedRule } from "../../../../routing/core/guarded-route.ts";
+import type { Condition, Match } from "../../../../routing/core/request-match.ts";
+import { ignoredFields, mandatoryFiltersOf } from "../../../../routing/core/route-fields.ts";
+import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
+import { clusterName, type NamedPort } from "../../../../routing/core/xds-resource-name.ts";
 
 /** Decides which routing rules each kind of xDS client supports. Clients ACK even the settings they ignore. */
 

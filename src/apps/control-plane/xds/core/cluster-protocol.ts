@@ -1,6 +1,6 @@
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import type { Protocol } from "../../../../core/model/instance.ts";
-import { choosePort } from "../../../../core/routing/port-choice.ts";
+import { choosePort } from "../../../../routing/core/port-choice.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import type { Protocol } from "../../../../shared/core/instance.ts";
 
 /**
  * Returns the protocol that a proxy uses for a service. Envoy needs one protocol per cluster: the protocol that all

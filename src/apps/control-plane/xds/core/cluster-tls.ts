@@ -1,10 +1,10 @@
-import { serviceId } from "../../../../core/identity/spiffe-id.ts";
-import type { Trust } from "../../../../core/identity/trust.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import type { Address } from "../../../../core/model/instance.ts";
-import { speaksMeshTls } from "../../../../core/model/mesh-tls.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
-import type { DeliveredResource } from "../../../../core/resources/resource.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import type { Address } from "../../../../shared/core/instance.ts";
+import { speaksMeshTls } from "../../../../shared/core/mesh-tls.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
+import type { DeliveredResource } from "../../../../shared/core/resource.ts";
+import { serviceId } from "../../../../shared/core/spiffe-id.ts";
+import type { Trust } from "../../../../shared/core/trust.ts";
 
 /** TLS to endpoints outside the mesh. */
 export interface BackendTls {

@@ -1,6 +1,6 @@
-import { hash32 } from "../../../../core/model/hash.ts";
-import { serviceKey, splitServiceKey } from "../../../../core/model/names.ts";
-import type { NamedPort } from "../../../../core/xds/resource-name.ts";
+import type { NamedPort } from "../../../../routing/core/xds-resource-name.ts";
+import { hash32 } from "../../../../shared/core/hash.ts";
+import { serviceKey, splitServiceKey } from "../../../../shared/core/names.ts";
 import type { EndpointGroup } from "./assignment.ts";
 
 /** The prefix of collection names. Source: xDS, where a trailing `*` stands for all members. */

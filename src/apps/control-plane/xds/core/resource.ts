@@ -1,9 +1,9 @@
-import type { Balancing } from "../../../../core/balancing/balancing.ts";
-import type { Protocol } from "../../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
-import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
-import type { XdsClientKind } from "../../../../core/xds/client-kind.ts";
-import type { NamedPort } from "../../../../core/xds/resource-name.ts";
+import type { Balancing } from "../../../../balancing/core/balancing.ts";
+import type { XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
+import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
+import type { NamedPort } from "../../../../routing/core/xds-resource-name.ts";
+import type { Protocol } from "../../../../shared/core/instance.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
 import type { EndpointGroup, GroupMember } from "./assignment.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 

@@ -1,6 +1,6 @@
 import type { BinaryWriter } from "@bufbuild/protobuf/wire";
+import { asBuffer } from "../../../../discovery/wire/update.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
-import { asBuffer } from "../../../../io/wire/update.ts";
 
 const EMPTY = Buffer.alloc(0);
 

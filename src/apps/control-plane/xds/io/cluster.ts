@@ -1,7 +1,6 @@
-import type { Balancing } from "../../../../core/balancing/balancing.ts";
-import type { Protocol } from "../../../../core/model/instance.ts";
-import { detectsOutliers } from "../../../../core/xds/client-balancing.ts";
-import { isEnvoy } from "../../../../core/xds/client-kind.ts";
+import type { Balancing } from "../../../../balancing/core/balancing.ts";
+import { detectsOutliers } from "../../../../discovery/core/xds/client-balancing.ts";
+import { isEnvoy } from "../../../../discovery/core/xds/client-kind.ts";
 import {
   Cluster,
   Cluster_DiscoveryType as DiscoveryType,
@@ -12,6 +11,7 @@ import { HealthStatus } from "../../../../gen/envoy/config/core/v3/health_check.
 import { WrrLocality } from "../../../../gen/envoy/extensions/load_balancing_policies/wrr_locality/v3/wrr_locality.ts";
 import { HttpProtocolOptions } from "../../../../gen/envoy/extensions/upstreams/http/v3/http_protocol_options.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
+import type { Protocol } from "../../../../shared/core/instance.ts";
 import type { XdsContent } from "../core/resource.ts";
 import { packEnvoyAny } from "./any.ts";
 import { THIS_SERVER, THIS_STREAM } from "./config-source.ts";

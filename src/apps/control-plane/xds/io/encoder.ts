@@ -1,10 +1,10 @@
+import { asBuffer } from "../../../../discovery/wire/update.ts";
 import {
   DeltaDiscoveryResponse,
   DiscoveryResponse,
 } from "../../../../gen/envoy/service/discovery/v3/discovery.ts";
-import { asBuffer } from "../../../../io/wire/update.ts";
 import type { XdsContent, XdsUpdate } from "../core/resource.ts";
-import type { XdsEncoder, XdsVariant } from "../ports/xds-service.ts";
+import type { XdsEncoder, XdsVariant } from "../xds-service.ts";
 import { encodeCluster } from "./cluster.ts";
 import { encodeEndpoints, encodeMember } from "./endpoints.ts";
 import { encodeListener } from "./listener.ts";

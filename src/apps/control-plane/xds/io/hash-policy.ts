@@ -1,4 +1,4 @@
-import type { HashOn } from "../../../../core/balancing/balancing.ts";
+import type { HashOn } from "../../../../balancing/core/balancing.ts";
 import type { RouteAction_HashPolicy as HashPolicy } from "../../../../gen/envoy/config/route/v3/route.ts";
 
 type Key = HashPolicy["policySpecifier"];

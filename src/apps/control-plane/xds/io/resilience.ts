@@ -1,10 +1,10 @@
-import { LONGEST_EJECTION_MS } from "../../../../core/resilience/ejection-time.ts";
+import { LONGEST_EJECTION_MS } from "../../../../balancing/core/ejection-time.ts";
 import type {
   CircuitBreakers,
   OutlierDetection,
 } from "../../../../gen/envoy/config/cluster/v3/cluster.ts";
 import { RoutingPriority } from "../../../../gen/envoy/config/core/v3/base.ts";
-import { msToDuration } from "../../../../io/wire/duration.ts";
+import { msToDuration } from "../../../../shared/wire/duration.ts";
 
 /** Disables the clients' default limit of 1,024 requests. Limits are for the service's operators to set. */
 const NO_LIMIT = 4_294_967_295;

@@ -1,17 +1,4 @@
-import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
-import type { Fault } from "../../../../core/routing/fault.ts";
-import type { HeaderChanges } from "../../../../core/routing/message-changes.ts";
-import {
-  type Condition,
-  coversHost,
-  type Match,
-  prefixMatch,
-} from "../../../../core/routing/request-match.ts";
-import type { RedirectSpec, RewriteSpec, TextSpec } from "../../../../core/routing/route-spec.ts";
-import { groupCount } from "../../../../core/routing/rule-path.ts";
-import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
-import { isEnvoy, type XdsClientKind } from "../../../../core/xds/client-kind.ts";
-import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
+import { isEnvoy, type XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
 import type { HeaderValueOption } from "../../../../gen/envoy/config/core/v3/base.ts";
 import {
   type HeaderMatcher,
@@ -26,7 +13,20 @@ import { HTTPFault } from "../../../../gen/envoy/extensions/filters/http/fault/v
 import type { StringMatcher } from "../../../../gen/envoy/type/matcher/v3/string.ts";
 import type { FractionalPercent } from "../../../../gen/envoy/type/v3/percent.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
-import { msToDuration } from "../../../../io/wire/duration.ts";
+import { grpcCodeOfStatus } from "../../../../proxy/core/grpc-status.ts";
+import type { Fault } from "../../../../routing/core/fault.ts";
+import type { HeaderChanges } from "../../../../routing/core/message-changes.ts";
+import {
+  type Condition,
+  coversHost,
+  type Match,
+  prefixMatch,
+} from "../../../../routing/core/request-match.ts";
+import type { RedirectSpec, RewriteSpec, TextSpec } from "../../../../routing/core/route-spec.ts";
+import { groupCount } from "../../../../routing/core/rule-path.ts";
+import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
+import { clusterName, type NamedPort } from "../../../../routing/core/xds-resource-name.ts";
+import { msToDuration } from "../../../../shared/wire/duration.ts";
 import {
   clustersOf,
   GRPC_RETRY_NAMES,

@@ -1,9 +1,9 @@
-import { serviceCookie } from "../../../../core/routing/session-cookie.ts";
 import { TypedExtensionConfig } from "../../../../gen/envoy/config/core/v3/base.ts";
 import { StatefulSession } from "../../../../gen/envoy/extensions/filters/http/stateful_session/v3/stateful_session.ts";
 import { CookieBasedSessionState } from "../../../../gen/envoy/extensions/http/stateful_session/cookie/v3/cookie.ts";
 import { HeaderBasedSessionState } from "../../../../gen/envoy/extensions/http/stateful_session/header/v3/header.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
+import { serviceCookie } from "../../../../routing/core/session-cookie.ts";
 import type { ServiceSession } from "../core/resource.ts";
 import { packEnvoyAny } from "./any.ts";
 

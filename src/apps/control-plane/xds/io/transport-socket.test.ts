@@ -3,13 +3,13 @@ import {
   registerOrders,
   XdsTestClient,
 } from "../../../../../test/support/control-plane/xds-client.ts";
-import { aCaller, aSecuredPlane } from "../../../../../test/support/security/rights.ts";
-import { withMeshTlsMark } from "../../../../core/model/mesh-tls.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
+import { aCaller, aSecuredPlane } from "../../../../../test/support/identity/rights.ts";
 import { Cluster } from "../../../../gen/envoy/config/cluster/v3/cluster.ts";
 import type { TransportSocket } from "../../../../gen/envoy/config/core/v3/base.ts";
 import { ClusterLoadAssignment } from "../../../../gen/envoy/config/endpoint/v3/endpoint.ts";
 import { UpstreamTlsContext } from "../../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
+import { withMeshTlsMark } from "../../../../shared/core/mesh-tls.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
 import type { ControlPlane } from "../../start.ts";
 
 const ORDERS = "default/orders" as ServiceKey;

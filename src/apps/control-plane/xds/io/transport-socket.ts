@@ -1,7 +1,5 @@
 import { isIP } from "node:net";
-import type { Protocol } from "../../../../core/model/instance.ts";
-import { MESH_TCP_PROTOCOL, MESH_TLS_MARK } from "../../../../core/model/mesh-tls.ts";
-import { IDENTITY_SOURCE, SECRET_NAMES } from "../../../../core/xds/workload.ts";
+import { IDENTITY_SOURCE, SECRET_NAMES } from "../../../../discovery/core/xds/workload.ts";
 import type { Cluster } from "../../../../gen/envoy/config/cluster/v3/cluster.ts";
 import type { Metadata, TransportSocket } from "../../../../gen/envoy/config/core/v3/base.ts";
 import {
@@ -17,6 +15,8 @@ import {
   UpstreamTlsContext,
 } from "../../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
 import type { StringMatcher } from "../../../../gen/envoy/type/matcher/v3/string.ts";
+import type { Protocol } from "../../../../shared/core/instance.ts";
+import { MESH_TCP_PROTOCOL, MESH_TLS_MARK } from "../../../../shared/core/mesh-tls.ts";
 import type { BackendTls, ClusterTls } from "../core/cluster-tls.ts";
 import { packEnvoyAny } from "./any.ts";
 

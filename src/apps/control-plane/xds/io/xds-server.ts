@@ -1,6 +1,4 @@
-import { NO_LOCALITY } from "../../../../core/model/instance.ts";
-import type { MeshError } from "../../../../core/model/mesh-error.ts";
-import { IDENTITY_SOURCE } from "../../../../core/xds/workload.ts";
+import { IDENTITY_SOURCE } from "../../../../discovery/core/xds/workload.ts";
 import type { Node } from "../../../../gen/envoy/config/core/v3/base.ts";
 import type { ClusterStats } from "../../../../gen/envoy/config/endpoint/v3/load_report.ts";
 import {
@@ -17,16 +15,18 @@ import {
   type LoadStatsRequest,
   type LoadStatsResponse,
 } from "../../../../gen/envoy/service/load_stats/v3/lrs.ts";
+import { NO_LOCALITY } from "../../../../shared/core/instance.ts";
+import type { MeshError } from "../../../../shared/core/mesh-error.ts";
 import {
   type CallContext,
   duplex,
   type OutgoingStream,
   type StreamListener,
-} from "../../../../io/grpc/server/handler.ts";
-import type { PeerEnd } from "../../../../io/grpc/server/peer-end.ts";
-import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { msToDuration } from "../../../../io/wire/duration.ts";
-import { localityFromWire } from "../../../../io/wire/parts.ts";
+} from "../../../../shared/grpc/server/handler.ts";
+import type { PeerEnd } from "../../../../shared/grpc/server/peer-end.ts";
+import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
+import { msToDuration } from "../../../../shared/wire/duration.ts";
+import { localityFromWire } from "../../../../shared/wire/parts.ts";
 import type {
   XdsLoad,
   XdsLoadSession,
@@ -36,7 +36,7 @@ import type {
   XdsSession,
   XdsSink,
   XdsVariant,
-} from "../ports/xds-service.ts";
+} from "../xds-service.ts";
 import { typeOfUrl } from "./types.ts";
 
 /** Passes bytes through unchanged, because responses are encoded once for all streams. */

@@ -1,4 +1,4 @@
-import { coversHost } from "../../../../core/routing/request-match.ts";
+import { coversHost } from "../../../../routing/core/request-match.ts";
 import { type Listener, listenerAllowsRoute } from "./listeners.ts";
 import {
   type Cluster,

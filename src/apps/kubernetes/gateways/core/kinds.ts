@@ -1,4 +1,4 @@
-import type { KubernetesKind } from "../../../../core/kubernetes/object.ts";
+import type { KubernetesKind } from "../../../../shared/kubernetes/core/object.ts";
 import { GROUP } from "./objects.ts";
 
 function kindOf(

@@ -1,4 +1,4 @@
-import type { Labels } from "../../../../core/routing/route-spec.ts";
+import type { Labels } from "../../../../routing/core/route-spec.ts";
 import {
   type Cluster,
   type Gateway,

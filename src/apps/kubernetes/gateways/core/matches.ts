@@ -1,4 +1,4 @@
-import type { MatchSpec, TextSpec } from "../../../../core/routing/route-spec.ts";
+import type { MatchSpec, TextSpec } from "../../../../routing/core/route-spec.ts";
 import type { NamedValue, RouteMatch } from "./objects.ts";
 
 /** Converts an HTTPRoute or GRPCRoute match to a Weir match without a host. */

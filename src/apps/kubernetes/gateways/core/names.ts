@@ -1,4 +1,4 @@
-import { hash32 } from "../../../../core/model/hash.ts";
+import { hash32 } from "../../../../shared/core/hash.ts";
 import type { Gateway } from "./objects.ts";
 
 /**

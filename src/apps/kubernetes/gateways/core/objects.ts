@@ -1,7 +1,8 @@
 /** The fields of Kubernetes objects that the translation reads. Source: Gateway API 1.6, standard channel. */
-import { type KubernetesObject, objectKey } from "../../../../core/kubernetes/object.ts";
-import type { CorsSpec } from "../../../../core/routing/filter-spec.ts";
-import type { Labels } from "../../../../core/routing/route-spec.ts";
+
+import type { CorsSpec } from "../../../../routing/core/filter-spec.ts";
+import type { Labels } from "../../../../routing/core/route-spec.ts";
+import { type KubernetesObject, objectKey } from "../../../../shared/kubernetes/core/object.ts";
 
 export const GROUP = "gateway.networking.k8s.io";
 

@@ -1,4 +1,4 @@
-import type { RouteSpec, RuleSpec } from "../../../../core/routing/route-spec.ts";
+import type { RouteSpec, RuleSpec } from "../../../../routing/core/route-spec.ts";
 import type { TranslatedRoute } from "./rules.ts";
 
 /** A resource holds 256 KiB. The remainder is reserved for the final 404 rule, with the hosts of up to 64 listeners. */

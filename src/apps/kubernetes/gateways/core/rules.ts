@@ -3,7 +3,7 @@ import type {
   HeaderSpec,
   RedirectSpec,
   RuleSpec,
-} from "../../../../core/routing/route-spec.ts";
+} from "../../../../routing/core/route-spec.ts";
 import { matchOf, namedValuesToRecord, omitUndefinedFields } from "./matches.ts";
 import { toDnsLabel } from "./names.ts";
 import {

@@ -1,4 +1,4 @@
-import type { KubernetesObject } from "../../../../core/kubernetes/object.ts";
+import type { KubernetesObject } from "../../../../shared/kubernetes/core/object.ts";
 import type { GatewayPlan } from "./attachment.ts";
 import { classRefusal, type Listener } from "./listeners.ts";
 import {

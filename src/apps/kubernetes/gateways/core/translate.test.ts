@@ -10,8 +10,8 @@ import {
   ruleToServices,
   translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
-import { readRules } from "../../../../config/route-documents.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
+import { readRules } from "../../../../routing/schema/route-documents.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
 import type { Route, RouteRule } from "./objects.ts";
 
 const EDGE = "shop/edge-weir-80";

@@ -1,4 +1,4 @@
-import type { RouteSpec } from "../../../../core/routing/route-spec.ts";
+import type { RouteSpec } from "../../../../routing/core/route-spec.ts";
 import {
   attachToGateway,
   type GatewayPlan,

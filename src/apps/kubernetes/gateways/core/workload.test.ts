@@ -7,7 +7,7 @@ import {
   httpsListener,
   translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
-import { isName } from "../../../../core/model/names.ts";
+import { isName } from "../../../../shared/core/names.ts";
 import { gatewayConfigFrom, gatewaySettings } from "../../../agent/gateway/config.ts";
 import type { GatewayPlan } from "./attachment.ts";
 import { portRoute, workloadName } from "./names.ts";

@@ -1,5 +1,5 @@
-import type { KubernetesObject, ObjectMeta } from "../../../../core/kubernetes/object.ts";
-import { hash32 } from "../../../../core/model/hash.ts";
+import { hash32 } from "../../../../shared/core/hash.ts";
+import type { KubernetesObject, ObjectMeta } from "../../../../shared/kubernetes/core/object.ts";
 import {
   type ControlPlaneOfPods,
   podAccess,

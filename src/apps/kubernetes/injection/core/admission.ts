@@ -1,5 +1,5 @@
-import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../core/kubernetes/pod-readiness.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../shared/kubernetes/core/pod-readiness.ts";
 import { type InjectionOptions, inject } from "./inject.ts";
 import type { Pod } from "./pod.ts";
 

@@ -1,6 +1,6 @@
-import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../core/kubernetes/pod-readiness.ts";
-import { isName } from "../../../../core/model/names.ts";
-import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
+import { CAPTURE_PORT } from "../../../../routing/core/upstream-places.ts";
+import { isName } from "../../../../shared/core/names.ts";
+import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../shared/kubernetes/core/pod-readiness.ts";
 import type { ServiceObject } from "../../services/core/objects.ts";
 import { clampToLimitRanges, type LimitRange } from "./limit-range.ts";
 import {

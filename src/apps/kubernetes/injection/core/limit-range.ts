@@ -1,4 +1,4 @@
-import type { KubernetesKind } from "../../../../core/kubernetes/object.ts";
+import type { KubernetesKind } from "../../../../shared/kubernetes/core/object.ts";
 import type { Quantities, Resources } from "./pod.ts";
 
 export const LIMIT_RANGE: KubernetesKind = {

@@ -1,4 +1,4 @@
-import { ACCOUNT_AUDIENCE } from "../../../../core/identity/token-text.ts";
+import { ACCOUNT_AUDIENCE } from "../../../../identity/core/token-text.ts";
 import type { Pod } from "./pod.ts";
 
 /** How a pod reaches the control plane. */

@@ -1,6 +1,6 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { isName } from "../../../../core/model/names.ts";
-import { echo } from "../../../../core/model/text.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { isName } from "../../../../shared/core/names.ts";
+import { echo } from "../../../../shared/core/text.ts";
 import {
   annotationOf,
   applicationContainersOf,

@@ -1,5 +1,5 @@
-import { isUpstreamAddress, readUpstreams } from "../../../../core/routing/upstream.ts";
-import { hostsOf, placeUpstreams } from "../../../../core/routing/upstream-places.ts";
+import { isUpstreamAddress, readUpstreams } from "../../../../routing/core/upstream.ts";
+import { hostsOf, placeUpstreams } from "../../../../routing/core/upstream-places.ts";
 import { annotationOf, type Edit, type Pod } from "./pod.ts";
 import { injectionError } from "./pod-instance.ts";
 

@@ -1,4 +1,4 @@
-import { noProxyVariablesWith, proxyVariables } from "../../../../core/model/proxy-variables.ts";
+import { noProxyVariablesWith, proxyVariables } from "../../../../shared/core/proxy-variables.ts";
 import type { Container } from "./pod.ts";
 import { injectionError } from "./pod-instance.ts";
 import type { PodUpstreams } from "./pod-upstreams.ts";

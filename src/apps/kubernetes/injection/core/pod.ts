@@ -1,4 +1,4 @@
-import { AGENT_CONTAINER } from "../../../../core/kubernetes/pod-readiness.ts";
+import { AGENT_CONTAINER } from "../../../../shared/kubernetes/core/pod-readiness.ts";
 
 /** The parts of a pod, or of a pod's template, that injection reads. */
 export interface Pod {

@@ -1,7 +1,7 @@
 import {
   selects,
   WHILE_SELECTED_ANNOTATION,
-} from "../../../../core/kubernetes/service-selector.ts";
+} from "../../../../shared/kubernetes/core/service-selector.ts";
 import { declaredProtocol } from "../../services/core/imported-instance.ts";
 import { isTcp, type KubernetesPort, type ServiceObject } from "../../services/core/objects.ts";
 import { annotationOf, applicationContainersOf, type Pod, portNumber } from "./pod.ts";

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from "node:http";
 import { z } from "zod";
-import { adminServer } from "../../../../io/http/admin-server.ts";
-import { type Listener, listen } from "../../../../io/listener/listen.ts";
-import type { ServerCertificates } from "../../../../ports/certificates.ts";
-import type { HttpAnswer } from "../../../../ports/http-answer.ts";
+import { adminServer } from "../../../../shared/http/admin-server.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import { type Listener, listen } from "../../../../shared/listener/listen.ts";
+import type { ServerCertificates } from "../../../../shared/tls/certificates.ts";
 import type { Admission } from "../core/admission.ts";
 import type { Pod } from "../core/pod.ts";
 

@@ -1,6 +1,6 @@
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import type { Protocol } from "../../../../core/model/instance.ts";
-import { type ServiceKey, splitServiceKey } from "../../../../core/model/names.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import type { Protocol } from "../../../../shared/core/instance.ts";
+import { type ServiceKey, splitServiceKey } from "../../../../shared/core/names.ts";
 import { CREATED_LABEL, EXPORT_LABEL, type KubernetesPort, type ServiceObject } from "./objects.ts";
 
 const HTTP_PORT = 80;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { endpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { aService } from "../../../../../test/support/kubernetes/service-objects.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import type { Port } from "../../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import type { Port } from "../../../../shared/core/instance.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { createdPorts, createdService, matchesExportPattern } from "./created-service.ts";
 import { exportedSlices, nonKubernetesEndpoints, sliceContent } from "./exported-slices.ts";
 import { type KubernetesPort, knownService } from "./objects.ts";

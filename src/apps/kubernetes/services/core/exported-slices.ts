@@ -1,9 +1,9 @@
-import { endpointsToMirror } from "../../../../core/mirroring/serving.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { hash32, hash64 } from "../../../../core/model/hash.ts";
-import type { Port } from "../../../../core/model/instance.ts";
-import { CLUSTER_KEY, POD_KEY } from "../../../../core/model/kubernetes-metadata.ts";
-import { type ServiceKey, splitServiceKey } from "../../../../core/model/names.ts";
+import { endpointsToMirror } from "../../../../client/core/serving.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { hash32, hash64 } from "../../../../shared/core/hash.ts";
+import type { Port } from "../../../../shared/core/instance.ts";
+import { CLUSTER_KEY, POD_KEY } from "../../../../shared/core/kubernetes-metadata.ts";
+import { type ServiceKey, splitServiceKey } from "../../../../shared/core/names.ts";
 import {
   isTcp,
   type KnownService,

@@ -1,5 +1,5 @@
-import type { Instance } from "../../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { Instance } from "../../../../shared/core/instance.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
 import {
   type ImportedEndpoint,
   importedId,

@@ -1,21 +1,25 @@
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { addMetadataWithinLimits } from "../../../../core/model/fitting-metadata.ts";
-import { hash64 } from "../../../../core/model/hash.ts";
+import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { addMetadataWithinLimits } from "../../../../shared/core/fitting-metadata.ts";
+import { hash64 } from "../../../../shared/core/hash.ts";
 import {
   DEFAULT_WEIGHT,
   type Instance,
   type Port,
   type Protocol,
-} from "../../../../core/model/instance.ts";
-import { CLUSTER_KEY, CONDITION_KEY, POD_KEY } from "../../../../core/model/kubernetes-metadata.ts";
+} from "../../../../shared/core/instance.ts";
+import {
+  CLUSTER_KEY,
+  CONDITION_KEY,
+  POD_KEY,
+} from "../../../../shared/core/kubernetes-metadata.ts";
 import {
   type InstanceId,
   isInstanceId,
   type RegistrationId,
   type ServiceKey,
   splitServiceKey,
-} from "../../../../core/model/names.ts";
-import { MAX_LEASE_MS, MAX_PORTS } from "../../../../core/model/validate-instance.ts";
+} from "../../../../shared/core/names.ts";
+import { MAX_LEASE_MS, MAX_PORTS } from "../../../../shared/core/validate-instance.ts";
 import { isTcp, type KnownEndpoint, type KnownPod, type KubernetesPort } from "./objects.ts";
 
 const PROTOCOLS = new Map<string, Protocol>([

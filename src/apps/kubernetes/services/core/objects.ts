@@ -1,5 +1,11 @@
-import type { KubernetesKind, KubernetesObject } from "../../../../core/kubernetes/object.ts";
-import { AGENT_LABEL, SERVICE_ANNOTATION } from "../../../../core/kubernetes/pod-readiness.ts";
+import type {
+  KubernetesKind,
+  KubernetesObject,
+} from "../../../../shared/kubernetes/core/object.ts";
+import {
+  AGENT_LABEL,
+  SERVICE_ANNOTATION,
+} from "../../../../shared/kubernetes/core/pod-readiness.ts";
 
 export const SLICE: KubernetesKind = {
   apiVersion: "discovery.k8s.io/v1",

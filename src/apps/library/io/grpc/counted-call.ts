@@ -1,17 +1,17 @@
 import { status as Code, experimental, type Metadata, type StatusObject } from "@grpc/grpc-js";
+import { resultOfCall } from "../../../../proxy/core/outcome.ts";
+import type {
+  CallRequest,
+  CallRoute,
+  ChannelService,
+} from "../../../../proxy/upstream/channel-balancing.ts";
 import {
   NO_INSTANCE,
   parseRefusalCause,
   REFUSED_BY,
   type RequestResult,
   SUCCESS,
-} from "../../../../core/model/request-outcome.ts";
-import { resultOfCall } from "../../../../core/resilience/outcome.ts";
-import type {
-  CallRequest,
-  CallRoute,
-  ChannelService,
-} from "../../../../ports/channel-balancing.ts";
+} from "../../../../shared/core/request-outcome.ts";
 
 /** Records a call once, with the status that the application receives after gRPC's retries. */
 export class CountedCall extends experimental.BaseFilter {

@@ -1,9 +1,9 @@
 import { type ChannelOptions, experimental } from "@grpc/grpc-js";
-import { invariant } from "../../../../core/model/invariant.ts";
-import type { EndpointTls } from "../../../../core/model/mesh-tls.ts";
-import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
-import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
-import { upgradeSocketToTls } from "../secured.ts";
+import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
+import type { ChannelEndpoint } from "../../../../proxy/upstream/channel-balancing.ts";
+import { invariant } from "../../../../shared/core/invariant.ts";
+import type { EndpointTls } from "../../../../shared/core/mesh-tls.ts";
+import { upgradeSocketToTls } from "../tls-upgrade.ts";
 
 /** gRPC shares connections only between equal options, so a new value of this option forces a new connection. */
 const CONNECTION_OPTION = "weir.tls_connection";

@@ -1,6 +1,9 @@
 import { type ChannelOptions, experimental, connectivityState as State } from "@grpc/grpc-js";
-import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
-import type { ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
+import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
+import type {
+  ChannelEndpoint,
+  ChannelService,
+} from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshLeaf } from "./mesh-leaf.ts";
 import { type Connections, type Leaf, MeshPicker, RefusingPicker } from "./mesh-picker.ts";
 import { MESH_POLICY, MeshConfig } from "./mesh-plan.ts";

@@ -6,7 +6,10 @@ import {
   type StatusObject,
 } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import type { ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
+import type {
+  ChannelEndpoint,
+  ChannelService,
+} from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshCall } from "./mesh-call.ts";
 
 type Subchannel = MeshCall["subchannel"];

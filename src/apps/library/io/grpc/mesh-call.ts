@@ -4,16 +4,19 @@ import {
   type Metadata,
   connectivityState as State,
 } from "@grpc/grpc-js";
-import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
-import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
-import { httpStatusOf } from "../../../../core/resilience/grpc-status.ts";
-import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
-import { decodeOrcaReport, GRPC_LOAD_REPORT_TRAILER } from "../../../../io/wire/orca-report.ts";
+import {
+  decodeOrcaReport,
+  GRPC_LOAD_REPORT_TRAILER,
+} from "../../../../balancing/binary-orca-report.ts";
+import { httpStatusOf } from "../../../../proxy/core/grpc-status.ts";
+import { outcomeOfCall } from "../../../../proxy/core/outcome.ts";
 import type {
   CallRoute,
   ChannelEndpoint,
   ChannelService,
-} from "../../../../ports/channel-balancing.ts";
+} from "../../../../proxy/upstream/channel-balancing.ts";
+import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
+import { REFUSED_BY } from "../../../../shared/core/request-outcome.ts";
 import { type CallListener, GrpcResponseHold } from "./mesh-answer.ts";
 import { RuledAttempt } from "./mesh-rule.ts";
 

@@ -1,7 +1,7 @@
 import { type ChannelOptions, experimental, connectivityState as State } from "@grpc/grpc-js";
-import { HOST_RECHECK_MS, sharedLookup } from "../../../../io/host-lookup.ts";
-import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
-import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
+import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
+import type { ChannelEndpoint } from "../../../../proxy/upstream/channel-balancing.ts";
+import { HOST_RECHECK_MS, sharedLookup } from "../../../../shared/network/host-lookup.ts";
 import { LeafTls } from "./leaf-tls.ts";
 
 /**

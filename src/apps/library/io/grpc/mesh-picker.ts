@@ -3,7 +3,7 @@ import type {
   CallRoute,
   ChannelEndpoint,
   ChannelService,
-} from "../../../../ports/channel-balancing.ts";
+} from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshCall } from "./mesh-call.ts";
 import type { MeshLookupFailure } from "./mesh-registry.ts";
 import { callOfPick } from "./mesh-selector.ts";

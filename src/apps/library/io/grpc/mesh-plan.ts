@@ -1,6 +1,6 @@
 import type { experimental } from "@grpc/grpc-js";
-import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
-import type { ChannelService } from "../../../../ports/channel-balancing.ts";
+import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
+import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import type { MeshLookupFailure } from "./mesh-registry.ts";
 
 /** The name under which Weir's load balancing policy is registered with gRPC. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ChannelServices } from "../../../../ports/channel-balancing.ts";
+import type { ChannelServices } from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshRegistry } from "./mesh-registry.ts";
 
 const NO_SERVICES: ChannelServices = { open: () => undefined };

@@ -1,5 +1,5 @@
-import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
-import type { ChannelServices } from "../../../../ports/channel-balancing.ts";
+import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
+import type { ChannelServices } from "../../../../proxy/upstream/channel-balancing.ts";
 
 /** The name of an unnamed mesh. Targets without a mesh name use this mesh if several are open. */
 export const DEFAULT_MESH_NAME = "default";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { endpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { ChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
-import type { ChannelService } from "../../../../ports/channel-balancing.ts";
+import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshConfig } from "./mesh-plan.ts";
 import { MeshRegistry } from "./mesh-registry.ts";
 import { meshResolverClass } from "./mesh-resolver.ts";

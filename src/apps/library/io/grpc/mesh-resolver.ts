@@ -1,5 +1,5 @@
 import { type ChannelOptions, experimental } from "@grpc/grpc-js";
-import type { ChannelService } from "../../../../ports/channel-balancing.ts";
+import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import type { MeshPlan } from "./mesh-plan.ts";
 import type { MeshRegistry, RegisteredMesh } from "./mesh-registry.ts";
 import { meshSelector } from "./mesh-selector.ts";

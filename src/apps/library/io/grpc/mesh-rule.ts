@@ -1,12 +1,12 @@
 import { CallCredentials, status as Code, type experimental, Metadata } from "@grpc/grpc-js";
-import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
-import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
-import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
-import { peerTimeout } from "../../../../core/resilience/peer-timeout.ts";
-import { FAULT_TIMED_OUT } from "../../../../core/routing/fault.ts";
-import type { HeaderChanges } from "../../../../core/routing/message-changes.ts";
-import { systemClock } from "../../../../io/system-clock.ts";
-import type { CallRoute } from "../../../../ports/channel-balancing.ts";
+import { grpcCodeOfStatus } from "../../../../proxy/core/grpc-status.ts";
+import { outcomeOfStatus } from "../../../../proxy/core/outcome.ts";
+import type { CallRoute } from "../../../../proxy/upstream/channel-balancing.ts";
+import { FAULT_TIMED_OUT } from "../../../../routing/core/fault.ts";
+import type { HeaderChanges } from "../../../../routing/core/message-changes.ts";
+import { peerTimeout } from "../../../../shared/core/peer-timeout.ts";
+import { REFUSED_BY } from "../../../../shared/core/request-outcome.ts";
+import { systemClock } from "../../../../shared/timing/system-clock.ts";
 import type { CallListener } from "./mesh-answer.ts";
 
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;

@@ -1,6 +1,6 @@
 import { experimental } from "@grpc/grpc-js";
-import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
-import type { ChannelServices } from "../../../../ports/channel-balancing.ts";
+import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
+import type { ChannelServices } from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshBalancer } from "./mesh-balancer.ts";
 import { MESH_POLICY, MeshConfig } from "./mesh-plan.ts";
 import { MeshRegistry } from "./mesh-registry.ts";

@@ -1,7 +1,7 @@
 import { status as Code, type experimental, type MethodConfig } from "@grpc/grpc-js";
-import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
-import type { Handling } from "../../../../core/routing/service-rules.ts";
-import type { ChannelService } from "../../../../ports/channel-balancing.ts";
+import { grpcCodeOfStatus } from "../../../../proxy/core/grpc-status.ts";
+import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
+import type { Handling } from "../../../../routing/core/service-rules.ts";
 import { CountedCall } from "./counted-call.ts";
 import { RETRY_AT_ONCE } from "./mesh-service-config.ts";
 

@@ -1,7 +1,7 @@
 import type { experimental } from "@grpc/grpc-js";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { isName } from "../../../../core/model/names.ts";
-import { MESH_DOMAIN } from "../../../../core/routing/match.ts";
+import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { isName } from "../../../../shared/core/names.ts";
 
 /** The URI scheme of gRPC targets for mesh services. */
 export const MESH_SCHEME = "weir";

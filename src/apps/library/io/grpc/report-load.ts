@@ -1,12 +1,15 @@
 import { Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
-import { ServedLoad } from "../../../../core/balancing/served-load.ts";
-import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
-import { ABANDONED, type RequestResult } from "../../../../core/model/request-outcome.ts";
-import { outcomeOfCall, resultOfCall } from "../../../../core/resilience/outcome.ts";
-import { operationOf } from "../../../../core/routing/operation.ts";
-import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
-import { encodeOrcaReport, GRPC_LOAD_REPORT_TRAILER } from "../../../../io/wire/orca-report.ts";
-import type { Clock } from "../../../../ports/clock.ts";
+import {
+  encodeOrcaReport,
+  GRPC_LOAD_REPORT_TRAILER,
+} from "../../../../balancing/binary-orca-report.ts";
+import { ServedLoad } from "../../../../balancing/core/served-load.ts";
+import { outcomeOfCall, resultOfCall } from "../../../../proxy/core/outcome.ts";
+import { operationOf } from "../../../../routing/core/operation.ts";
+import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
+import { ABANDONED, type RequestResult } from "../../../../shared/core/request-outcome.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { ServedCounter } from "../../../../telemetry/core/served-counter.ts";
 
 export type { ServerInterceptor };
 

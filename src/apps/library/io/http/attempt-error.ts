@@ -1,6 +1,6 @@
-import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
-import { classifyConnectError, errorParts } from "../../../../io/error-text.ts";
-import { NOT_SENT, NOT_SENT_DETAIL } from "../../../../io/not-sent.ts";
+import type { AttemptEnd } from "../../../../proxy/core/outcome.ts";
+import { classifyConnectError, errorParts } from "../../../../shared/network/error-text.ts";
+import { NOT_SENT, NOT_SENT_DETAIL } from "../../../../shared/network/not-sent.ts";
 
 /** A failure between the proxy and an endpoint, classified for the request path. */
 export interface AttemptFailure {

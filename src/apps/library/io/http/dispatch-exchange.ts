@@ -7,12 +7,8 @@ import {
   REPORT_FORMAT_HEADER,
   REPORT_HEADER,
   readOrcaReport,
-} from "../../../../core/balancing/orca-report.ts";
-import type { AttemptTarget } from "../../../../core/model/attempt-target.ts";
-import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
-import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
-import type { MessageChanges } from "../../../../core/routing/message-changes.ts";
-import { LazyTimer } from "../../../../io/proxy/lazy-timer.ts";
+} from "../../../../balancing/core/orca-report.ts";
+import type { AttemptEnd } from "../../../../proxy/core/outcome.ts";
 import type {
   AddedHeader,
   AttemptLimits,
@@ -22,7 +18,11 @@ import type {
   ReasonFlag,
   RequestCopy,
   RoutedPath,
-} from "../../../../ports/exchange.ts";
+} from "../../../../proxy/exchange.ts";
+import { LazyTimer } from "../../../../proxy/relay/lazy-timer.ts";
+import type { MessageChanges } from "../../../../routing/core/message-changes.ts";
+import type { AttemptTarget } from "../../../../shared/core/attempt-target.ts";
+import { REFUSED_BY } from "../../../../shared/core/request-outcome.ts";
 import { attemptFailure, isNotSent, UNSENT } from "./attempt-error.ts";
 import { ProgramBody } from "./dispatch-body.ts";
 import {

@@ -1,5 +1,5 @@
-import { MeshError, type MeshErrorCode } from "../../../../core/model/mesh-error.ts";
-import type { ReasonFlag } from "../../../../ports/exchange.ts";
+import type { ReasonFlag } from "../../../../proxy/exchange.ts";
+import { MeshError, type MeshErrorCode } from "../../../../shared/core/mesh-error.ts";
 import { isProgramFault } from "./attempt-error.ts";
 import type { ProgramBody } from "./dispatch-body.ts";
 

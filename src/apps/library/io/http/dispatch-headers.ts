@@ -1,6 +1,6 @@
 import type { Dispatcher } from "undici";
-import type { HeaderChanges, MessageChanges } from "../../../../core/routing/message-changes.ts";
-import type { AddedHeader } from "../../../../ports/exchange.ts";
+import type { AddedHeader } from "../../../../proxy/exchange.ts";
+import type { HeaderChanges, MessageChanges } from "../../../../routing/core/message-changes.ts";
 
 type Headers = Dispatcher.DispatchOptions["headers"];
 

@@ -1,6 +1,6 @@
 import { Dispatcher, Dispatcher1Wrapper } from "undici";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { ExchangeHandler } from "../../../../ports/exchange.ts";
+import type { ExchangeHandler } from "../../../../proxy/exchange.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { type DispatchContext, DispatchExchange } from "./dispatch-exchange.ts";
 import { meshHost } from "./mesh-host.ts";
 

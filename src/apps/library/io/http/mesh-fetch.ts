@@ -4,7 +4,7 @@ import type {
   RequestInfo as UndiciInput,
   Response as UndiciResponse,
 } from "undici";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { meshHost } from "./mesh-host.ts";
 import { convertForeignFormData } from "./own-form.ts";
 import { makeUndiciCompatible } from "./undici-response.ts";

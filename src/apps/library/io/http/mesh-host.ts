@@ -1,5 +1,5 @@
-import { withoutPort } from "../../../../core/model/host-port.ts";
-import { MESH_DOMAIN } from "../../../../core/routing/match.ts";
+import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
+import { withoutPort } from "../../../../shared/core/host-port.ts";
 
 /** @returns host and port of a URL that names a service; `""` for any other URL. */
 export function meshHost(url: string): string {

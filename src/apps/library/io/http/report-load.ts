@@ -4,14 +4,14 @@ import {
   orcaReport,
   REPORT_FORMAT_HEADER,
   REPORT_HEADER,
-} from "../../../../core/balancing/orca-report.ts";
-import { ServedLoad } from "../../../../core/balancing/served-load.ts";
-import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
-import { ABANDONED } from "../../../../core/model/request-outcome.ts";
-import { outcomeOfStatus, resultOfStatus } from "../../../../core/resilience/outcome.ts";
-import { operationOf } from "../../../../core/routing/operation.ts";
-import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
-import type { Clock } from "../../../../ports/clock.ts";
+} from "../../../../balancing/core/orca-report.ts";
+import { ServedLoad } from "../../../../balancing/core/served-load.ts";
+import { outcomeOfStatus, resultOfStatus } from "../../../../proxy/core/outcome.ts";
+import { operationOf } from "../../../../routing/core/operation.ts";
+import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
+import { ABANDONED } from "../../../../shared/core/request-outcome.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { ServedCounter } from "../../../../telemetry/core/served-counter.ts";
 
 /**
  * Adds a load report to a server's responses when the request asks for one.

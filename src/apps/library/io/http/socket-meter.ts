@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { CloseEvent, MeteredConnection } from "../../../../core/telemetry/connection-meter.ts";
+import type { CloseEvent, MeteredConnection } from "../../../../telemetry/core/connection-meter.ts";
 
 /** Measures an upgraded connection by the counters of its socket, because the application reads and writes the socket itself. */
 export class SocketMeter implements MeteredConnection {

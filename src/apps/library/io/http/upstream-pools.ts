@@ -1,12 +1,12 @@
 import type { Socket } from "node:net";
 import { buildConnector, Pool } from "undici";
-import type { AttemptTarget } from "../../../../core/model/attempt-target.ts";
-import { joinHostPort } from "../../../../core/model/host-port.ts";
-import { isSameConnectionTarget } from "../../../../core/routing/same-place.ts";
-import { hasHostAddressChanged, lookupHost } from "../../../../io/host-lookup.ts";
-import { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
-import type { AttemptLimits } from "../../../../ports/exchange.ts";
-import { upgradeSocketToTls } from "../secured.ts";
+import { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
+import type { AttemptLimits } from "../../../../proxy/exchange.ts";
+import { isSameConnectionTarget } from "../../../../routing/core/same-place.ts";
+import type { AttemptTarget } from "../../../../shared/core/attempt-target.ts";
+import { joinHostPort } from "../../../../shared/core/host-port.ts";
+import { hasHostAddressChanged, lookupHost } from "../../../../shared/network/host-lookup.ts";
+import { upgradeSocketToTls } from "../tls-upgrade.ts";
 import { PoolSockets } from "./pool-sockets.ts";
 
 /**

@@ -5,7 +5,7 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import { AuthClient, KVClient, LeaseClient, WatchClient } from "../../../../gen/etcd/rpc.ts";
-import type { ChannelAccess } from "../../../../io/grpc/client/channel-access.ts";
+import type { ChannelAccess } from "../../../../shared/grpc/client/channel-access.ts";
 
 /** etcd normally responds in milliseconds, and times out by itself after 7 s without a leader. */
 export const CALL_TIMEOUT_MS = 8_000;

@@ -1,20 +1,15 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { hash64 } from "../../../../core/model/hash.ts";
 import {
   Compare_CompareTarget,
   Event_EventType,
   type KeyValue,
   type WatchResponse,
 } from "../../../../gen/etcd/rpc.ts";
-import { causeInWords } from "../../../../io/grpc/client/api-error.ts";
-import type { ChannelAccess } from "../../../../io/grpc/client/channel-access.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type {
-  EntryStore,
-  StoreFolder,
-  StoreListener,
-  StoreSession,
-} from "../../ports/entry-store.ts";
+import { hash64 } from "../../../../shared/core/hash.ts";
+import { causeInWords } from "../../../../shared/grpc/client/api-error.ts";
+import type { ChannelAccess } from "../../../../shared/grpc/client/channel-access.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "../../entry-store.ts";
 import { CALL_TIMEOUT_MS, EtcdCalls, type EtcdUser } from "./etcd-calls.ts";
 
 /**

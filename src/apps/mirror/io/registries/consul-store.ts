@@ -1,6 +1,6 @@
-import { errorParts } from "../../../../io/error-text.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import { pause } from "../../../../timing/pause.ts";
+import { errorParts } from "../../../../shared/network/error-text.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { pause } from "../../../../shared/timing/pause.ts";
 import { serializeConsulInstance } from "../../core/consul-format.ts";
 import { MIRROR_ENTRY_MARK } from "../../core/mirrored-service.ts";
 import type {
@@ -8,7 +8,7 @@ import type {
   StoreFolder,
   StoreListener,
   StoreSession,
-} from "../../ports/entry-store.ts";
+} from "../../entry-store.ts";
 import { RecentWriteOverlay } from "./own-writes.ts";
 import { MAX_CONNECTIONS, type RegistryAccess, RegistryClient } from "./registry-client.ts";
 

@@ -1,13 +1,13 @@
-import { errorParts } from "../../../../io/error-text.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import { pause } from "../../../../timing/pause.ts";
+import { errorParts } from "../../../../shared/network/error-text.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { pause } from "../../../../shared/timing/pause.ts";
 import { serializeEurekaInstance } from "../../core/eureka-format.ts";
 import type {
   ServiceRegistry,
   StoreFolder,
   StoreListener,
   StoreSession,
-} from "../../ports/entry-store.ts";
+} from "../../entry-store.ts";
 import { RecentWriteOverlay } from "./own-writes.ts";
 import { type RegistryAccess, RegistryClient } from "./registry-client.ts";
 

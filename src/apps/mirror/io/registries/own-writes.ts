@@ -1,5 +1,5 @@
-import type { Clock } from "../../../../ports/clock.ts";
-import type { StoreFolder } from "../../ports/entry-store.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { StoreFolder } from "../../entry-store.ts";
 
 interface Write {
   /** `undefined` for a removal. */

@@ -1,9 +1,13 @@
 import { Agent as TlsAgent } from "node:https";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { errorParts } from "../../../../io/error-text.ts";
-import { type HttpRequest, sendRequest, trustContext } from "../../../../io/http-request.ts";
-import { Agent } from "../../../../io/node-http.ts";
-import type { ClientCertificates } from "../../../../ports/certificates.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import {
+  type HttpRequest,
+  sendRequest,
+  trustContext,
+} from "../../../../shared/http/http-request.ts";
+import { Agent } from "../../../../shared/http/node-http.ts";
+import { errorParts } from "../../../../shared/network/error-text.ts";
+import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
 
 /** The connection settings for an external registry's HTTP API. */
 export interface RegistryAccess {

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
-import { dial } from "../../../../io/listener/dial.ts";
-import type { Clock } from "../../../../ports/clock.ts";
+import { dial } from "../../../../shared/listener/dial.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
 import { int, JuteReader } from "./jute.ts";
 
 /** The session timeout. Expiry is harmless, because the session owns no ephemeral nodes. */

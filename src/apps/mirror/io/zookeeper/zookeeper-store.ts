@@ -1,11 +1,6 @@
-import { errorMessage } from "../../../../core/model/mesh-error.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type {
-  EntryStore,
-  StoreFolder,
-  StoreListener,
-  StoreSession,
-} from "../../ports/entry-store.ts";
+import { errorMessage } from "../../../../shared/core/mesh-error.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "../../entry-store.ts";
 import { flag, int, text } from "./jute.ts";
 import {
   BAD_VERSION,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { RouteSpec } from "../../../../../core/routing/route-spec.ts";
+import type { RouteSpec } from "../../../../../routing/core/route-spec.ts";
 import { hostsOf, MAX_HOSTS, partitionOrderableHosts } from "./hosts.ts";
 
 test("hostsOf returns a Route's hosts sorted, lowercased and without duplicates", () => {

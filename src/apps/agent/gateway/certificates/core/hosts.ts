@@ -1,5 +1,5 @@
-import { NEEDS_FILE } from "../../../../../core/model/problem-phrases.ts";
-import type { RouteSpec } from "../../../../../core/routing/route-spec.ts";
+import type { RouteSpec } from "../../../../../routing/core/route-spec.ts";
+import { NEEDS_FILE } from "../../../../../shared/core/problem-phrases.ts";
 
 /** Limited because each gateway sends its full host list to the other gateways every second. */
 export const MAX_HOSTS = 250;

@@ -1,4 +1,4 @@
-import { isOverdue } from "../../../../../core/model/gateway-report.ts";
+import { isOverdue } from "../../../../../shared/core/gateway-report.ts";
 
 /** A certificate's validity period, in milliseconds since 1970. */
 export interface CertificateValidity {

@@ -1,13 +1,13 @@
 import { z } from "zod";
-import { errorMessage } from "../../../../../core/model/mesh-error.ts";
-import { errorParts } from "../../../../../io/error-text.ts";
+import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
+import { errorParts } from "../../../../../shared/network/error-text.ts";
 import type {
   Authority,
   AuthorityFailure,
   AuthorityResult,
   OpenedOrder,
   OrderState,
-} from "../ports/acme.ts";
+} from "../acme.ts";
 import { AcmeError, type AcmeResponse, problemText } from "./acme-http.ts";
 import { AcmeSession, locationOf, type SessionOptions } from "./acme-session.ts";
 

@@ -3,24 +3,24 @@ import { readdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { errorMessage } from "../../../../../core/model/mesh-error.ts";
+import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
 import {
   readChecksummed,
   setAsideCorruptFile,
   writeChecksummed,
-} from "../../../../../io/file/checksummed.ts";
+} from "../../../../../shared/files/checksummed.ts";
 import {
   ACME_ACCOUNT_FILE,
   ACME_HOST_FILE,
   assertSupportedFileVersion,
   type FileFormat,
-} from "../../../../../io/file/formats.ts";
-import { makeFolder } from "../../../../../io/file/make-folder.ts";
-import { storageFailed } from "../../../../../io/file/storage-error.ts";
-import type { Log } from "../../../../../ports/log.ts";
+} from "../../../../../shared/files/formats.ts";
+import { makeFolder } from "../../../../../shared/files/make-folder.ts";
+import { storageFailed } from "../../../../../shared/files/storage-error.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
+import type { AccountStore, HostStore, SavedAccount, SavedHost } from "../acme.ts";
 import { isDnsName } from "../core/hosts.ts";
 import { FAILURE_KINDS } from "../core/turns.ts";
-import type { AccountStore, HostStore, SavedAccount, SavedHost } from "../ports/acme.ts";
 
 const [directory, key] = [z.string(), z.string()];
 

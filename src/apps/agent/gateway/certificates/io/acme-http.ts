@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
-import { printableAscii } from "../../../../../core/model/text.ts";
-import { sendRequest, trustContext } from "../../../../../io/http-request.ts";
-import type { AuthorityFailure } from "../ports/acme.ts";
+import { printableAscii } from "../../../../../shared/core/text.ts";
+import { sendRequest, trustContext } from "../../../../../shared/http/http-request.ts";
+import type { AuthorityFailure } from "../acme.ts";
 
 /** The limit for one request. An authority may issue the certificate before it responds. */
 const TIMEOUT_MS = 30_000;

@@ -1,10 +1,10 @@
 import { createPrivateKey, createPublicKey } from "node:crypto";
 import { calculateJwkThumbprint, exportJWK, FlattenedSign } from "jose";
 import { z } from "zod";
-import { errorMessage } from "../../../../../core/model/mesh-error.ts";
-import { newKey } from "../../../../../io/identity/keys.ts";
-import type { Log } from "../../../../../ports/log.ts";
-import type { AccountStore, SavedAccount } from "../ports/acme.ts";
+import { newKey } from "../../../../../identity/tls/keys.ts";
+import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
+import type { AccountStore, SavedAccount } from "../acme.ts";
 import { AcmeError, type AcmeHttp, type AcmeResponse, acmeHttp } from "./acme-http.ts";
 
 /** An authority may reject any nonce, for example after one of its servers has restarted. */

@@ -1,13 +1,13 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
-import { errorMessage } from "../../../../../core/model/mesh-error.ts";
-import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
-import { sealText, unsealText } from "../../../../../io/identity/sealed-text.ts";
+import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { sealText, unsealText } from "../../../../../identity/tls/sealed-text.ts";
+import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
 import {
   type CheckedCertificatePair,
   checkCertificatePair,
-} from "../../../../../io/tls/certificate-checks.ts";
-import type { CertificateKeyOperations, PemCertificatePair } from "../ports/acme.ts";
+} from "../../../../../shared/tls/certificate-checks.ts";
+import type { CertificateKeyOperations, PemCertificatePair } from "../acme.ts";
 
 const pair = z.object({ cert: z.string(), key: z.string() });
 

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
-import type { Endpoint, EndpointState } from "../../../../../core/model/endpoint.ts";
+import type { Endpoint, EndpointState } from "../../../../../shared/core/endpoint.ts";
 import { answerDnsQuestion, type DnsRecord } from "./dns-answer.ts";
 import { dnsEndpoints } from "./dns-endpoint.ts";
 

@@ -1,5 +1,5 @@
-import type { ServiceKey } from "../../../../../core/model/names.ts";
-import type { Random } from "../../../../../core/model/random.ts";
+import type { ServiceKey } from "../../../../../shared/core/names.ts";
+import type { Random } from "../../../../../shared/core/random.ts";
 import { type DnsEndpoint, selectDnsEndpoints } from "./dns-endpoint.ts";
 import { instanceName, readDnsName } from "./dns-name.ts";
 

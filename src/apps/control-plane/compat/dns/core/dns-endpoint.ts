@@ -1,8 +1,8 @@
-import { DRAINING, endpointClass } from "../../../../../core/balancing/endpoint-class.ts";
-import { CONSUL_NO_PORT_KEY, tagsOf } from "../../../../../core/consul/consul-metadata.ts";
-import type { Endpoint } from "../../../../../core/model/endpoint.ts";
-import { DEFAULT_WEIGHT } from "../../../../../core/model/instance.ts";
-import type { Random } from "../../../../../core/model/random.ts";
+import { DRAINING, endpointClass } from "../../../../../balancing/core/endpoint-class.ts";
+import { CONSUL_NO_PORT_KEY, tagsOf } from "../../../../../shared/core/consul-metadata.ts";
+import type { Endpoint } from "../../../../../shared/core/endpoint.ts";
+import { DEFAULT_WEIGHT } from "../../../../../shared/core/instance.ts";
+import type { Random } from "../../../../../shared/core/random.ts";
 
 /** The endpoint fields that DNS answers need. Computed once and reused, because a service may have 10,000 endpoints. */
 export interface DnsEndpoint {

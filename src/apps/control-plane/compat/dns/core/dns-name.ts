@@ -1,11 +1,11 @@
-import { serviceKeysOf } from "../../../../../core/consul/names.ts";
+import { MESH_DOMAIN } from "../../../../../routing/core/match.ts";
+import { serviceKeysOf } from "../../../../../shared/core/consul-names.ts";
 import {
   DEFAULT_NAMESPACE,
   isName,
   type ServiceKey,
   serviceKey,
-} from "../../../../../core/model/names.ts";
-import { MESH_DOMAIN } from "../../../../../core/routing/match.ts";
+} from "../../../../../shared/core/names.ts";
 
 /** A parsed name in one of Weir's DNS zones. */
 export type DnsName =

@@ -9,7 +9,7 @@ import {
 } from "../../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
-import { Tally } from "../../../../../core/model/tally.ts";
+import { Tally } from "../../../../../shared/core/tally.ts";
 import type { DnsCode } from "../core/dns-answer.ts";
 import { startDns } from "./dns-server.ts";
 

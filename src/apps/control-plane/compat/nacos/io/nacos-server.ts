@@ -1,6 +1,3 @@
-import { limitJson } from "../../../../../core/model/json-limits.ts";
-import { echo } from "../../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../../core/model/violations.ts";
 import {
   type BiRequestStreamServer,
   BiRequestStreamService,
@@ -8,16 +5,19 @@ import {
   type RequestServer,
   RequestService,
 } from "../../../../../gen/nacos/nacos_grpc_service.ts";
+import { limitJson } from "../../../../../shared/core/json-limits.ts";
+import { echo } from "../../../../../shared/core/text.ts";
+import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import {
   type CallContext,
   duplex,
   type OutgoingStream,
   type StreamListener,
   unary,
-} from "../../../../../io/grpc/server/handler.ts";
-import type { PeerEnd } from "../../../../../io/grpc/server/peer-end.ts";
-import type { GrpcService } from "../../../../../io/grpc/server/server.ts";
-import type { NacosApi, NacosConnection, NacosMessage, NacosSink } from "../ports/nacos-api.ts";
+} from "../../../../../shared/grpc/server/handler.ts";
+import type { PeerEnd } from "../../../../../shared/grpc/server/peer-end.ts";
+import type { GrpcService } from "../../../../../shared/grpc/server/server.ts";
+import type { NacosApi, NacosConnection, NacosMessage, NacosSink } from "../nacos-service.ts";
 
 /** The maximum number of JSON values in a request: enough for a full batch of instances with maximal metadata. */
 const MAX_VALUES = 100_000;

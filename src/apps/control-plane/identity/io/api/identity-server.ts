@@ -1,14 +1,14 @@
-import { textWithoutSecrets } from "../../../../../config/without-secrets.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { shortened } from "../../../../../core/model/text.ts";
 import {
   type IdentityServiceServer,
   IdentityServiceService,
 } from "../../../../../gen/weir/v1/identity.ts";
-import { type CallContext, unary } from "../../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../../io/grpc/server/server.ts";
-import type { Log } from "../../../../../ports/log.ts";
-import type { IdentityGuard } from "../../ports/identity-guard.ts";
+import { textWithoutSecrets } from "../../../../../shared/config/without-secrets.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { shortened } from "../../../../../shared/core/text.ts";
+import { type CallContext, unary } from "../../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../../shared/grpc/server/server.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
+import type { IdentityGuard } from "../../identity-guard.ts";
 import type { ClusterCa } from "../cluster-ca.ts";
 import type { Administration } from "./administration.ts";
 import { authorityToWire, holdersToWire, revocationToWire, tokenToWire } from "./identity-wire.ts";

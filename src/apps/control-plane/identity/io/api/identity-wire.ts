@@ -1,4 +1,3 @@
-import type { MemberTrust } from "../../../../../core/identity/trust.ts";
 import type {
   GetAuthorityResponse,
   HolderView,
@@ -7,6 +6,7 @@ import type {
   RevokeResponse,
   TokenView,
 } from "../../../../../gen/weir/v1/identity.ts";
+import type { MemberTrust } from "../../../../../shared/core/trust.ts";
 import type { Holder, Token } from "../../core/authority.ts";
 import { holdersOf } from "../../core/holders.ts";
 import type { Revocation } from "../../core/revocation.ts";

@@ -1,6 +1,3 @@
-import { isAccountHolder } from "../../../../../core/identity/token-text.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { shortened } from "../../../../../core/model/text.ts";
 import type {
   GetPodReadinessRequest,
   GetPodReadinessResponse,
@@ -12,9 +9,12 @@ import type {
   RenewCertificatesRequest,
   RenewCertificatesResponse,
 } from "../../../../../gen/weir/v1/identity.ts";
-import type { Principal } from "../../../../../ports/authorizer.ts";
-import type { Log } from "../../../../../ports/log.ts";
-import type { IdentityGuard } from "../../ports/identity-guard.ts";
+import { isAccountHolder } from "../../../../../identity/core/token-text.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { shortened } from "../../../../../shared/core/text.ts";
+import type { Principal } from "../../../../../shared/listener/authorizer.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
+import type { IdentityGuard } from "../../identity-guard.ts";
 import type { ClusterCa } from "../cluster-ca.ts";
 import { trustToWire } from "./identity-wire.ts";
 

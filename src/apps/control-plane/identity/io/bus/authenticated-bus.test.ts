@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Bus, BusMessage } from "../../../../../ports/bus.ts";
+import type { Bus, BusMessage } from "../../../../../shared/nats/bus.ts";
 import { AuthenticatedBus } from "./authenticated-bus.ts";
 
 const [KEY, OTHER] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];

@@ -1,7 +1,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
-import { BusRequestError } from "../../../../../core/replication/bus-request-error.ts";
-import type { Bus, BusMessage, BusState, BusSubscription } from "../../../../../ports/bus.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
+import { BusRequestError } from "../../../../../replication/core/bus-request-error.ts";
+import type { Bus, BusMessage, BusState, BusSubscription } from "../../../../../shared/nats/bus.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
 
 /**
  * Byte offsets in a signed message. The leading zero distinguishes it from protobuf and JSON.

@@ -1,5 +1,5 @@
 import { createECDH, createHash, createHmac, createPrivateKey, hkdfSync } from "node:crypto";
-import { publicKeyOf } from "../../../../../io/identity/keys.ts";
+import { publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { newTokenId } from "../enrolment/names.ts";
 import type { Secrets } from "../state/sealed-secrets.ts";
 

@@ -1,8 +1,8 @@
 import { createHmac } from "node:crypto";
-import { splitResourceKey } from "../../../../../core/resources/resource.ts";
-import { digestOf } from "../../../../../io/identity/keys.ts";
+import { digestOf } from "../../../../../identity/tls/keys.ts";
+import { splitResourceKey } from "../../../../../shared/core/resource.ts";
 import type { NewRevision } from "../../../resources/core/revision.ts";
-import type { ValueSigner } from "../../../resources/ports/resource-store.ts";
+import type { ValueSigner } from "../../../resources/resource-store.ts";
 import { AUTHORITY_KIND } from "../../core/authority.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 

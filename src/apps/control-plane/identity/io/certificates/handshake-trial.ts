@@ -1,7 +1,7 @@
 import { duplexPair } from "node:stream";
 import { connect, createServer } from "node:tls";
-import { CONTROL_PLANE_NAME } from "../../../../../core/identity/trust.ts";
-import type { SigningPair } from "../../ports/signer.ts";
+import { CONTROL_PLANE_NAME } from "../../../../../shared/core/trust.ts";
+import type { SigningPair } from "../../signer.ts";
 
 /**
  * Runs a mutual TLS handshake in memory, because only OpenSSL knows all the checks that it applies to a chain.

@@ -1,6 +1,6 @@
-import { BACKDATE_MS } from "../../../../../core/identity/trust.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
+import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { BACKDATE_MS } from "../../../../../shared/core/trust.ts";
 import {
   type Authority,
   activeRoot,
@@ -10,7 +10,7 @@ import {
   type Root,
   trustedRoots,
 } from "../../core/authority.ts";
-import type { LeafOrder, Signer, SigningPair } from "../../ports/signer.ts";
+import type { LeafOrder, Signer, SigningPair } from "../../signer.ts";
 import { newTokenId } from "../enrolment/names.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 

@@ -1,10 +1,13 @@
 import { X509Certificate } from "node:crypto";
-import { spiffeId } from "../../../../../core/identity/spiffe-id.ts";
-import { CONTROL_PLANE_NAME } from "../../../../../core/identity/trust.ts";
-import { hostOf } from "../../../../../core/model/host-port.ts";
-import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
-import type { ServerCertificate, ServerCertificates } from "../../../../../ports/certificates.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
+import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { hostOf } from "../../../../../shared/core/host-port.ts";
+import { spiffeId } from "../../../../../shared/core/spiffe-id.ts";
+import { CONTROL_PLANE_NAME } from "../../../../../shared/core/trust.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
+import type {
+  ServerCertificate,
+  ServerCertificates,
+} from "../../../../../shared/tls/certificates.ts";
 import { activeRoot, chainOf, trustOf } from "../../core/authority.ts";
 import { natsReplicas } from "../../core/nats-members.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";

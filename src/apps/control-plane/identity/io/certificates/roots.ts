@@ -1,12 +1,15 @@
 import { createPrivateKey, randomBytes, type X509Certificate } from "node:crypto";
-import { spiffeId } from "../../../../../core/identity/spiffe-id.ts";
-import { CONTROL_PLANE_NAME, type SecurityMode } from "../../../../../core/identity/trust.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { certificatesIn, newKey, publicKeyOf, signText } from "../../../../../io/identity/keys.ts";
-import { pinOf, SUCCESSION_SIGNATURE_PURPOSE } from "../../../../../io/identity/root-succession.ts";
+import { certificatesIn, newKey, publicKeyOf, signText } from "../../../../../identity/tls/keys.ts";
+import {
+  pinOf,
+  SUCCESSION_SIGNATURE_PURPOSE,
+} from "../../../../../identity/tls/root-succession.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { spiffeId } from "../../../../../shared/core/spiffe-id.ts";
+import { CONTROL_PLANE_NAME, type SecurityMode } from "../../../../../shared/core/trust.ts";
 import { activeRoot, DAY_MS, type Root } from "../../core/authority.ts";
 import { withNewGeneration, withRoot, withRootAnnounced } from "../../core/rotation.ts";
-import type { Signer, SigningPair } from "../../ports/signer.ts";
+import type { Signer, SigningPair } from "../../signer.ts";
 import { holderOf, newTokenId } from "../enrolment/names.ts";
 import { type OpenAuthority, seal } from "../state/sealed-secrets.ts";
 import { whyHandshakeFails } from "./handshake-trial.ts";

@@ -1,6 +1,6 @@
-import type { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { echo } from "../../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../../core/model/violations.ts";
+import type { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { echo } from "../../../../../shared/core/text.ts";
+import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import {
   type Authority,
   activeRoot,
@@ -10,7 +10,7 @@ import {
   trustedRoots,
 } from "../../core/authority.ts";
 import { withNewGeneration, withRotationFinished } from "../../core/rotation.ts";
-import type { Signer, SigningPair } from "../../ports/signer.ts";
+import type { Signer, SigningPair } from "../../signer.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 import { rotateAuthorityRoot } from "./roots.ts";
 

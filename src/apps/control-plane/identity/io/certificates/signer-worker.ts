@@ -1,5 +1,5 @@
 import { parentPort } from "node:worker_threads";
-import type { CertificateOrder } from "../../ports/signer.ts";
+import type { CertificateOrder } from "../../signer.ts";
 import { signCertificate } from "./x509-signer.ts";
 
 parentPort?.on("message", ({ id, order }: { id: number; order: CertificateOrder }) => {

@@ -1,7 +1,7 @@
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import type { CertificateOrder } from "../../ports/signer.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import type { CertificateOrder } from "../../signer.ts";
 
 /** The worker script, which is next to this file in both the source and the bundle. */
 const WORKER = new URL(`./signer-worker${extname(import.meta.url)}`, import.meta.url);

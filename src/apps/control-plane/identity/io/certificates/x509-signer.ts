@@ -1,7 +1,7 @@
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
-import { x509 } from "../../../../../io/identity/x509.ts";
-import type { CaOrder, CertificateOrder, LeafOrder, SigningPair } from "../../ports/signer.ts";
+import { x509 } from "../../../../../identity/tls/x509.ts";
+import type { CaOrder, CertificateOrder, LeafOrder, SigningPair } from "../../signer.ts";
 
 const CURVES: Readonly<Record<string, readonly [curve: string, hash: string]>> = {
   prime256v1: ["P-256", "SHA-256"],

@@ -1,18 +1,22 @@
-import { parseSpiffeId } from "../../../../../core/identity/spiffe-id.ts";
 import {
   identityMismatchError,
   isAccountHolder,
   readJoinToken,
-} from "../../../../../core/identity/token-text.ts";
-import { isRevoked, type MemberTrust } from "../../../../../core/identity/trust.ts";
-import { conditionDetail, type ErrorCondition } from "../../../../../core/model/error-condition.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { isInstanceId } from "../../../../../core/model/names.ts";
-import { shortened } from "../../../../../core/model/text.ts";
-import { invalidArgument } from "../../../../../core/model/violations.ts";
-import { certificatesIn, digestOf, isSignedBy } from "../../../../../io/identity/keys.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
-import { pause } from "../../../../../timing/pause.ts";
+} from "../../../../../identity/core/token-text.ts";
+import { certificatesIn, digestOf, isSignedBy } from "../../../../../identity/tls/keys.ts";
+import {
+  conditionDetail,
+  type ErrorCondition,
+} from "../../../../../shared/core/error-condition.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { isInstanceId } from "../../../../../shared/core/names.ts";
+import { parseSpiffeId } from "../../../../../shared/core/spiffe-id.ts";
+import { shortened } from "../../../../../shared/core/text.ts";
+import { isRevoked, type MemberTrust } from "../../../../../shared/core/trust.ts";
+import { invalidArgument } from "../../../../../shared/core/violations.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
+import { pause } from "../../../../../shared/timing/pause.ts";
+import type { Accounts } from "../../accounts.ts";
 import { grantOf } from "../../core/accounts.ts";
 import {
   type Authority,
@@ -34,7 +38,6 @@ import {
   validToken,
   withTokenUsed,
 } from "../../core/tokens.ts";
-import type { Accounts } from "../../ports/accounts.ts";
 import { newNatsMemberName } from "../bus/nats-keys.ts";
 import type { Issuer } from "../certificates/issuer.ts";
 import { isPublicKey, type OpenAuthority, seal } from "../state/sealed-secrets.ts";

@@ -1,16 +1,16 @@
 import { X509Certificate } from "node:crypto";
-import { parseBearerToken } from "../../../../../core/identity/token-text.ts";
-import { CONTROL_PLANE_NAME, type MemberTrust } from "../../../../../core/identity/trust.ts";
-import type { ServiceKey } from "../../../../../core/model/names.ts";
-import { digestOf } from "../../../../../io/identity/keys.ts";
+import { parseBearerToken } from "../../../../../identity/core/token-text.ts";
+import { digestOf } from "../../../../../identity/tls/keys.ts";
 import {
   identityIn,
   type PeerIdentity,
   whyDistrusted,
-} from "../../../../../io/identity/peer-identity.ts";
-import { HOW_TO_JOIN_HINT } from "../../../../../io/listener/credentials.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
-import type { Member } from "../../../../../ports/mesh-callers.ts";
+} from "../../../../../identity/tls/peer-identity.ts";
+import type { ServiceKey } from "../../../../../shared/core/names.ts";
+import { CONTROL_PLANE_NAME, type MemberTrust } from "../../../../../shared/core/trust.ts";
+import { HOW_TO_JOIN_HINT } from "../../../../../shared/listener/credentials.ts";
+import type { Member } from "../../../../../shared/listener/mesh-callers.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
 import {
   type Authority,
   issuerNameSuffix,

@@ -1,5 +1,5 @@
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 import type { Members } from "./members.ts";
 

@@ -1,11 +1,11 @@
-import { ACCOUNT_AUDIENCE } from "../../../../../core/identity/token-text.ts";
-import type { KubernetesObject } from "../../../../../core/kubernetes/object.ts";
-import { POD, SERVICE_ANNOTATION } from "../../../../../core/kubernetes/pod-readiness.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { isName } from "../../../../../core/model/names.ts";
-import type { KubernetesApi } from "../../../../../ports/kubernetes-api.ts";
+import { ACCOUNT_AUDIENCE } from "../../../../../identity/core/token-text.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { isName } from "../../../../../shared/core/names.ts";
+import type { KubernetesObject } from "../../../../../shared/kubernetes/core/object.ts";
+import { POD, SERVICE_ANNOTATION } from "../../../../../shared/kubernetes/core/pod-readiness.ts";
+import type { KubernetesApi } from "../../../../../shared/kubernetes/kubernetes-api-types.ts";
+import type { Accounts } from "../../accounts.ts";
 import { type Account, accountOf, type ReviewStatus } from "../../core/accounts.ts";
-import type { Accounts } from "../../ports/accounts.ts";
 import type { PodStates } from "./pod-states.ts";
 
 const TOKEN_REVIEW = {

@@ -1,8 +1,8 @@
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
-import type { KubernetesApi } from "../../../../../ports/kubernetes-api.ts";
-import type { Log } from "../../../../../ports/log.ts";
-import { repeat } from "../../../../../timing/repeat.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import type { KubernetesApi } from "../../../../../shared/kubernetes/kubernetes-api-types.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
+import { repeat } from "../../../../../shared/timing/repeat.ts";
 import { type Authority, activeRoot } from "../../core/authority.ts";
 
 const CONFIG_MAP = { apiVersion: "v1", kind: "ConfigMap", plural: "configmaps" };

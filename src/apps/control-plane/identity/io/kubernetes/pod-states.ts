@@ -1,8 +1,10 @@
+import { UNSELECTED } from "../../../../../shared/core/kubernetes-metadata.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import {
   type KubernetesObject,
   type ObjectName,
   objectKey,
-} from "../../../../../core/kubernetes/object.ts";
+} from "../../../../../shared/kubernetes/core/object.ts";
 import {
   AGENT_LABEL,
   POD,
@@ -10,18 +12,19 @@ import {
   type RunningPod,
   readinessOfPod,
   SERVICE_ANNOTATION,
-} from "../../../../../core/kubernetes/pod-readiness.ts";
+} from "../../../../../shared/kubernetes/core/pod-readiness.ts";
 import {
   SERVICE,
   type Selection,
   selects,
   WHILE_SELECTED_ANNOTATION,
-} from "../../../../../core/kubernetes/service-selector.ts";
-import { UNSELECTED } from "../../../../../core/model/kubernetes-metadata.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
-import type { FollowedObjects, KubernetesApi } from "../../../../../ports/kubernetes-api.ts";
-import { repeat } from "../../../../../timing/repeat.ts";
+} from "../../../../../shared/kubernetes/core/service-selector.ts";
+import type {
+  FollowedObjects,
+  KubernetesApi,
+} from "../../../../../shared/kubernetes/kubernetes-api-types.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
+import { repeat } from "../../../../../shared/timing/repeat.ts";
 import { holderOfPod } from "../enrolment/names.ts";
 
 /** The long-poll timeout, which is below the idle timeouts of common load balancers. */

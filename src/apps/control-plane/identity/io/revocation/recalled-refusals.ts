@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "../../../../../io/file/atomic-file.ts";
-import { systemClock } from "../../../../../io/system-clock.ts";
-import type { Log } from "../../../../../ports/log.ts";
-import { RetriedSave } from "../../../../../timing/retried-save.ts";
+import { replaceFile } from "../../../../../shared/files/atomic-file.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
+import { RetriedSave } from "../../../../../shared/timing/retried-save.ts";
+import { systemClock } from "../../../../../shared/timing/system-clock.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 import { receiptOf } from "./receipts.ts";
 

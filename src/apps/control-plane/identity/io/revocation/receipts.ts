@@ -1,4 +1,4 @@
-import { isSignedBy, signText } from "../../../../../io/identity/keys.ts";
+import { isSignedBy, signText } from "../../../../../identity/tls/keys.ts";
 import type { Authority } from "../../core/authority.ts";
 import { type Refusals, refusalsOf } from "../../core/refusals.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";

@@ -1,7 +1,7 @@
-import { parseSpiffeId } from "../../../../../core/identity/spiffe-id.ts";
-import type { Authorizer, Principal } from "../../../../../ports/authorizer.ts";
+import { parseSpiffeId } from "../../../../../shared/core/spiffe-id.ts";
+import type { Authorizer, Principal } from "../../../../../shared/listener/authorizer.ts";
+import type { AuthorityStore } from "../../authority-store.ts";
 import type { Authority } from "../../core/authority.ts";
-import type { AuthorityStore } from "../../ports/authority-store.ts";
 
 const RESTORED =
   "this replica was restored from a backup, and cannot know what was revoked since until it has read JetStream; start NATS, or ask another replica";

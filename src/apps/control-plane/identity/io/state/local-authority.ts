@@ -1,9 +1,9 @@
-import { joinTokenText } from "../../../../../core/identity/token-text.ts";
-import type { SecurityMode } from "../../../../../core/identity/trust.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { lockFolder } from "../../../../../io/file/folder-lock.ts";
-import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
-import { prepareFolder, saveIdentity } from "../../../../../io/member/identity-folder.ts";
+import { joinTokenText } from "../../../../../identity/core/token-text.ts";
+import { prepareFolder, saveIdentity } from "../../../../../identity/member/identity-folder.ts";
+import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import type { SecurityMode } from "../../../../../shared/core/trust.ts";
+import { lockFolder } from "../../../../../shared/files/folder-lock.ts";
 import {
   type Authority,
   activeRoot,
@@ -14,7 +14,7 @@ import {
 } from "../../core/authority.ts";
 import { natsReplicas, withNatsMember } from "../../core/nats-members.ts";
 import { withToken } from "../../core/tokens.ts";
-import type { SigningPair } from "../../ports/signer.ts";
+import type { SigningPair } from "../../signer.ts";
 import { mintToken } from "../api/administration.ts";
 import { natsPinOf, newNatsMemberName } from "../bus/nats-keys.ts";
 import { Issuer } from "../certificates/issuer.ts";

@@ -2,7 +2,7 @@ import {
   parseSpkiPublicKey,
   sealText,
   unsealText,
-} from "../../../../../io/identity/sealed-text.ts";
+} from "../../../../../identity/tls/sealed-text.ts";
 import type { Authority } from "../../core/authority.ts";
 
 /** The CA secrets, which only replicas know. */

@@ -1,15 +1,15 @@
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { publicKeyOf } from "../../../../../io/identity/keys.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
-import type { Log } from "../../../../../ports/log.ts";
-import { pause } from "../../../../../timing/pause.ts";
-import { RetriedSave } from "../../../../../timing/retried-save.ts";
+import { publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
+import { pause } from "../../../../../shared/timing/pause.ts";
+import { RetriedSave } from "../../../../../shared/timing/retried-save.ts";
+import type { AuthorityStore } from "../../authority-store.ts";
 import { type Authority, activeRoot, type Replica, withNextVersion } from "../../core/authority.ts";
 import { trimHolders } from "../../core/holders.ts";
 import { compareHistories, lineageOf, supersedes } from "../../core/lineage.ts";
 import { type Refusals, refusalsOf, withRefusals } from "../../core/refusals.ts";
 import { RunningTime } from "../../core/running-time.ts";
-import type { AuthorityStore } from "../../ports/authority-store.ts";
 import { parseVerifiedReceipt, receiptOf } from "../revocation/receipts.ts";
 import type { OpenAuthority, Secrets } from "./sealed-secrets.ts";
 import {

@@ -1,14 +1,14 @@
 import { existsSync, readFileSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
-import { inheritAccess, replaceFile, syncFolder } from "../../../../../io/file/atomic-file.ts";
-import { checksummedBytes, readChecksummed } from "../../../../../io/file/checksummed.ts";
-import { AUTHORITY_FILE } from "../../../../../io/file/formats.ts";
-import { makeFolder } from "../../../../../io/file/make-folder.ts";
-import { errorCode, storageFailed } from "../../../../../io/file/storage-error.ts";
-import { isSignedBy, newKey, publicKeyOf, signText } from "../../../../../io/identity/keys.ts";
-import { rootsSince } from "../../../../../io/identity/root-succession.ts";
+import { isSignedBy, newKey, publicKeyOf, signText } from "../../../../../identity/tls/keys.ts";
+import { rootsSince } from "../../../../../identity/tls/root-succession.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { inheritAccess, replaceFile, syncFolder } from "../../../../../shared/files/atomic-file.ts";
+import { checksummedBytes, readChecksummed } from "../../../../../shared/files/checksummed.ts";
+import { AUTHORITY_FILE } from "../../../../../shared/files/formats.ts";
+import { makeFolder } from "../../../../../shared/files/make-folder.ts";
+import { errorCode, storageFailed } from "../../../../../shared/files/storage-error.ts";
 import { type Authority, activeRoot } from "../../core/authority.ts";
 import { type Secrets, unseal } from "./sealed-secrets.ts";
 

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "../../../../../io/file/atomic-file.ts";
-import { digestOf, publicKeyOf } from "../../../../../io/identity/keys.ts";
-import type { Log } from "../../../../../ports/log.ts";
+import { digestOf, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { replaceFile } from "../../../../../shared/files/atomic-file.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
 import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
 
 /**

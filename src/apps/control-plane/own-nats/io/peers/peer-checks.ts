@@ -1,7 +1,7 @@
-import { errorMessage } from "../../../../../core/model/mesh-error.ts";
-import { shortened } from "../../../../../core/model/text.ts";
-import type { Clock } from "../../../../../ports/clock.ts";
-import type { Log } from "../../../../../ports/log.ts";
+import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
+import { shortened } from "../../../../../shared/core/text.ts";
+import type { Log } from "../../../../../shared/log/log.ts";
+import type { Clock } from "../../../../../shared/timing/clock.ts";
 import type { NatsReplica } from "../../../identity/core/nats-members.ts";
 import { ConnectError, type PeerReport, type PortFailure } from "../../core/peer-report.ts";
 import type { PeerResponse } from "./peer-messages.ts";

@@ -1,10 +1,13 @@
-import { splitHostPort } from "../../../../../core/model/host-port.ts";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { PeerServiceService } from "../../../../../gen/weir/v1/peer.ts";
-import { causeInWords } from "../../../../../io/grpc/client/api-error.ts";
-import type { ChannelAccess } from "../../../../../io/grpc/client/channel-access.ts";
-import { connectService, unverifiedAccess } from "../../../../../io/grpc/client/identity-client.ts";
-import { tcpProber } from "../../../../../io/probe/tcp-prober.ts";
+import {
+  connectService,
+  unverifiedAccess,
+} from "../../../../../identity/member/identity-client.ts";
+import { splitHostPort } from "../../../../../shared/core/host-port.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { causeInWords } from "../../../../../shared/grpc/client/api-error.ts";
+import type { ChannelAccess } from "../../../../../shared/grpc/client/channel-access.ts";
+import { tcpProber } from "../../../../../shared/probe/tcp-prober.ts";
 import { ConnectError } from "../../core/peer-report.ts";
 import type { PeerTransport } from "./peer-protocol.ts";
 

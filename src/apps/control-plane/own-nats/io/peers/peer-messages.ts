@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { isSignedBy, signText } from "../../../../../io/identity/keys.ts";
-import { parseSpkiPublicKey } from "../../../../../io/identity/sealed-text.ts";
+import { isSignedBy, signText } from "../../../../../identity/tls/keys.ts";
+import { parseSpkiPublicKey } from "../../../../../identity/tls/sealed-text.ts";
 
 const sender = z.object({
   clusterId: z.string(),

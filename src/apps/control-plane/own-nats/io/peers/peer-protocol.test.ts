@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { quietLog as log } from "../../../../../../test/support/control-plane/control-plane.ts";
-import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
-import { systemClock as clock } from "../../../../../io/system-clock.ts";
+import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { systemClock as clock } from "../../../../../shared/timing/system-clock.ts";
 import { type Authority, DAY_MS } from "../../../identity/core/authority.ts";
 import { natsReplicas } from "../../../identity/core/nats-members.ts";
 import { createAuthority } from "../../../identity/io/certificates/roots.ts";

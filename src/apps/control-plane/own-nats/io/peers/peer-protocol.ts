@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
-import { errorMessage, MeshError } from "../../../../../core/model/mesh-error.ts";
-import { digestOf, isSignedBy, publicKeyOf, signText } from "../../../../../io/identity/keys.ts";
-import { rootsSince } from "../../../../../io/identity/root-succession.ts";
-import { sealText, unsealText } from "../../../../../io/identity/sealed-text.ts";
+import { digestOf, isSignedBy, publicKeyOf, signText } from "../../../../../identity/tls/keys.ts";
+import { rootsSince } from "../../../../../identity/tls/root-succession.ts";
+import { sealText, unsealText } from "../../../../../identity/tls/sealed-text.ts";
+import { errorMessage, MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { lineageOf, supersedes } from "../../../identity/core/lineage.ts";
 import { whyNotAdvertised } from "../../../identity/core/nats-members.ts";
 import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";

@@ -1,7 +1,7 @@
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { type PeerServiceServer, PeerServiceService } from "../../../../../gen/weir/v1/peer.ts";
-import { unary } from "../../../../../io/grpc/server/handler.ts";
-import type { GrpcService } from "../../../../../io/grpc/server/server.ts";
+import { MeshError } from "../../../../../shared/core/mesh-error.ts";
+import { unary } from "../../../../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../../shared/grpc/server/server.ts";
 import type { SignedMessage } from "./peer-messages.ts";
 
 /** Creates the gRPC handlers of `weir.v1.PeerService`. @param respond `undefined` unless the replica runs its own NATS */

@@ -1,0 +1,118 @@
+import type { AgentView } from "../discovery/watch/agent-views.ts";
+import type { RolloutStatus } from "../gen/weir/v1/route.ts";
+import type { ClusterMember } from "../replication/cluster-status.ts";
+import type { EndpointState } from "../shared/core/endpoint.ts";
+import type { Instance } from "../shared/core/instance.ts";
+import type { ExplainedWeight } from "../shared/core/weight-source.ts";
+import type { ConnectionStats } from "../telemetry/core/recent-connections.ts";
+import type { TrafficStats } from "../telemetry/core/recent-traffic.ts";
+import type { RequestStats } from "../telemetry/core/request-stats.ts";
+import type { RouteTrafficStats } from "../telemetry/core/route-stats-store.ts";
+import type { TapBatch } from "../telemetry/core/tap/tap.ts";
+import type { AlarmReport, ReportedAlarm } from "./alarms.ts";
+import type { Finding } from "./finding.ts";
+import type { MeshEvent } from "./mesh-event.ts";
+import type { ServerResources, ServerStatus } from "./registry-service.ts";
+
+/** The response bodies of the admin pages that the dashboard reads, by path. Keys with `?` are per-service pages. */
+export interface AdminPages {
+  readonly status: ServerStatus & ServerResources;
+  readonly members: { readonly members: readonly ClusterMember[] };
+  readonly agents: readonly AgentView[];
+  readonly events: readonly MeshEvent[];
+  /** The alarms that are currently firing. */
+  readonly alarms: Omit<AlarmReport, "alarms"> & {
+    readonly alarms: readonly (Omit<ReportedAlarm, "isFiring" | "isPresent"> & {
+      readonly startedAtMs: number;
+    })[];
+  };
+  readonly findings: readonly Finding[];
+  /** The gateways, by the names that they have as callers in `traffic`. */
+  readonly gateways: { readonly gateways: readonly string[] };
+  readonly traffic: { readonly services: readonly ServiceRow[] };
+  /** Per-minute values for the last hour, oldest first, by `NAMESPACE/NAME`. */
+  readonly trends: Readonly<
+    Record<string, readonly (readonly [perSecond: number, failedShare: number])[]>
+  >;
+  readonly "traffic?": {
+    readonly endpoints: readonly (TrafficStatsRow & { readonly id: string })[];
+    readonly callers: ServiceRow["callers"];
+    /** Operations with failures come first. */
+    readonly operations: readonly {
+      readonly name: string;
+      readonly requests: RequestsRow | undefined;
+    }[];
+    readonly lastMinutes: readonly HistoryRow[];
+    readonly lastHour: readonly HistoryRow[];
+  };
+  readonly "instances?": readonly InstanceRow[];
+  readonly "routes?": {
+    readonly rollout: RolloutStatus | undefined;
+    readonly routes: readonly RouteTrafficStats[];
+    /** The number of routes omitted because they have the fewest requests. */
+    readonly moreCount: number;
+  };
+  readonly "tap?": Omit<TapBatch, "services">;
+  /** Empty if the service has no policy. */
+  readonly "policy?": {
+    readonly balancing?: string | undefined;
+    readonly changedBy?: string;
+    readonly changedAtMs?: number;
+  };
+}
+
+/** The type of a body after JSON serialisation, in which maps become objects. */
+export type JsonDecoded<T> =
+  T extends ReadonlyMap<string, infer Value>
+    ? Readonly<Record<string, Value>>
+    : T extends string | number
+      ? T
+      : { readonly [K in keyof T]: JsonDecoded<T[K]> };
+
+/** Statistics in JSON form. A latency is `null` if it is unknown or beyond the last histogram bucket. */
+export type Stats<Of = TrafficStats> = {
+  readonly [K in keyof Of]: undefined extends Of[K] ? number | null : number;
+};
+
+/** Statistics per request, as callers experienced it. The enclosing row counts individual attempts instead. */
+export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
+  readonly causes: readonly (RequestStats["causes"][number] & { readonly text: string })[];
+}
+
+/** The current statistics of a service, an instance or a caller. */
+export interface TrafficStatsRow extends Stats {
+  readonly connections?: ConnectionStats | undefined;
+  readonly requests?: RequestsRow | undefined;
+}
+
+/** A service with its instance counts by state. Statistics are absent if it had no traffic in the last hour. */
+export interface ServiceRow
+  extends Partial<TrafficStatsRow>,
+    Readonly<Record<EndpointState, number>> {
+  readonly namespace: string;
+  readonly name: string;
+  readonly instances: number;
+  /** The balancing policy that the service's instances request, or `""`. */
+  readonly balancing: string;
+  readonly callers: readonly (TrafficStatsRow & {
+    readonly source: string;
+    readonly isEncrypted?: boolean;
+  })[];
+}
+
+export type HistoryRow = readonly [
+  seconds: number,
+  perSecond: number,
+  failedShare: number,
+  p50Ms: number | null,
+  p99Ms: number | null,
+];
+
+export interface InstanceRow extends Instance {
+  readonly state: EndpointState;
+  readonly draining: boolean;
+  /** The weight sent to clients, whereas `weight` is the registered weight. */
+  readonly effective: ExplainedWeight;
+  readonly leaseRemainingMs: number;
+  readonly session: string;
+}

@@ -1,0 +1,60 @@
+import type { UnaryApi } from "../shared/grpc/unary-api.ts";
+import type { SERVICES } from "./services.ts";
+
+type Services = typeof SERVICES;
+
+export type ServiceApis = {
+  readonly [Name in keyof Services]: UnaryApi<
+    Services[Name]["definition"],
+    Services[Name]["methods"]
+  >;
+};
+
+/**
+ * The unary calls of the control plane, by service; `proto/weir/v1` documents them. Every method rejects with a MeshError
+ * whose message says what to do; `UNREACHABLE` when no connection is possible, `TIMEOUT` when no response arrives.
+ */
+export interface ControlPlaneApi extends ServiceApis {
+  /** Closes the connection; pending calls reject. */
+  close(): void;
+}
+
+export type ResponseOf<
+  Service extends keyof ServiceApis,
+  Method extends keyof ServiceApis[Service],
+> = ServiceApis[Service][Method] extends (request: never) => Promise<infer Response>
+  ? Response
+  : never;
+
+export type ServiceSummary = ResponseOf<"registry", "listServices">["services"][number];
+
+export type InstanceListing = ResponseOf<"registry", "listInstances">["instances"][number];
+
+/** The response of `drain`. Declared explicitly so that protocol changes cannot silently alter the library's API. */
+export interface DrainReport {
+  readonly outcome: "safe" | "deadline";
+  readonly pending: readonly PendingDrain[];
+  readonly waitedMs: number;
+  readonly agentCount: number;
+}
+
+export interface PendingDrain {
+  readonly agentId: string;
+  readonly reason: PendingReason;
+  readonly detail: string;
+}
+
+export type PendingReason =
+  | "not-acknowledged"
+  | "in-flight"
+  | "disconnected"
+  | "not-settled"
+  | "last-endpoint"
+  | "replica-unreachable"
+  | "assumed-idle"
+  | "unknown";
+
+/** An agent and the replica that it is connected to. The replica is empty if the server is too old to report it. */
+export type AgentSummary = ResponseOf<"admin", "listAgents">["agents"][number];
+
+export type ServerState = ResponseOf<"admin", "getStatus">;

@@ -1,0 +1,70 @@
+import { AGENT } from "../../discovery/agent-status.ts";
+import type { AdminServiceServer } from "../../gen/weir/v1/admin.ts";
+import { CLUSTER, STANDALONE_CLUSTER_SUMMARY } from "../../replication/cluster-status.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import { unary } from "../../shared/grpc/server/handler.ts";
+import { msToDuration } from "../../shared/wire/duration.ts";
+import { ALARMS, type AlarmReport } from "../alarms.ts";
+import { SERVICE_CALLERS } from "../callers.ts";
+import type { AdminService, RegistryService } from "../registry-service.ts";
+import { STATUS } from "../server.ts";
+import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "../traffic.ts";
+import type { TrafficService } from "../traffic-service.ts";
+import {
+  leaseKeyFromWire,
+  namespaceFromWire,
+  pageFromWire,
+  serviceNameFromWire,
+} from "./lease-keys.ts";
+
+/** Creates the handlers of `weir.v1.AdminService`. */
+export function adminHandlers(
+  admin: AdminService,
+  registry: RegistryService,
+  traffic: TrafficService,
+  alarms: () => AlarmReport = () => ({ alarms: [], channels: [], isSending: false }),
+): AdminServiceServer {
+  return {
+    listAgents: unary((request, { principal }) => {
+      const page = admin.agents(principal, pageFromWire(request));
+      const { nextPageToken } = page;
+      return { agents: page.items.map(AGENT.write), nextPageToken, replicaId: admin.replicaId };
+    }),
+    evict: unary(async ({ lease }, { principal }) => ({
+      registrationId: await registry.evict(principal, leaseKeyFromWire(lease, "lease")),
+    })),
+    getStatus: unary((_request, { principal }) =>
+      STATUS.write({ ...admin.status(principal), ...admin.resources(principal) }),
+    ),
+    listMembers: unary((_request, { principal }) =>
+      CLUSTER.write(admin.cluster(principal) ?? STANDALONE_CLUSTER_SUMMARY),
+    ),
+    listAlarms: unary((_request, { principal }) => {
+      // Called for its permission check: throws if the caller may not read the server's status.
+      admin.status(principal);
+      return ALARMS.write(alarms());
+    }),
+    listTraffic: unary((request, { principal }) => {
+      const page = traffic.list(principal, namespaceFromWire(request), pageFromWire(request));
+      return { services: page.items.map(SERVICE_TRAFFIC.write), nextPageToken: page.nextPageToken };
+    }),
+    listCallers: unary((request, { principal }) => {
+      const all = { namespace: namespaceFromWire(request), service: "" };
+      const of = request.service === "" ? all : serviceNameFromWire(request);
+      const { items, nextPageToken, observedMs } = traffic.callers(
+        principal,
+        of,
+        pageFromWire(request),
+      );
+      return {
+        services: items.map(SERVICE_CALLERS.write),
+        nextPageToken,
+        observed: msToDuration(observedMs),
+      };
+    }),
+    getTraffic: unary((request, { principal }) => {
+      const { namespace, service } = serviceNameFromWire(request);
+      return TRAFFIC_DETAIL.write(traffic.detail(principal, serviceKey(namespace, service)));
+    }),
+  };
+}

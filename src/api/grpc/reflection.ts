@@ -1,0 +1,95 @@
+import { readFileSync } from "node:fs";
+import { status as Code } from "@grpc/grpc-js";
+import {
+  type ServerReflectionRequest,
+  type ServerReflectionResponse,
+  ServerReflectionService as V1,
+} from "../../gen/grpc/reflection/v1/reflection.ts";
+import { ServerReflectionService as V1Alpha } from "../../gen/grpc/reflection/v1alpha/reflection.ts";
+import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { echo } from "../../shared/core/text.ts";
+import { duplex, type UnexpectedErrorHandler } from "../../shared/grpc/server/handler.ts";
+import type { GrpcService } from "../../shared/grpc/server/server.ts";
+import { MAX_SMALL_MS, requestTooSlowError } from "../../shared/grpc/server/small-calls.ts";
+import { systemClock } from "../../shared/timing/system-clock.ts";
+import { DescriptorIndex } from "./descriptor-index.ts";
+
+/** This server's descriptors, so that `grpcurl` and `buf curl` work without `.proto` files. */
+const DESCRIPTORS = new URL("../../gen/weir.binpb", import.meta.url);
+
+/**
+ * Reflection v1, and v1alpha for older clients; both have the same messages.
+ * @param served the other services of the port. The descriptors also hold services that Weir only calls.
+ */
+export function reflectionServices(
+  served: readonly GrpcService[],
+  unexpected?: UnexpectedErrorHandler,
+): GrpcService[] {
+  const methods = [...served.map(({ definition }) => definition), V1, V1Alpha].flatMap(
+    Object.values,
+  );
+  const names = new Set<string>(methods.map(({ path }) => path.split("/")[1]));
+  const index = new DescriptorIndex(readFileSync(DESCRIPTORS), names);
+  const serverReflectionInfo = duplex<ServerReflectionRequest, ServerReflectionResponse>(
+    (stream) => {
+      // Idle streams time out. Clients open a new stream for further requests.
+      const awaitMessage = () =>
+        peerTimeout(systemClock, MAX_SMALL_MS, () => stream.fail(requestTooSlowError()));
+      let cancelTimeout = awaitMessage();
+      return {
+        message(request) {
+          cancelTimeout();
+          cancelTimeout = awaitMessage();
+          stream.write(answer(index, request));
+        },
+        closed: () => cancelTimeout(),
+      };
+    },
+    unexpected,
+  );
+  const handlers = { serverReflectionInfo };
+  return [V1, V1Alpha].map((definition) => ({ definition, handlers }));
+}
+
+function answer(
+  index: DescriptorIndex,
+  request: ServerReflectionRequest,
+): ServerReflectionResponse {
+  const messageResponse = responseTo(index, request.messageRequest);
+  return { validHost: request.host, originalRequest: request, messageResponse };
+}
+
+type Response = ServerReflectionResponse["messageResponse"];
+
+function responseTo(
+  index: DescriptorIndex,
+  request: ServerReflectionRequest["messageRequest"],
+): Response {
+  switch (request?.$case) {
+    case "listServices": {
+      const service = index.services.map((name) => ({ name }));
+      return { $case: "listServicesResponse", value: { service } };
+    }
+    case "fileByFilename":
+      return filesOr(index.file(request.value), `no file ${echo(request.value)}`);
+    case "fileContainingSymbol":
+      return filesOr(index.fileOf(request.value), `no symbol ${echo(request.value)}`);
+    case "fileContainingExtension":
+    case "allExtensionNumbersOfType":
+      return refusal(Code.NOT_FOUND, "these protos have no extensions");
+    default:
+      return refusal(
+        Code.INVALID_ARGUMENT,
+        "an empty request; ask for services, a file or a symbol",
+      );
+  }
+}
+
+function filesOr(fileDescriptorProto: Buffer[] | undefined, missing: string): Response {
+  if (fileDescriptorProto === undefined) return refusal(Code.NOT_FOUND, missing);
+  return { $case: "fileDescriptorResponse", value: { fileDescriptorProto } };
+}
+
+function refusal(errorCode: number, errorMessage: string): Response {
+  return { $case: "errorResponse", value: { errorCode, errorMessage } };
+}

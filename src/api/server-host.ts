@@ -1,0 +1,30 @@
+import type { Redundancy } from "../replication/cluster-status.ts";
+import type { CaExpiryStatus } from "../shared/core/trust.ts";
+import type { FinishedCallCount } from "../shared/grpc/server/finished-calls.ts";
+import type { ListenerState, ProcessState, StateDirectoryState } from "./server.ts";
+
+/** The state of a server's machine and process, for operators; requests never depend on it. */
+export interface ServerHost {
+  listeners(): readonly ListenerState[];
+  stateDirectory(): StateDirectoryState;
+  process(): ProcessState;
+  /** Finished calls on the gRPC port since the start. */
+  finishedCalls(): readonly FinishedCallCount[];
+  /** Counts DNS responses since startup, by response code (`NOERROR`, `NXDOMAIN`...). */
+  dnsAnswers(): ReadonlyMap<string, number>;
+  /** Expiry of the current certificate, in milliseconds since 1970; `undefined` without TLS. */
+  certificateExpiresAtMs(): number | undefined;
+  /** `undefined` in a cluster that was never initialised. */
+  readonly ca?:
+    | {
+        facts(): CaExpiryStatus;
+        readonly clonedIds: readonly string[];
+        readonly sharedHolders: readonly string[];
+      }
+    | undefined;
+  /**
+   * `undefined` unless the cluster runs its own NATS servers. @param aliveIds the reachable replicas, including this
+   * one
+   */
+  readonly redundancy?: ((aliveIds: readonly string[]) => Redundancy) | undefined;
+}

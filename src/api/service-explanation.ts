@@ -1,0 +1,78 @@
+import type { EndpointState } from "../shared/core/endpoint.ts";
+
+/**
+ * Where requests to a service go and why, as shown by an agent's `/explain` page and `weir explain -o json`. Ages and
+ * times are in milliseconds; `null` means unknown.
+ */
+export interface ServiceExplanation {
+  /** `namespace/service`. */
+  readonly service: string;
+  readonly policy: string;
+  /** The key of a hashing policy: `ip`, `path`, `header:NAME` or `cookie:NAME`; `null` for other policies. */
+  readonly hashOn: string | null;
+  /** Where the session affinity token is carried: `cookie:NAME` or `header:NAME`; `null` without sessions. */
+  readonly session: string | null;
+  readonly list: ListSource;
+  /** The number of simulated picks that the probabilities are based on; 1 if a hash key was given. */
+  readonly picks: number;
+  /** How weights adapt to load, or why they do not; `""` without `weights: auto`. Set only by a control plane. */
+  readonly weights?: string;
+  /** Ordered by id. */
+  readonly endpoints: readonly EndpointExplanation[];
+}
+
+/** Where the list of endpoints comes from, with their states, weights and priorities. */
+export interface ListSource {
+  /** `disk`: the agent's saved file, used until the control plane responds. */
+  readonly source: "replica" | "disk";
+  /** The replica that sent the list; `""` for a list from disk. */
+  readonly replicaId: string;
+  /** The time since the list last changed or, for a list from disk, since it was saved. */
+  readonly ageMs: number | null;
+  /** Why the list may be stale; `""` if it is live. */
+  readonly problem: string;
+}
+
+export interface EndpointExplanation {
+  readonly id: string;
+  readonly address: string;
+  readonly state: EndpointState;
+  readonly weight: number;
+  /** The source of the static weight: `registration`, `instance` or `label`. Set only by a control plane. */
+  readonly weightSource?: string;
+  /** A human-readable explanation of how the weight is computed. */
+  readonly weightWhy?: string;
+  readonly priority: number;
+  /** The probability (0 to 1) of receiving the next request. For round-robin policies, the endpoint's share. */
+  readonly probability: number;
+  /** Why the endpoint is avoided, or would be if a better endpoint existed; `null` if it is not. See `Reason` in core. */
+  readonly reason: { readonly by: string; readonly why: string } | null;
+  readonly ejection: {
+    readonly why: string;
+    readonly forMs: number;
+    /** `null` while the agent tries to reconnect to the endpoint in the background. */
+    readonly endsInMs: number | null;
+  } | null;
+  /** The agent's own measurements; `null` from a control plane. */
+  readonly measured: {
+    readonly inFlight: number;
+    /** An average in which a failure counts as 5 s or more; `null` before the first response. */
+    readonly responseMs: number | null;
+    /** The time since the last measured response. */
+    readonly responseAgeMs: number | null;
+    /** The success rate (0 to 1) over roughly the last 20 requests. */
+    readonly successRate: number;
+  } | null;
+  /** The endpoint's latest load report. */
+  readonly report: {
+    readonly inFlight: number;
+    readonly idleMs: number;
+    readonly errorRate: number;
+    readonly ageMs: number;
+    /**
+     * Whether `adaptive` has consumed this report. Each report guides one request, whose response brings the next
+     * report.
+     */
+    readonly isUsed: boolean;
+  } | null;
+}

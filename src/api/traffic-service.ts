@@ -1,0 +1,22 @@
+import type { Page, PageRequest } from "../registry/page.ts";
+import type { ServiceKey } from "../shared/core/names.ts";
+import type { Principal } from "../shared/listener/authorizer.ts";
+import type { ServiceCallers } from "./callers.ts";
+import type { MeasuredService, TrafficDetail } from "./traffic.ts";
+
+/** The mesh's traffic statistics. Methods throw PERMISSION_DENIED if the caller may not list the services. */
+export interface TrafficService {
+  /** Lists the traffic of one namespace, or of all namespaces for `""`. */
+  list(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService>;
+  /** @throws MeshError SERVICE_NOT_FOUND */
+  detail(caller: Principal, key: ServiceKey): TrafficDetail;
+  /**
+   * Lists the callers of one service if `service` is set, else of the services that `list` returns. @throws MeshError
+   * SERVICE_NOT_FOUND
+   */
+  callers(
+    caller: Principal,
+    of: { readonly namespace: string; readonly service: string },
+    page: PageRequest,
+  ): Page<ServiceCallers> & { readonly observedMs: number };
+}

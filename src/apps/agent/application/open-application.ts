@@ -1,0 +1,145 @@
+/** The proxy for local applications, which the standalone agent, the sidecar and each entry of `programs` run. */
+
+import { ANY_HOST } from "../../../routing/core/match.ts";
+import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
+import { isPortMoved, withoutPort } from "../../../shared/core/host-port.ts";
+import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { systemClock } from "../../../shared/timing/system-clock.ts";
+import type { Change } from "../runtime/change.ts";
+import { hasHostsFile } from "../runtime/io/state-directory.ts";
+import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import { openProxy, type ProxyOptions, type Runtime } from "../runtime/open-runtime.ts";
+import type { Upstreams } from "../upstreams/upstreams.ts";
+import type { ApplicationConfig } from "./config.ts";
+import { LISTEN_KEY, outboundListeners, tcpKeys } from "./io/outbound-listeners.ts";
+import { planApplicationReload } from "./reload-plan.ts";
+import { ServicePorts } from "./service-ports.ts";
+
+/** Where the proxy listens, and which ports may be replaced by free ones when they are in use. */
+export interface PortChoice {
+  readonly listen: string;
+  readonly mayMoveListen: boolean;
+  readonly mayMoveAdmin: boolean;
+}
+
+/** The options that the agent's role (standalone, sidecar or machine) sets for an application proxy. */
+export interface ApplicationOptions extends ProxyOptions {
+  /** Whether the agent starts the application itself, and can therefore give it a hosts file. */
+  readonly hasCommand?: boolean;
+  /** Reloadable settings that this role cannot change. */
+  readonly fixed?: readonly string[];
+  /** Selects the listen address and which ports may move. Default: exactly the configured ports. */
+  readonly choosePorts?: (config: ApplicationConfig) => PortChoice;
+}
+
+/** A proxy for local applications. It has no configuration applied until `start` is called. */
+export interface Application {
+  readonly proxy: MeshProxy;
+  /** The configuration in effect. */
+  readonly config: ApplicationConfig;
+  /** The bound `host:port` of the `listen` port; `""` if there is none. */
+  readonly listenAddress: string;
+  /** The bound addresses of the TCP ports, in the order of the `tcp` setting. */
+  readonly tcpAddresses: readonly string[];
+  /** The configured addresses that were in use, and were replaced with free ports. */
+  readonly movedPorts: { readonly listen: string | undefined; readonly admin: string | undefined };
+  /** `undefined` if the proxy has never had upstreams or capture rules. */
+  readonly upstreams: Upstreams | undefined;
+  /** Adds the initial configuration to `change`. */
+  start(change: Change): Promise<void>;
+  /** Adds to `change` the new settings that can be applied without a restart. */
+  reload(wanted: ApplicationConfig, change: Change): Promise<SettingsReloadResult>;
+}
+
+/** @throws MeshError */
+export async function openApplication(
+  first: ApplicationConfig,
+  runtime: Runtime,
+  options: ApplicationOptions,
+  cleanup: CleanupStack,
+): Promise<Application> {
+  const { log, security, admission, cache } = runtime;
+  const { hasCommand = false, choosePorts = configuredPorts, traits } = options;
+  let current = first;
+  let upstreams: Upstreams | undefined;
+  // Registered before the proxy, because open connections need the capture rules until they end.
+  cleanup.defer(() => upstreams?.stop());
+  const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
+  const servicePorts = new ServicePorts(
+    proxy.plane.table,
+    systemClock,
+    log,
+    first.keepTcpPortsOpen,
+  );
+  proxy.addStatus(servicePorts);
+
+  const prepare = async (config: ApplicationConfig, change: Change): Promise<void> => {
+    // An earlier run may have left names in the hosts file that are no longer declared.
+    const needsUpstreams =
+      config.upstream.length > 0 || config.capture || (!hasCommand && hasHostsFile(cache));
+    if (upstreams === undefined && needsUpstreams) {
+      const { Upstreams } = await import("../upstreams/upstreams.ts");
+      upstreams = new Upstreams(first, {
+        hasCommand,
+        isInPod: traits.isInPod === true,
+        cache,
+        log,
+      });
+    }
+    const placed = (await upstreams?.place(config, change)) ?? [];
+    const { listen, mayMoveListen: mayMove, mayMoveAdmin } = choosePorts(config);
+    const requests = outboundListeners(
+      { listen, mayMove, tcp: config.tcp, upstreams: placed },
+      { handler: proxy.plane.path, pools, admission, log, security, servicePorts },
+    );
+    const { routes, instances } = config;
+    const plan = { config, routes, routeHosts: routeHostsOf(config), upstreams: placed, instances };
+    await prepareProxy(plan, { requests, mayMoveAdmin }, change);
+    upstreams?.prepare(config, placed, change, () => proxy.instances.drained());
+    change.onCommit(() => {
+      current = config;
+    });
+  };
+
+  const listenAddress = (): string => proxy.listeners.addresses.get(LISTEN_KEY) ?? "";
+  return {
+    proxy,
+    get config() {
+      return current;
+    },
+    get listenAddress() {
+      return listenAddress();
+    },
+    get tcpAddresses() {
+      return tcpKeys(current.tcp).map((key) => proxy.listeners.addresses.get(key) ?? "");
+    },
+    get movedPorts() {
+      return {
+        listen: ifMoved(choosePorts(current).listen, listenAddress()),
+        admin: ifMoved(current.admin, proxy.adminAddress),
+      };
+    },
+    get upstreams() {
+      return upstreams;
+    },
+    start: (change) => prepare(first, change),
+    async reload(wanted, change) {
+      const { settings, ...reloaded } = planApplicationReload(current, wanted, options.fixed);
+      await prepare(settings, change);
+      return reloaded;
+    },
+  };
+}
+
+function ifMoved(wanted: string, bound: string): string | undefined {
+  return isPortMoved(wanted, bound) ? wanted : undefined;
+}
+
+function configuredPorts({ listen }: ApplicationConfig): PortChoice {
+  return { listen, mayMoveListen: false, mayMoveAdmin: false };
+}
+
+/** Returns the allowed Host values. With TLS any host is safe, because browsers check the certificate's name. */
+function routeHostsOf({ tls, routeHosts, listen }: ApplicationConfig): readonly string[] {
+  return tls.cert === undefined ? [...routeHosts, withoutPort(listen)] : [ANY_HOST];
+}

@@ -1,0 +1,120 @@
+import type { CertificateValidity, FailureKind } from "./core/turns.ts";
+
+/** A certificate and its private key, in PEM. */
+export interface PemCertificatePair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** A failed call to the certificate authority. */
+export interface AuthorityFailure {
+  readonly kind: FailureKind;
+  readonly problem: string;
+  readonly retryAfterMs?: number | undefined;
+  /** Whether the request had no effect, probably due to replica lag at the CA, and may be retried soon. */
+  readonly isPremature?: boolean | undefined;
+}
+
+export type AuthorityResult<Value> = Promise<{ readonly value: Value } | AuthorityFailure>;
+
+export interface Challenge {
+  readonly token: string;
+  /** The response body for the CA's HTTP request for the token. */
+  readonly answer: string;
+}
+
+/** The state of an ACME order (RFC 8555, 7.1.6). `retryAfterMs` is the polling interval that the CA requests. */
+export type OrderState = { readonly retryAfterMs?: number | undefined } & (
+  | {
+      readonly status: "pending";
+      readonly challenge: Challenge;
+      /** Requests validation. Absent if the CA reports a validation in progress, which Let's Encrypt never does. */
+      readonly validate?: () => AuthorityResult<unknown>;
+    }
+  | { readonly status: "ready"; finalize(host: string, key: string): AuthorityResult<unknown> }
+  | { readonly status: "processing" }
+  | { readonly status: "valid"; readonly cert: string }
+  | { readonly status: "invalid"; readonly problem: string }
+  /** The authority does not show the order to this account. */
+  | { readonly status: "unknown"; readonly problem: string }
+);
+
+export interface OpenedOrder {
+  readonly url: string;
+  /** The expiry time by the CA's clock, in milliseconds since 1970. */
+  readonly expiresAtMs?: number | undefined;
+}
+
+/** An order with its progress. Earlier releases saved only `url` and `key`. */
+export interface SavedOrder extends OpenedOrder {
+  /** The private key of the certificate. */
+  readonly key: string;
+  /** The challenge that the gateway serves until the validation ends, even across a restart. */
+  readonly challenge?: Challenge | undefined;
+  /** The last step that may have reached the authority. It is saved before the request is sent. */
+  readonly requested?: "validation" | "finalization" | undefined;
+  /** Whether the order is still open, but the CA rejected a request of the last attempt or never finished validating. */
+  readonly isRejected?: boolean | undefined;
+}
+
+/** A gateway's ACME account. Earlier releases saved only `key`. */
+export interface SavedAccount {
+  readonly key: string;
+  readonly registration?:
+    | { readonly directory: string; readonly url: string; readonly email?: string | undefined }
+    | undefined;
+}
+
+/** Stores the account. Failures are logged, because the gateway can continue from memory. */
+export interface AccountStore {
+  readAccount(): SavedAccount | undefined;
+  writeAccount(account: SavedAccount): Promise<void>;
+}
+
+/** An ACME server, with this gateway's account. */
+export interface Authority {
+  /** Fetches the CA's time, in milliseconds since 1970; `undefined` if the CA does not send it. */
+  wallMs(): AuthorityResult<number | undefined>;
+  open(host: string): AuthorityResult<OpenedOrder>;
+  stateOf(url: string): AuthorityResult<OrderState>;
+}
+
+/** The persisted certificate, open order and last failure of one host. */
+export interface SavedHost {
+  readonly host: string;
+  readonly certificate?: (PemCertificatePair & { readonly directory: string }) | undefined;
+  readonly order?: (SavedOrder & { readonly directory: string }) | undefined;
+  readonly failure?:
+    | {
+        readonly directory: string;
+        readonly kind: FailureKind;
+        readonly problem: string;
+        readonly count: number;
+        readonly atWallMs: number;
+        readonly waitMs: number;
+      }
+    | undefined;
+}
+
+export interface HostStore {
+  hosts(): string[];
+  /** Returns `undefined` if the host's file is missing or unusable. An unusable file is logged. */
+  read(host: string): SavedHost | undefined;
+  /** @throws MeshError */
+  write(saved: SavedHost): Promise<void>;
+  remove(host: string): Promise<void>;
+}
+
+export interface CertificateKeyOperations {
+  /** This process's public key, with which other gateways encrypt certificates for it. */
+  readonly publicKey: string;
+  newKey(): string;
+  /** Puts the chain into the order that TLS needs. An unusable pair is returned unchanged. */
+  normalized(pair: PemCertificatePair): PemCertificatePair;
+  /** @returns the validity period, or an error message if the certificate does not match the key or the host */
+  lifeOf(pair: PemCertificatePair, host: string): CertificateValidity | string;
+  /** Encrypts a certificate and key for a peer. @returns `undefined` if `publicKey` is invalid */
+  seal(pair: PemCertificatePair, publicKey: string): string | undefined;
+  /** Decrypts a certificate and key. @returns `undefined` if they were not encrypted for this process */
+  open(sealed: string): PemCertificatePair | undefined;
+}

@@ -1,0 +1,43 @@
+import type { BindOptions, ListenerSpec } from "../../../shared/listener/listener.ts";
+
+/**
+ * One transition from the current configuration to the next. A start is a change from the empty configuration.
+ *
+ * Each part of the agent compares the two configurations, and registers the steps for its differences. The steps run in the
+ * order of the methods below. Until the commit, nothing may affect the running configuration.
+ */
+export interface Change {
+  /** Options for every listener that this change opens. */
+  readonly bind: BindOptions;
+  /** Whether this change starts the proxy, instead of reloading it. */
+  readonly isStart: boolean;
+  /** Registers a step that may fail, such as binding a port. It runs after all parts have offered their ports. */
+  onPrepare(step: () => unknown): void;
+  /** Registers how to undo a preparation if a later one fails. */
+  onRollback(step: () => unknown): void;
+  /** Registers a step that switches to the new configuration. All such steps run in one event loop turn, and must not fail. */
+  onCommit(step: () => void): void;
+  /** Registers work that follows the commit, such as the drain of a removed instance. The next change waits for it. */
+  onRetire(step: () => unknown): void;
+  /** Declares that the new configuration no longer needs a listener, so that another listener may take its port. */
+  offer(offer: PortOffer): void;
+  /**
+   * Takes an offered port.
+   * @returns whether the address belongs to an offered listener
+   * @throws MeshError INVALID_ARGUMENT if this listener must not have the port
+   */
+  inherit(spec: ListenerSpec): boolean;
+}
+
+/** The port of a listener that is going to close. */
+export interface PortOffer {
+  /** The address as configured and as bound, which differ for a host name. */
+  readonly addresses: readonly string[];
+  /**
+   * Set for an inbound listener. Callers use its port until its instance has drained, so the listener keeps the port until then,
+   * and only an instance of the same service may inherit it.
+   */
+  readonly inboundOf: string | undefined;
+  /** Stops the listener. Called at the commit if its port was inherited, unless it is an inbound listener. */
+  handOver(): void;
+}

@@ -1,0 +1,245 @@
+/** Connects the runtime to the operating system and the network. Every role starts with `openRuntime` and `openProxy`. */
+
+import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { openLastKnownGood } from "../../../client/endpoint-file/endpoint-file.ts";
+import type { LastKnownGood } from "../../../client/last-known-good.ts";
+import { chooseOwnAddress } from "../../../client/own-address.ts";
+import { proberByKind } from "../../../client/prober-by-kind.ts";
+import { clientDependencies } from "../../../client/system-dependencies.ts";
+import { type JoinedIdentity, openJoinedIdentity } from "../../../identity/joined-identity.ts";
+import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
+import { withInboundAddress } from "../../../proxy/inbound-address.ts";
+import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
+import { Admission } from "../../../shared/listener/admission.ts";
+import type { ListenerSpec } from "../../../shared/listener/listener.ts";
+import {
+  type OpenListenerSecurity,
+  openListenerSecurity,
+} from "../../../shared/listener/open-listener-security.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import { programLog } from "../../../shared/log/program-log.ts";
+import { systemNetwork } from "../../../shared/network/local-network.ts";
+import type { Prober } from "../../../shared/probe/prober.ts";
+import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
+import type { Workers } from "../workers/workers.ts";
+import type { Change } from "./change.ts";
+import { ChangeQueue } from "./change-queue.ts";
+import { adminListener, metricsListeners } from "./io/admin-listeners.ts";
+import { PROBERS, requestDependencies } from "./io/request-dependencies.ts";
+import { type AgentName, type CacheDirectory, claimStateDirectory } from "./io/state-directory.ts";
+import { MeshProxy } from "./mesh-proxy.ts";
+import type { ProxyConfig, ProxyPlan, ProxyTraits } from "./settings.ts";
+
+/** How long a join waits for the control plane, which may be booting at the same time. */
+const JOIN_PATIENCE_MS = 60_000;
+
+/** Options that depend on how the process was started. */
+export interface StartOptions {
+  /** Interrupts the start. */
+  readonly signal?: AbortSignal | undefined;
+  /** Whether a default port that is in use may be replaced by a free one. Default: `false`. */
+  readonly movesDefaultPorts?: boolean;
+  /** Turns on mutual TLS between agents. Default: the identity that the agent joined with, if any. */
+  readonly identity?: MeshIdentity | undefined;
+}
+
+/** The resources that all proxies of one process share. */
+export interface Runtime {
+  readonly softwareVersion: string;
+  readonly log: Log;
+  readonly security: OpenListenerSecurity;
+  readonly admission: Admission;
+  readonly changes: ChangeQueue;
+  readonly cache: CacheDirectory;
+  /** `undefined` if the process has not joined a secured cluster. */
+  readonly joined: JoinedIdentity | undefined;
+}
+
+/** Opens the certificates, the identity and the state directory of the process. @throws MeshError */
+export async function openRuntime(
+  config: ProxyConfig,
+  softwareVersion: string,
+  name: AgentName,
+  cleanup: CleanupStack,
+): Promise<Runtime> {
+  const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
+  const security = await cleanup.open(
+    () => openListenerSecurity(config, clock, log),
+    (open) => open.stop(),
+  );
+  const joined = await cleanup.open(
+    () => openJoinedIdentity(config, log, JOIN_PATIENCE_MS, cleanup.signal),
+    (open) => open?.stop(),
+  );
+  const cache = await cleanup.open(
+    () => claimStateDirectory(config.stateDir, config, name, log),
+    (claimed) => claimed.release(),
+  );
+  const admission = new Admission();
+  return { softwareVersion, log, security, admission, changes: new ChangeQueue(), cache, joined };
+}
+
+/** Uses the replica addresses saved with the identity, unless the settings name a control plane. */
+export function withKnownReplicas<Config extends ProxyConfig>(
+  config: Config,
+  joined: Pick<JoinedIdentity, "controlPlane"> | undefined,
+): Config {
+  return joined && config.isControlPlaneDefault
+    ? { ...config, controlPlane: joined.controlPlane }
+    : config;
+}
+
+/** The options that the agent's role sets for one proxy. */
+export interface ProxyOptions {
+  readonly traits: ProxyTraits;
+  /** The identity with which the proxy authenticates to the control plane. */
+  readonly member: MeshIdentity | undefined;
+  /** The identity for mutual TLS between agents. Default: `member`. */
+  readonly identity?: MeshIdentity | undefined;
+  /** Runs the health checks. Default: over the network. */
+  readonly prober?: Prober | undefined;
+  /** The service that calls through this proxy. Default: that of the local instances. */
+  readonly caller?: ServiceKey | undefined;
+}
+
+/** The listeners that a role needs under one configuration. */
+export interface RoleListeners {
+  readonly requests: readonly ListenerSpec[];
+  /** Additional admin listeners, besides the admin port and the metrics port. */
+  readonly admin?: readonly ListenerSpec[];
+  readonly mayMoveAdmin: boolean;
+}
+
+/** A proxy with the connections and processes that belong to it. */
+export interface OpenProxy {
+  readonly proxy: MeshProxy;
+  readonly pools: EndpointPools;
+  /** The admin pages, which cover all worker processes. */
+  readonly pages: AdminRoutes;
+  readonly workers: Workers | undefined;
+  openApi(address: string): ControlPlaneApi;
+  /** Prepares a configuration for the proxy, its admin ports and its workers. */
+  prepare(plan: ProxyPlan, listeners: RoleListeners, change: Change): Promise<void>;
+}
+
+/**
+ * Creates a proxy, which starts when its first change is committed.
+ *
+ * Closing `cleanup` drains the instances, closes the request ports, waits for open connections, leaves the control plane and
+ * closes the admin port, in this order.
+ *
+ * @throws MeshError
+ */
+export async function openProxy(
+  config: ProxyConfig,
+  runtime: Runtime,
+  options: ProxyOptions,
+  cleanup: CleanupStack,
+): Promise<OpenProxy> {
+  const { softwareVersion, log, security, admission } = runtime;
+  const { traits, member, identity = member, caller } = options;
+  const { controlPlane, controlPlaneTls, controlPlaneTokenFile: tokenFile, insecure } = config;
+  const token = process.env["WEIR_TOKEN"] || undefined;
+  const access = {
+    ...controlPlaneTls,
+    tokenFile,
+    token,
+    insecure,
+    member,
+    program: "agent",
+  } as const;
+  const client = clientDependencies(access, softwareVersion, log);
+  const workers = config.workers === 1 ? undefined : await newWorkers(runtime, traits, identity);
+  const { pools, ...sending } = await requestDependencies(
+    config,
+    { softwareVersion, log, admission, identity, permits: workers?.permits },
+    cleanup,
+  );
+  const surroundings = {
+    controlPlanes: controlPlane,
+    network: systemNetwork,
+    isJoined: identity !== undefined,
+  };
+  const proxy = new MeshProxy(config, traits, {
+    ...client,
+    ...sending,
+    prober: options.prober ?? proberByKind(PROBERS),
+    lastKnownGood: endpointCache(runtime, member),
+    placeInstance: (local) => withInboundAddress(local, surroundings),
+    openUplink: workers?.openUplink,
+    source: caller && (() => caller),
+    workers,
+  });
+  cleanup.defer(() => proxy.adminListeners.close());
+  cleanup.defer(() => proxy.traces.stop());
+  cleanup.defer(() => proxy.plane.stop());
+  cleanup.defer(() => Promise.all([proxy.closeListeners(), workers?.stop()]));
+  cleanup.defer(() => proxy.leave());
+  proxy.addStatus({ certificates: () => ownCertificate(config, security) });
+  const pages = workers?.pages(proxy) ?? proxy.pages();
+  const ownHost = () => chooseOwnAddress("auto", controlPlane, systemNetwork);
+  return {
+    proxy,
+    pools,
+    pages,
+    workers,
+    openApi: client.openApi,
+    async prepare(plan, { requests, admin = [], mayMoveAdmin }, change) {
+      const adminPort = { security, mayMove: mayMoveAdmin, isAnnounced: true };
+      proxy.adminListeners.prepare(
+        [
+          adminListener(plan.config.admin, pages, adminPort),
+          ...admin,
+          ...metricsListeners(plan.config.metrics, pages, identity, ownHost),
+        ],
+        change,
+      );
+      await proxy.prepare(plan, requests, change);
+      const settings = () => ({ plan, id: proxy.id, addresses: proxy.listeners.addresses });
+      // Workers bind the same ports as the primary, so they are updated only after the commit.
+      change.onRetire(async () => {
+        if (!change.isStart) return workers?.reload(settings());
+        if (workers) await cleanup.waitFor(workers.start(settings()));
+        logStart(proxy, log);
+      });
+    },
+  };
+}
+
+function logStart({ id, listeners, adminListeners, instances }: MeshProxy, log: Log): void {
+  const [listen] = listeners.addresses.values();
+  const admin = Object.fromEntries(adminListeners.addresses);
+  log.info({ id, listen, ...admin, inbound: instances.addresses }, "the agent is up");
+}
+
+function endpointCache({ cache, log }: Runtime, member: MeshIdentity | undefined): LastKnownGood {
+  const file = openLastKnownGood(cache.path, "--state-dir", clock, log, member);
+  return {
+    load: file.load,
+    save: async (known) => (cache.mayWrite() ? file.save(known) : undefined),
+  };
+}
+
+function ownCertificate(
+  { tls }: ProxyConfig,
+  { certificates }: OpenListenerSecurity,
+): { name: string; expiresAtMs: number }[] {
+  const own = certificates?.current();
+  return own && tls.cert ? [{ name: `file:${tls.cert}`, expiresAtMs: own.expiresAtMs }] : [];
+}
+
+/** Imports the worker code lazily, so that agents without workers do not load it. */
+async function newWorkers(
+  { softwareVersion, log }: Runtime,
+  traits: ProxyTraits,
+  identity: MeshIdentity | undefined,
+): Promise<Workers> {
+  const [{ Workers }, { forkWorker: startWorker }] = await Promise.all([
+    import("../workers/workers.ts"),
+    import("../workers/io/fork-worker.ts"),
+  ]);
+  return new Workers({ softwareVersion, traits, identity, log, startWorker, clock });
+}

@@ -1,0 +1,121 @@
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { LocalInstance } from "../../../client/local-instance.ts";
+import { proberByKind } from "../../../client/prober-by-kind.ts";
+import type { ManagedIdentity } from "../../../identity/member/managed-identity.ts";
+import { joinHostPort } from "../../../shared/core/host-port.ts";
+import { startAdmin } from "../../../shared/http/admin-listener.ts";
+import { AGENT_LABEL } from "../../../shared/kubernetes/core/pod-readiness.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { repeat } from "../../../shared/timing/repeat.ts";
+import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
+import { openApplication } from "../application/open-application.ts";
+import { type RunningAgent, startApplication } from "../application/running-agent.ts";
+import { PROBERS } from "../runtime/io/request-dependencies.ts";
+import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import { type Runtime, withKnownReplicas } from "../runtime/open-runtime.ts";
+import { openWorkloads } from "../workload/open-workloads.ts";
+import { isDebugCopy, type SidecarConfig } from "./config.ts";
+import { watchPodReadiness } from "./io/follow-pod.ts";
+import { PodHealth } from "./pod-health.ts";
+import type { SidecarSettings } from "./pod-probes.ts";
+import { followSelection } from "./selection.ts";
+import { type SidecarOptions, startSidecar } from "./sidecar.ts";
+
+/** The rejoin interval while a service certificate is missing: older replicas certify only the pod's account name. */
+const REJOIN_MS = 30_000;
+
+/** Settings that cannot be reloaded, because the pod's other containers received these addresses at creation. */
+const IN_POD_SPEC = ["listen", "admin", "upstream"];
+
+/** Starts the agent of a pod. @throws MeshError */
+export async function startPodAgent(
+  given: SidecarConfig,
+  runtime: Runtime,
+  cleanup: CleanupStack,
+): Promise<RunningAgent> {
+  const { log, joined } = runtime;
+  const config = withKnownReplicas(given, joined);
+  const identity = joined?.identity;
+  await openWorkloads(config, identity, log, cleanup);
+  const health = followPodHealth(config, identity, log, cleanup);
+  // The kubelet's port opens first and closes last, so that it still answers the hooks that wait for the drain.
+  let proxy: MeshProxy | undefined;
+  const started = Promise.withResolvers<RunningAgent>();
+  const isConnected = (): boolean => proxy?.plane.connection.isConnected === true;
+  const state = {
+    isConnected,
+    isReady: () => proxy?.whyNotReady().length === 0,
+    isServing: () => proxy?.whyNotServing().length === 0 || (health.isHeldBack && isConnected()),
+    leave: () => started.promise.then((agent) => agent.leave()),
+  };
+  await openKubeletPort(config.sidecar, state, cleanup);
+  const traits = { passesOutside: true, isInPod: true };
+  const options = { traits, member: identity, prober: health, fixed: IN_POD_SPEC };
+  const application = await openApplication(config, runtime, options, cleanup);
+  const agent = await startApplication(config.role, application, runtime, cleanup);
+  ({ proxy } = application);
+  started.resolve(agent);
+  return { ...agent, reload: followSelection(health, config, agent.reload, log) };
+}
+
+function followPodHealth(
+  { sidecar, controlPlane, instances }: SidecarConfig,
+  identity: ManagedIdentity | undefined,
+  log: Log,
+  cleanup: CleanupStack,
+): PodHealth {
+  const health = new PodHealth(sidecar, {
+    clock,
+    random: Math.random,
+    prober: proberByKind(PROBERS),
+    log,
+  });
+  cleanup.defer(() => health.stop());
+  if (isDebugCopy(sidecar))
+    log.warn(
+      {},
+      `the pod lacks the label ${AGENT_LABEL}, as a copy for debugging does; it only calls others`,
+    );
+  const isFollowed = sidecar.probes !== undefined && instances.length > 0;
+  if (identity !== undefined && isFollowed)
+    cleanup.defer(
+      watchPodReadiness(identity, controlPlane, clock, (readiness) =>
+        health.updateReadiness(readiness),
+      ),
+    );
+  else if (isFollowed)
+    health.updateReadiness({
+      state: "unavailable",
+      detail: "the agent has no identity",
+      current: false,
+    });
+  const lacksName = ({ instance: { namespace, service } }: LocalInstance): boolean =>
+    !identity?.svids().some(({ id }) => id.endsWith(`/ns/${namespace}/svc/${service}`));
+  const rejoin = (): void => void (instances.some(lacksName) && identity?.markRefusedByReplica());
+  if (isFollowed) cleanup.defer(repeat(clock, REJOIN_MS, rejoin));
+  return health;
+}
+
+/** Opens the port for the kubelet's probes and hooks. @throws MeshError LISTEN_FAILED */
+async function openKubeletPort(
+  { host, port, leaveFile }: SidecarSettings,
+  agent: Pick<SidecarOptions, "isReady" | "isConnected" | "isServing" | "leave">,
+  cleanup: CleanupStack,
+): Promise<void> {
+  // Removes a stale leave file, because the volume survives a container restart.
+  rmSync(leaveFile, { force: true });
+  const fileOf = (step: string): string => join(dirname(leaveFile), step);
+  const steps = {
+    has: (step: string) => existsSync(fileOf(step)),
+    add: (step: string) => writeFileSync(fileOf(step), ""),
+  };
+  const isAskedToLeave = () => existsSync(leaveFile);
+  const sidecar = startSidecar({ ...agent, clock, steps, isAskedToLeave });
+  cleanup.defer(sidecar.stop);
+  await cleanup.open(
+    () => startAdmin(joinHostPort(host, port), sidecar.pages),
+    (listener) => listener.stop(),
+  );
+}

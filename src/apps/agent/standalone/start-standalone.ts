@@ -1,0 +1,69 @@
+import { systemNetwork } from "../../../shared/network/local-network.ts";
+import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { settingsForCommand } from "../application/config.ts";
+import { type ApplicationOptions, openApplication } from "../application/open-application.ts";
+import { type RunningAgent, startApplication } from "../application/running-agent.ts";
+import { type Runtime, type StartOptions, withKnownReplicas } from "../runtime/open-runtime.ts";
+import { isDefault } from "../runtime/settings.ts";
+import { openWorkloads } from "../workload/open-workloads.ts";
+import type { StandaloneConfig } from "./config.ts";
+import { hasYieldedDefaultPort, recordDefaultPort } from "./io/default-port-record.ts";
+import { choosePorts } from "./port-choice.ts";
+import { takenPortWarnings } from "./taken-ports.ts";
+
+/** Options of `weir agent`. */
+export interface AgentStartOptions extends StartOptions {
+  /** The program that the agent is going to start, with its arguments. */
+  readonly command?: readonly string[];
+}
+
+/** A command reads these addresses from its environment, which cannot change while the command runs. */
+const IN_COMMAND_ENVIRONMENT = ["listen", "upstream"];
+
+/** Starts an agent next to its applications. @throws MeshError */
+export async function startStandalone(
+  given: StandaloneConfig,
+  runtime: Runtime,
+  {
+    command: [program] = [],
+    movesDefaultPorts = false,
+    identity: givenIdentity,
+  }: AgentStartOptions,
+  cleanup: CleanupStack,
+): Promise<RunningAgent> {
+  const hasCommand = program !== undefined;
+  const { log, joined, cache } = runtime;
+  const config = withKnownReplicas(given, joined);
+  const identity = joined?.identity ?? givenIdentity;
+  const hasYielded = hasYieldedDefaultPort(cache);
+  const circumstances = { hasCommand, hasIdentity: identity !== undefined, hasYielded };
+  if (hasCommand)
+    for (const warning of await takenPortWarnings(config, systemNetwork)) log.warn({}, warning);
+  await openWorkloads(config, identity, log, cleanup);
+  const options: ApplicationOptions = {
+    traits: { passesOutside: hasCommand },
+    member: joined?.identity,
+    identity,
+    hasCommand,
+    fixed: hasCommand ? IN_COMMAND_ENVIRONMENT : [],
+    ...(movesDefaultPorts && { choosePorts: (one) => choosePorts(one, circumstances) }),
+  };
+  const application = await openApplication(config, runtime, options, cleanup);
+  const agent = await startApplication(config.role, application, runtime, cleanup);
+  if (movesDefaultPorts && identity !== undefined && !hasCommand && isDefault(config, "listen")) {
+    const isOwned = !hasYielded && agent.movedPorts.listen === undefined;
+    recordDefaultPort(cache, isOwned, log);
+    const cause = hasYielded
+      ? `another process listened on ${config.listen} when this agent first started`
+      : `another process listens on ${config.listen}`;
+    if (!isOwned)
+      log.warn(
+        { listen: agent.listenAddress },
+        `${cause}, so requests to that port do not use this agent's identity. Give each agent its own --listen`,
+      );
+  }
+  const unused = hasCommand ? [] : settingsForCommand(config);
+  if (unused.length > 0)
+    log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
+  return agent;
+}

@@ -1,0 +1,47 @@
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { sendRequest, trustContext } from "../../shared/http/http-request.ts";
+import type { ClientCertificate } from "../../shared/tls/certificates.ts";
+
+/** An agent that takes longer to respond is considered unhealthy. */
+const TIMEOUT_MS = 2_000;
+
+/** Far more than the listing of 100,000 endpoints. */
+const MAX_PAGE_BYTES = 256 * 1_024 ** 2;
+
+export interface AgentPageAccess {
+  /** For TLS; `undefined` for plaintext. */
+  readonly certificate: ClientCertificate | undefined;
+  /** The name in the agent's certificate, where it differs from the address. */
+  readonly serverName: string | undefined;
+  /** The value of the Authorization header; `undefined` for a page that needs no authentication. */
+  readonly authorization: string | undefined;
+}
+
+/** Fetches a page from an agent's admin port. @throws MeshError UNREACHABLE */
+export async function fetchAgentPage(
+  address: string,
+  path: string,
+  access: AgentPageAccess,
+): Promise<{ readonly status: number; readonly body: string }> {
+  const { certificate, serverName, authorization } = access;
+  const tls = certificate && {
+    secureContext: trustContext(certificate),
+    ...(serverName && { servername: serverName }),
+  };
+  const { status, body } = await sendRequest(`${tls ? "https" : "http"}://${address}${path}`, {
+    headers: authorization === undefined ? {} : { authorization },
+    timeoutMs: TIMEOUT_MS,
+    maxBodyBytes: MAX_PAGE_BYTES,
+    ...(tls && { tls }),
+  }).catch((error: Error) => Promise.reject(unreachable(address, error, access)));
+  return { status, body: body.toString() };
+}
+
+function unreachable(address: string, cause: Error, { certificate }: AgentPageAccess): MeshError {
+  const how =
+    certificate === undefined && /hang up|ECONNRESET|Parse Error/.test(cause.message)
+      ? "if its ports use TLS, give --ca FILE"
+      : "start one with `weir agent`, or name its admin port with --agent";
+  const message = `cannot reach an agent at ${address} (${cause.message}); ${how}`;
+  return new MeshError("UNREACHABLE", message, { cause });
+}

@@ -1,0 +1,52 @@
+import { accessSync, constants } from "node:fs";
+import { FORWARDED_SIGNALS, JOB_CONTROL_SIGNALS, STOP_SIGNALS } from "../../shared/core/signals.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+const SHELL = "/bin/sh";
+
+/** Carries variables with names such as `discovery.type` past the shell, which may drop them. */
+const CARRIED = "WEIR_INIT_VARIABLES";
+
+const SIGNALS = ["SIGHUP", ...STOP_SIGNALS, ...FORWARDED_SIGNALS, ...JOB_CONTROL_SIGNALS];
+
+/** While a shell waits for one child, it reaps all others. A trap interrupts `wait`. */
+const INIT = `exec 3<&0
+"$@" <&3 3<&- &
+agent=$!
+for signal in ${SIGNALS.map((name) => name.slice("SIG".length)).join(" ")}; do
+  trap "interrupted=1; kill -s $signal $agent 2>/dev/null" $signal
+done
+while interrupted=; wait $agent; code=$?; [ -n "$interrupted" ]; do :; done
+exit $code`;
+
+/**
+ * Process 1 inherits all orphans, and Node cannot reap processes that it did not start. So process 1 replaces itself with a
+ * shell that runs the same command line as its child, forwards signals and reaps: then this function does not return.
+ *
+ * @returns whether orphans are reaped; `false` for process 1 in an image without a shell.
+ */
+export function ensureReaper(env: Environment): boolean {
+  if (process.pid !== 1) return true;
+  if (process.execve === undefined || !isExecutable(SHELL)) return false;
+  const carried = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name));
+  const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  return process.execve(SHELL, ["sh", "-c", INIT, "weir-init", ...command], {
+    ...env,
+    [CARRIED]: JSON.stringify(Object.fromEntries(carried)),
+  });
+}
+
+/** The environment as it was before `ensureReaper`. */
+export function originalEnvironment({ [CARRIED]: carried, ...env }: Environment): Environment {
+  return carried === undefined ? env : { ...env, ...(JSON.parse(carried) as Environment) };
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}

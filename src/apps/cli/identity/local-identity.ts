@@ -1,0 +1,72 @@
+import type { SecurityMode } from "../../../shared/core/trust.ts";
+
+export interface CaFiles {
+  /** The user's own CA certificate and key, in PEM. */
+  readonly own: { readonly cert: string; readonly key: string } | undefined;
+  readonly leafLifeMs: number | undefined;
+}
+
+/** A join token, or a service account token with the CA's fingerprint (pin). */
+export interface JoinOptions {
+  readonly join?: string | undefined;
+  readonly joinTokenFile?: string | undefined;
+  readonly joinPin?: string | undefined;
+}
+
+export interface InitResult {
+  /** False when the state directory already had a CA. */
+  readonly isNew: boolean;
+  readonly trustDomain: string;
+  readonly mode: SecurityMode;
+  readonly pin: string;
+  /** The operator's SPIFFE ID. This field and `holder` are `""` if no identity was created. */
+  readonly operator: string;
+  readonly holder: string;
+  readonly cluster?: CreatedCluster;
+}
+
+export interface NewClusterOptions {
+  /** `HOST` or `HOST:PORT`. Defaults to the previously advertised address, or this machine's address. */
+  readonly advertise: string | undefined;
+  /** Defaults to the cluster's previous name, or `weir`. */
+  readonly name: string | undefined;
+  readonly isAlone: boolean;
+}
+
+export interface CreatedCluster {
+  readonly name: string;
+  readonly address: string;
+  /** A join token for two more replicas. */
+  readonly token: string;
+}
+
+/** The CA and the identities in this machine's folders. Methods throw MeshError. */
+export interface LocalIdentity {
+  isInitialised(stateDir: string): boolean;
+  /** Reads the cluster membership of a replica that runs its own NATS server. */
+  ownNatsMemberIn(
+    stateDir: string,
+  ): { readonly replicaId: string; readonly address: string; readonly cluster: string } | undefined;
+  /** Rejects if `weir server` would refuse the nats-server for the first replica of a cluster in this state directory. */
+  checkNats(
+    stateDir: string,
+    program: string | undefined,
+    searchPath: string | undefined,
+  ): Promise<void>;
+  hasIdentity(folder: string): boolean;
+  /** Creates a CA if none exists, and an operator identity in `operator.folder`. */
+  init(
+    stateDir: string,
+    params: CaFiles & { readonly trustDomain: string; readonly mode: SecurityMode },
+    operator: { readonly name: string; readonly folder: string } | undefined,
+    cluster?: NewClusterOptions,
+  ): Promise<InitResult>;
+  /** Points the identity in `folder` to the replica's current address. @returns false if it belongs to another CA */
+  followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
+  /** Rotates the CA in a state directory. @returns notes for the operator */
+  rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<string[]>;
+  /** Lists the credentials that the CA in a state directory accepts, one per line. Needs no private key. */
+  accepted(stateDir: string): Promise<string[]>;
+  /** Joins the mesh and stores the identity in `folder`. @returns the SPIFFE IDs */
+  join(credential: JoinOptions, folder: string, addresses: readonly string[]): Promise<string[]>;
+}

@@ -1,0 +1,149 @@
+import { Backoff, NO_JITTER } from "../../../shared/core/backoff.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import type { AlarmChannel, SendResult } from "./alarm-channel.ts";
+import { type Alarm, type AlarmNotice, alarmKey } from "./core/alarm.ts";
+
+const RETRY = { baseMs: 5_000, capMs: 300_000 };
+
+export interface ChannelNotifierOptions {
+  readonly channel: AlarmChannel;
+  readonly cluster: string;
+  /** How long the first alarm is delayed, so that related alarms are grouped into one message. */
+  readonly groupWaitMs: number;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called after each successfully sent notification. */
+  readonly told: () => void;
+}
+
+/**
+ * Tracks the alarms that one channel has sent, and sends the difference from the active alarms. An undelivered alarm is
+ * included in the next attempt, unless it has resolved by then.
+ */
+export class ChannelNotifier {
+  #options: ChannelNotifierOptions;
+  #told: ReadonlyMap<string, Alarm> = new Map();
+  #changedAtMs: number | undefined;
+  #notBeforeMs = 0;
+  #isSending = false;
+  readonly #backoff = new Backoff(NO_JITTER, RETRY);
+  sentCount = 0;
+  failedCount = 0;
+  problem = "";
+
+  constructor(options: ChannelNotifierOptions) {
+    this.#options = options;
+  }
+
+  /** Applies new options and keeps the sent alarms. Skips the retry delay, because the options may fix a failure. */
+  reconfigure(options: ChannelNotifierOptions): this {
+    this.#options = options;
+    this.#notBeforeMs = 0;
+    return this;
+  }
+
+  get name(): string {
+    return this.#options.channel.name;
+  }
+
+  /** Unique among the channels. */
+  get key(): string {
+    const { name, recipient } = this.#options.channel;
+    return recipient === undefined ? name : `${name} ${recipient}`;
+  }
+
+  get alarms(): Alarm[] {
+    return [...this.#told.values()];
+  }
+
+  /** Marks alarms that another replica sent as already sent. */
+  adopt(alarms: readonly Alarm[]): void {
+    this.#told = byKey([...this.alarms, ...alarms]);
+  }
+
+  /** Clears the sent alarms, which are outdated after another replica took over sending. */
+  forget(): void {
+    this.#told = new Map();
+  }
+
+  /**
+   * Sends the started and resolved alarms, once the group wait and any retry delay have passed.
+   * @param found the alarms whose problem still exists; only these are announced as new
+   */
+  update(present: readonly Alarm[], found: readonly Alarm[]): void {
+    if (this.#isSending) return;
+    const { channel, clock, groupWaitMs } = this.#options;
+    const nowMs = clock.nowMs();
+    const ours = (alarms: readonly Alarm[]) =>
+      alarms.filter(({ severity }) => isFor(channel, severity));
+    const wanted = byKey(ours(present));
+    const started = ours(found).filter((alarm) => !this.#told.has(alarmKey(alarm)));
+    const resolved = this.alarms.filter((alarm) => !wanted.has(alarmKey(alarm)));
+    if (started.length + resolved.length === 0) {
+      this.#changedAtMs = undefined;
+      return;
+    }
+    this.#changedAtMs ??= nowMs;
+    if (nowMs < Math.max(this.#changedAtMs + groupWaitMs, this.#notBeforeMs)) return;
+    const ongoing = this.alarms.filter((alarm) => wanted.has(alarmKey(alarm)));
+    const { cluster } = this.#options;
+    const whole = { cluster, wallMs: clock.wallMs(), started, resolved, ongoing };
+    const notice = fittingPart(whole, channel);
+    void this.#send(notice, notice === whole);
+  }
+
+  async #send(notice: AlarmNotice, isWhole: boolean): Promise<void> {
+    this.#isSending = true;
+    const result = await this.#options.channel.send(notice);
+    this.#isSending = false;
+    if (result.isSent) this.#sent(notice, isWhole);
+    else this.#failed(result);
+  }
+
+  #sent({ started, resolved }: AlarmNotice, isWhole: boolean): void {
+    const { log, told } = this.#options;
+    if (this.#backoff.failures > 0) log.info({ channel: this.name }, "alarms can be sent again");
+    const ended = byKey(resolved);
+    this.#told = byKey([...this.alarms.filter((alarm) => !ended.has(alarmKey(alarm))), ...started]);
+    // After a partial notification, the remaining alarms are sent at the next poll without another group wait.
+    if (isWhole) this.#changedAtMs = undefined;
+    this.#backoff.reset();
+    this.sentCount++;
+    this.problem = "";
+    told();
+  }
+
+  #failed({ problem, retryAfterMs = 0 }: Extract<SendResult, { isSent: false }>): void {
+    const { clock, log } = this.#options;
+    if (this.#backoff.failures === 0) {
+      log.error({ channel: this.name }, `alarms cannot be sent and will be retried: ${problem}`);
+    }
+    const waitMs = Math.max(this.#backoff.nextMs(), Math.min(retryAfterMs, RETRY.capMs));
+    this.#notBeforeMs = clock.nowMs() + waitMs;
+    this.failedCount++;
+    this.problem = problem;
+  }
+}
+
+/** Trims a notice to the changes that fit into one message (at least one), preferring new alarms. */
+function fittingPart(whole: AlarmNotice, { fits }: AlarmChannel): AlarmNotice {
+  if (fits === undefined || fits(whole)) return whole;
+  const { started, resolved } = whole;
+  const first = (count: number): AlarmNotice => ({
+    ...whole,
+    started: started.slice(0, count),
+    resolved: resolved.slice(0, Math.max(0, count - started.length)),
+  });
+  let count = 1;
+  while (count < started.length + resolved.length && fits(first(count + 1))) count++;
+  return count < started.length + resolved.length ? first(count) : whole;
+}
+
+function isFor(channel: AlarmChannel, severity: Alarm["severity"]): boolean {
+  return severity === "error" || channel.severity === "warning";
+}
+
+function byKey(alarms: readonly Alarm[]): ReadonlyMap<string, Alarm> {
+  return new Map(alarms.map((alarm) => [alarmKey(alarm), alarm]));
+}

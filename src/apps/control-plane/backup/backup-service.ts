@@ -1,0 +1,17 @@
+import type { Principal } from "../../../shared/listener/authorizer.ts";
+
+/** Files of a state directory, by name. */
+export type StateCopy = ReadonlyMap<string, Uint8Array>;
+
+export interface Backup {
+  readonly backupId: string;
+  readonly replicaId: string;
+  readonly files: StateCopy;
+}
+
+/** See `weir.v1.BackupService`. All methods need the right `admin`, and throw MeshError. */
+export interface BackupService {
+  create(caller: Principal): Promise<Backup>;
+  read(caller: Principal, backupId: string, name: string, offset: number): Uint8Array;
+  repairStore(caller: Principal): Promise<{ writtenCount: number; resourceCount: number }>;
+}

@@ -1,8 +1,0 @@
-import type { Principal, Verb } from "../../../../ports/authorizer.ts";
-
-/** The authorisation checks that the identity service needs from the control plane. */
-export interface IdentityGuard {
-  /** @param action a description for the audit log @throws MeshError PERMISSION_DENIED */
-  allowAll(caller: Principal, verb: Verb, namespace?: string, action?: string): void;
-  refusedJoin(peer: string, why: string): void;
-}

@@ -1,0 +1,18 @@
+import type {
+  ExplainRouteRequest,
+  ExplainRouteResponse,
+  ReviewRouteResponse,
+} from "../../../gen/weir/v1/route.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Principal } from "../../../shared/listener/authorizer.ts";
+
+/** The API behind `weir.v1.RouteService`. Methods throw MeshError. */
+export interface RouteService {
+  explain(
+    caller: Principal,
+    service: ServiceKey,
+    request: ExplainRouteRequest,
+  ): ExplainRouteResponse;
+  /** @param spec a Route's spec as JSON */
+  review(caller: Principal, service: ServiceKey, spec: string): ReviewRouteResponse;
+}

@@ -1,0 +1,15 @@
+import type { Principal } from "../../../shared/listener/authorizer.ts";
+import type { TapBatch, TapQuery } from "../../../telemetry/core/tap/tap.ts";
+
+/** The API behind `weir.v1.TapService`; see the proto file for its documentation. */
+export interface TapService {
+  poll(caller: Principal, query: TapQuery): Promise<TapBatch>;
+}
+
+/** Encodes the tap messages between replicas. Decoding throws for a malformed message. */
+export interface TapCodec {
+  encodeQuery(query: TapQuery): Uint8Array;
+  decodeQuery(bytes: Uint8Array): TapQuery;
+  encodeBatch(batch: TapBatch): Uint8Array;
+  decodeBatch(bytes: Uint8Array): TapBatch;
+}

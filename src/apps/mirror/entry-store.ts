@@ -1,0 +1,44 @@
+import type { StoredEntries } from "./core/mirrored-service.ts";
+
+/** A mirrored folder of an external registry. */
+export interface StoreFolder {
+  /** The folder's path, without a trailing slash. */
+  readonly path: string;
+  /** The name prefix of the entries that mirrors write to this folder. */
+  readonly mark: string;
+}
+
+/** Receives the events of one session, in order. */
+export interface StoreListener {
+  /** Called with all entries of a folder, initially and after each change. */
+  listed(folder: StoreFolder, entries: StoredEntries): void;
+  /**
+   * The final callback when the session fails. Not called after `close`.
+   * @param problem a readable description
+   */
+  ended(problem: string): void;
+}
+
+/** A connection to an external registry. */
+export interface StoreSession {
+  /**
+   * Creates or replaces an entry, which outlives this session.
+   * @throws Error
+   */
+  put(folder: StoreFolder, name: string, value: string): Promise<void>;
+  /** Removes an entry, unless it has changed since it was listed. @throws Error */
+  remove(folder: StoreFolder, name: string): Promise<void>;
+  close(): void;
+}
+
+/** An external registry, in which each service is a folder and each instance is an entry. */
+export interface EntryStore {
+  /** Connects, and watches the folders until the connection is lost. */
+  open(folders: readonly StoreFolder[], listener: StoreListener): StoreSession;
+}
+
+/** An external registry that can list its services. Each service is a folder. */
+export interface ServiceRegistry extends EntryStore {
+  /** @throws MeshError with advice on how to reach the registry */
+  services(): Promise<readonly string[]>;
+}

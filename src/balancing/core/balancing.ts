@@ -1,0 +1,112 @@
+import { parseDuration } from "../../shared/core/duration-text.ts";
+import { echo } from "../../shared/core/text.ts";
+import { isPolicyName, POLICY_NAMES, type PolicyName } from "./policy.ts";
+
+/** What a hashing policy identifies clients by: `ip`, `path`, `header:NAME` or `cookie:NAME`. */
+export type HashOn = string;
+
+/** Where a client stores the name of its session's instance: `cookie:NAME` or `header:NAME`. */
+export type SessionField = string;
+
+/** How the requests to a service are balanced. */
+export interface Balancing {
+  readonly policy: PolicyName;
+  /** Default: `ip`. */
+  readonly hashOn?: HashOn;
+  /** The load limit for `source_hash`: see `BoundedLoadOptions`. Default: no limit. */
+  readonly maxLoad?: number;
+  /** Enables sticky sessions: a client stays with the first instance that responded. Default: no sessions. */
+  readonly session?: SessionField;
+  /** How long sessions stay on a draining instance. Default: 0. */
+  readonly sessionDrainMs?: number;
+}
+
+/** The reason why a balancing string is invalid. */
+export interface BalancingFault {
+  /** The name of the invalid parameter; `""` if the error is not in a known parameter. */
+  readonly parameter: string;
+  readonly description: string;
+}
+
+/** Matches a header or cookie name (RFC 9110, 5.6.2), except for characters that separate parameters. */
+const FIELD = /^(header|cookie):[!#$%'*+\-.^_`|~0-9A-Za-z]{1,64}$/;
+
+/** An upper bound on the length of a valid balancing string. */
+export const MAX_BALANCING_CHARACTERS = 256;
+
+/** Longer than most sessions, and short enough for a timer. */
+const MAX_SESSION_DRAIN_MS = 24 * 3_600_000;
+
+type Parameter = (value: string) => Partial<Balancing> | string;
+
+const PARAMETERS: Readonly<Record<string, Parameter>> = {
+  hashOn: (value) =>
+    isHashOn(value) ? { hashOn: value } : "is not ip, path, header:NAME or cookie:NAME",
+  maxLoad: (value) => {
+    const maxLoad = /^\d{1,2}(\.\d{1,3})?$/.test(value) ? Number(value) : 0;
+    return maxLoad > 1 ? { maxLoad } : "is not a number above 1, such as 1.25";
+  },
+  session: (value) =>
+    FIELD.test(value) ? { session: value } : "is not cookie:NAME or header:NAME",
+  sessionDrain: (value) => {
+    const sessionDrainMs = Math.round(parseDuration(value) ?? Number.NaN);
+    return sessionDrainMs <= MAX_SESSION_DRAIN_MS
+      ? { sessionDrainMs }
+      : "is not a time up to 24h; write 30s, 10m or 1h";
+  },
+};
+
+/** The names of the policy parameters, in the order in which they are written. */
+export const BALANCING_PARAMETERS = Object.keys(PARAMETERS);
+
+export function isHashOn(text: string): boolean {
+  return text === "ip" || text === "path" || FIELD.test(text);
+}
+
+/**
+ * Parses `POLICY` or `POLICY?PARAMETER=VALUE&...`, for example `adaptive?session=cookie:cart&sessionDrain=10m`. Using a
+ * single string lets an older program detect parameters that it does not support.
+ */
+export function readBalancing(text: string): Balancing | BalancingFault {
+  const [policy = "", query] = text.split("?", 2);
+  if (!isPolicyName(policy)) {
+    const what = policy === "" ? "is missing its policy" : `${echo(policy)} is unknown`;
+    return { parameter: "", description: `${what}; use one of ${POLICY_NAMES.join(", ")}` };
+  }
+  let balancing: Balancing = { policy };
+  for (const pair of query?.split("&") ?? []) {
+    const equals = pair.indexOf("=");
+    const parameter = pair.slice(0, Math.max(0, equals));
+    const value = pair.slice(equals + 1);
+    const read = Object.hasOwn(PARAMETERS, parameter) ? PARAMETERS[parameter]?.(value) : undefined;
+    if (read === undefined) return unknownParameter(pair);
+    if (typeof read === "string") return { parameter, description: `${echo(value)} ${read}` };
+    balancing = { ...balancing, ...read };
+  }
+  return uselessParameter(balancing) ?? balancing;
+}
+
+function uselessParameter(balancing: Balancing): BalancingFault | undefined {
+  const { policy, hashOn, maxLoad, session, sessionDrainMs } = balancing;
+  if (policy !== "source_hash" && (hashOn ?? maxLoad) !== undefined) {
+    const parameter = hashOn === undefined ? "maxLoad" : "hashOn";
+    return { parameter, description: `has no meaning for ${policy}; use source_hash` };
+  }
+  if (sessionDrainMs === undefined || session !== undefined) return undefined;
+  return { parameter: "sessionDrain", description: "needs session, for example cookie:cart" };
+}
+
+/** Whether the text is a balancing string that this version supports. */
+export function isValidBalancing(text: string): boolean {
+  return "policy" in readBalancing(text);
+}
+
+/** Returns the policy name of a balancing string, without the parameters. */
+export function policyOf(text: string): string {
+  return text.split("?", 1)[0] ?? "";
+}
+
+function unknownParameter(pair: string): BalancingFault {
+  const known = BALANCING_PARAMETERS.join(", ");
+  return { parameter: "", description: `${echo(pair)} is no parameter; use ${known}` };
+}

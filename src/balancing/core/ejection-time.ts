@@ -1,0 +1,32 @@
+import type { Random } from "../../shared/core/random.ts";
+
+/** The first ejection is short: a restarting process is back within seconds, and one connect per second is cheap. */
+export const FIRST_EJECTION_MS = 1_000;
+
+/**
+ * The longest ejection, which bounds how long a recovered endpoint goes unused. Envoy's is 300 s, but Envoy probes with
+ * real requests.
+ */
+export const LONGEST_EJECTION_MS = 30_000;
+
+/** Agents that saw the same machine die should not all connect to it in the same millisecond. */
+const JITTER = 0.2;
+
+/**
+ * Returns how long an endpoint is ejected before it is tried again. The time doubles with each failure.
+ * @param failures the number of consecutive failures, starting at 1
+ */
+export function ejectionMs(failures: number, random: Random): number {
+  const fullMs = Math.min(LONGEST_EJECTION_MS, FIRST_EJECTION_MS * 2 ** (failures - 1));
+  return fullMs * (1 - JITTER * random());
+}
+
+/**
+ * Returns the number of consecutive failures, including this one. An endpoint that only occasionally accepts a
+ * connection has not recovered, so a failure soon after an ejection ends counts as consecutive.
+ * @param former the failures before the last ejection ended; 0 if the endpoint never failed
+ * @param sinceReturnMs the time since that ejection ended
+ */
+export function countConsecutiveFailures(former: number, sinceReturnMs: number): number {
+  return sinceReturnMs < LONGEST_EJECTION_MS ? former + 1 : 1;
+}

@@ -1,0 +1,114 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { LoadReport } from "./load-report.ts";
+import { LogTimeMean, Mean } from "./mean.ts";
+
+/** Slower responses are not measured, because they are streams that waited for their first event. */
+export const LONGEST_RESPONSE_MS = 60_000;
+
+/** Describes an ejection. An ejected endpoint receives requests only if no other endpoint can serve them. */
+export interface Ejection {
+  /** A human-readable description of the failure. */
+  readonly why: string;
+  /** Monotonic time of the failure. */
+  readonly sinceMs: number;
+  /** When the endpoint gets a trial request. Absent while the agent tries to reconnect in the background. */
+  readonly untilMs?: number;
+}
+
+/**
+ * An endpoint and the load that this agent measured on it. Kept per (id, registrationId) across
+ * updates, so that a new process starts clean. Mutable on purpose: the request path counts here
+ * without allocating. `Scorekeeper` writes what is measured, and policies read it.
+ */
+export class EndpointLoad {
+  /** The latest endpoint data; replaced when weight, state or metadata change. */
+  endpoint: Endpoint;
+  /** Requests in flight: counted from the pick (before connect) until they end, exactly once. */
+  inFlight = 0;
+  /** The number of requests sent to the endpoint since its last response. */
+  unanswered = 0;
+  /** When the endpoint last responded, or received a request while idle. */
+  heardAtMs = 0;
+  /** When a response of the endpoint last began or ended. */
+  respondedAtMs = Number.NEGATIVE_INFINITY;
+  /** When a request to the endpoint last succeeded. */
+  succeededAtMs = Number.NEGATIVE_INFINITY;
+  /** When a request to the endpoint last failed. */
+  failedAtMs = Number.NEGATIVE_INFINITY;
+  /** When the endpoint's application last began a response. An accepted TCP connection does not count. */
+  answeredAtMs = Number.NEGATIVE_INFINITY;
+  /** When the endpoint's local agent last rejected a request because of overload. */
+  shedAtMs = Number.NEGATIVE_INFINITY;
+  /** Moving average of the time to first byte, shown to operators. 0 means unknown. */
+  ewmaMs = 0;
+  /** When `ewmaMs` was last updated. */
+  ewmaAtMs = 0;
+  /** The mean of the logarithms of the times to first byte. */
+  readonly logTimes = new LogTimeMean();
+  /** The error rate: each failure or refusal counts as 1, each success as 0. */
+  readonly errors = new Mean();
+  /** The number of failures and refusals since the last success. */
+  errorsInARow = 0;
+  /** `speed` and `reliability` scale the weight. Both are 1 unless the endpoint differs significantly from others. */
+  speed = 1;
+  reliability = 1;
+  /** Like `speed`, but requires less statistical evidence. */
+  likelySpeed = 1;
+  /** Whether the endpoint has more errors than its peers. Errors are fast, so its low load must not attract traffic. */
+  isFailing = false;
+  /** Recent turns that the endpoint lost to less loaded endpoints, minus the turns that it took from others. */
+  owedTurns = 0;
+  /** The endpoint whose turn a pick gave to this endpoint. `owedTurns` is updated when the request begins. */
+  takenFrom: EndpointLoad | undefined;
+  /** The share of recent responses that were not failures, 0 to 1. */
+  successRate = 1;
+  /** Requests that failed since the last success. */
+  failuresInARow = 0;
+  /** The endpoint's latest load report; `undefined` if it has never reported. */
+  report: LoadReport | undefined;
+  reportedAtMs = 0;
+  /** The relative cost of one request according to the latest report; 1 is typical. */
+  reportedCost = 1;
+  /** Whether a pick has consumed the latest report. Each report is used for only one pick. */
+  isReportUsed = false;
+  /** Set while the endpoint is ejected because it is unreachable or its requests fail. */
+  ejection: Ejection | undefined;
+  /** The grace period during which sessions stay on a draining endpoint; `undefined` if there is none. */
+  sessionDrain: { readonly isOver: boolean } | undefined;
+  /** Whether connecting is slower than within a data centre. A far endpoint always gets the full connect timeout. */
+  isFar = false;
+  /** Whether the ejection has expired and the endpoint may receive one trial request. */
+  isOnTrial = false;
+  /** Whether the application has not responded since the last ejection. A failback must not rely on it then. */
+  isUnproven = false;
+  /** When this agent last cut the endpoint's long-lived connections. Attempts begun earlier do not count as failures. */
+  cutAtMs = Number.NEGATIVE_INFINITY;
+  /** Like `cutAtMs`, for upstreams that are pinned to this instance. A failback does not cut their connections. */
+  pinnedCutAtMs = Number.NEGATIVE_INFINITY;
+  /** Callbacks that abort running calls on gRPC channels, which bypass the connection pool. */
+  calls: Set<(why: string) => void> | undefined;
+
+  constructor(endpoint: Endpoint) {
+    this.endpoint = endpoint;
+  }
+
+  responded(nowMs: number): void {
+    this.heardAtMs = nowMs;
+    this.respondedAtMs = nowMs;
+  }
+
+  /** Whether this agent has cut an attempt. @param isPinned the attempt's upstream selects this instance */
+  wasCut(beganAtMs: number, isPinned = false): boolean {
+    return beganAtMs <= (isPinned ? this.pinnedCutAtMs : this.cutAtMs);
+  }
+
+  /** Whether the endpoint is draining but still serves clients that have a session. */
+  get keepsSessions(): boolean {
+    return this.sessionDrain?.isOver === false;
+  }
+
+  /** Whether the endpoint is ejected for connection failures. Other ejections end with a trial request. */
+  get isUnreachable(): boolean {
+    return this.ejection !== undefined && this.ejection.untilMs === undefined;
+  }
+}

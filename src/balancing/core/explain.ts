@@ -1,0 +1,103 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { hash32 } from "../../shared/core/hash.ts";
+import { invalidArgument } from "../../shared/core/violations.ts";
+import { type Level, selectLevels } from "./candidates.ts";
+import { EndpointLoad } from "./endpoint-load.ts";
+import { type PickShares, type PickSimulationInput, pickShares } from "./pick-shares.ts";
+import type { PolicyName } from "./policy.ts";
+import { PolicyByLevel } from "./policy-by-level.ts";
+import { type Reason, whyAvoided, whyLastResort, whyNoCandidate } from "./reason.ts";
+import { type Subset, withSubsets } from "./subset.ts";
+
+/** The balancing state that determines where the next request to a service goes. */
+export interface BalancingSituation extends PickSimulationInput {
+  /** The endpoints that the agent uses. Default: all. */
+  readonly subset?: Subset | undefined;
+  readonly loads: Iterable<EndpointLoad>;
+  /** Returns why the agent's settings rule out an endpoint in any state: `unix-socket`, `loopback` or `port`. */
+  readonly objection: (endpoint: Endpoint) => Reason | undefined;
+}
+
+export interface ExplainedEndpoint {
+  /** A snapshot of the endpoint's load. */
+  readonly load: EndpointLoad;
+  /** The probability that the next request goes to this endpoint, 0 to 1. */
+  readonly probability: number;
+  /** Why the endpoint is excluded or avoided; `undefined` for an ordinary candidate. */
+  readonly reason: Reason | undefined;
+}
+
+export interface Explanation {
+  /** Ordered by id. */
+  readonly endpoints: readonly ExplainedEndpoint[];
+  /** The number of simulated picks behind the probabilities; 1 with a key, which always maps to one endpoint. */
+  readonly picks: number;
+}
+
+function isForbidding(objection: Reason | undefined): boolean {
+  return ["unix-socket", "loopback", "strict-mode"].includes(objection?.by ?? "");
+}
+
+/**
+ * Explains where the next request to a service goes, and why. Runs the real policies on copies of the loads.
+ * @param key the value that the policy hashes, such as the client's address; `undefined` for any client.
+ * @throws MeshError INVALID_ARGUMENT if a key is given and the policy does not hash.
+ */
+export function explain(situation: BalancingSituation, key: string | undefined): Explanation {
+  const { policy, objection, nowMs, subset } = situation;
+  if (key !== undefined && policy !== "source_hash") throw uselessKey(policy);
+  const loads = Array.from(situation.loads, (load) => copyOf(load, nowMs)).sort(byId);
+  const objections = new Map(loads.map((load) => [load, objection(load.endpoint)]));
+  const allowed = loads.filter((load) => !isForbidding(objections.get(load)));
+  const all = selectLevels(allowed);
+  const levels = subset === undefined ? all : withSubsets(all, subset);
+  const candidates = loadsOf(levels);
+  const { shares, picks } =
+    key === undefined ? pickShares(situation, levels) : pickOf(key, levels, nowMs);
+  const isCandidate = new Set(candidates);
+  const isUnused = new Set(loadsOf(all).filter((load) => !isCandidate.has(load)));
+  const reasonOf = (load: EndpointLoad): Reason | undefined => {
+    const found = objections.get(load);
+    if (isCandidate.has(load))
+      return found ?? whyLastResort(load, nowMs) ?? whyAvoided(load, policy);
+    if (isUnused.has(load)) return UNUSED;
+    return isForbidding(found) ? found : whyNoCandidate(load, candidates[0], nowMs);
+  };
+  const endpoints = loads.map((load) => ({
+    load,
+    probability: shares.get(load) ?? 0,
+    reason: reasonOf(load),
+  }));
+  return { endpoints, picks };
+}
+
+const UNUSED: Reason = {
+  by: "subset",
+  why: "this agent uses other endpoints of the service: pool.maxEndpoints in its settings",
+};
+
+function loadsOf(levels: readonly Level[]): EndpointLoad[] {
+  return levels.flatMap(({ loads }) => loads);
+}
+
+function byId(a: EndpointLoad, b: EndpointLoad): number {
+  return a.endpoint.id < b.endpoint.id ? -1 : 1;
+}
+
+/** Copies a load. Clears an expired ejection on the copy, as the next request would. */
+function copyOf(load: EndpointLoad, nowMs: number): EndpointLoad {
+  const copy = Object.assign(new EndpointLoad(load.endpoint), load);
+  const untilMs = copy.ejection?.untilMs ?? Number.POSITIVE_INFINITY;
+  if (untilMs <= nowMs) copy.ejection = undefined;
+  return copy;
+}
+
+function pickOf(key: string, levels: readonly Level[], nowMs: number): PickShares {
+  const load = new PolicyByLevel("source_hash").update(levels).pick(nowMs, () => 0, hash32(key));
+  return { shares: new Map(load === undefined ? [] : [[load, 1]]), picks: 1 };
+}
+
+function uselessKey(policy: PolicyName): Error {
+  const description = `the service is balanced by ${policy}, which treats all clients alike: leave the key out, or balance by source_hash`;
+  return invalidArgument([{ field: "key", description }]);
+}

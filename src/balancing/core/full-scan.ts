@@ -1,0 +1,45 @@
+import type { Random } from "../../shared/core/random.ts";
+import type { EndpointLoad } from "./endpoint-load.ts";
+import { claimsOwedTurns, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
+import type { Policy } from "./policy.ts";
+import { TwoChoices } from "./two-choices.ts";
+import { isOfSimilarWeight, withoutZeroWeights } from "./weights.ts";
+
+/**
+ * Picks an endpoint by two choices, then scans for the least loaded endpoint of similar weight. O(n), but better than
+ * two choices alone when a few clients cause most of the load.
+ * Sources: nginx, least_conn; Envoy, least_request_lb.cc FULL_SCAN.
+ */
+export class FullScan implements Policy {
+  readonly #twoChoices = new TwoChoices("requests");
+  #candidates: readonly EndpointLoad[] = [];
+
+  update(candidates: readonly EndpointLoad[]): void {
+    this.#candidates = withoutZeroWeights(candidates);
+    this.#twoChoices.update(candidates);
+  }
+
+  pick(nowMs: number, random: Random): EndpointLoad | undefined {
+    const holder = this.#twoChoices.pick(nowMs, random);
+    if (holder === undefined) return undefined;
+    const least = this.#leastLike(holder, random);
+    const owed = claimsOwedTurns(holder) ? holder.owedTurns - least.owedTurns : 0;
+    const lead = holder.inFlight - least.inFlight - owed / TURNS_PER_REQUEST;
+    return lead < 0.5 ? holder : passTurn(holder, least);
+  }
+
+  /** Returns the least loaded endpoint of similar weight. Ties are broken randomly to spread out clients. */
+  #leastLike(holder: EndpointLoad, random: Random): EndpointLoad {
+    const candidates = this.#candidates;
+    let least = holder;
+    let ties = 0;
+    for (let i = 0; i < candidates.length; i++) {
+      const load = candidates[i] as EndpointLoad;
+      if (load.inFlight > least.inFlight || load.inFlight === holder.inFlight) continue;
+      if (load.isFailing || !isOfSimilarWeight(load, holder)) continue;
+      ties = load.inFlight < least.inFlight ? 1 : ties + 1;
+      if (random() * ties < 1) least = load;
+    }
+    return least;
+  }
+}

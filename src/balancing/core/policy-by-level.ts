@@ -1,0 +1,88 @@
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { changedPart } from "../../shared/core/changed-part.ts";
+import type { Random } from "../../shared/core/random.ts";
+import type { Level } from "./candidates.ts";
+import type { EndpointLoad } from "./endpoint-load.ts";
+import { HashedLevels } from "./hashed-levels.ts";
+import type { LoadReport } from "./load-report.ts";
+import { newPolicy, type PolicyContext } from "./new-policy.ts";
+import type { Policy, PolicyName } from "./policy.ts";
+
+/** Picks an endpoint as a `Policy` does. */
+export type Picker = Pick<Policy, "pick">;
+
+/** Holds one policy per priority level. Divides requests between levels by share, and within a level by policy. */
+export class PolicyByLevel implements Picker {
+  readonly #name: PolicyName;
+  readonly #context: PolicyContext;
+  readonly #hashed: HashedLevels | undefined;
+  #levels: readonly Level[] = [];
+  #policies: Policy[] = [];
+  /** Each endpoint's policy. Not stored on the load, because a service and its subsets share load objects. */
+  readonly #policyOf = new Map<EndpointLoad, Policy>();
+
+  constructor(name: PolicyName, context: PolicyContext = {}) {
+    this.#name = name;
+    this.#context = context;
+    this.#hashed = name === "source_hash" ? new HashedLevels() : undefined;
+  }
+
+  /** Whether the policy uses load reports. */
+  get readsReports(): boolean {
+    return this.#policies[0]?.reported !== undefined;
+  }
+
+  /** @returns the picker to use next. With a single level, this is the level's policy, which avoids overhead. */
+  update(levels: readonly Level[]): Picker {
+    const former = new Map(this.#levels.map(({ priority }, i) => [priority, this.#policies[i]]));
+    const arrivals = this.#forgetLeft(levels);
+    this.#levels = levels;
+    this.#hashed?.update(levels);
+    this.#policies = levels.map(({ priority, loads }, i) => {
+      const policy = former.get(priority) ?? newPolicy(this.#name, this.#context);
+      policy.update(loads);
+      for (const load of arrivals[i] ?? []) this.#policyOf.set(load, policy);
+      return policy;
+    });
+    const [first] = this.#policies;
+    return first !== undefined && levels.length === 1 ? first : this;
+  }
+
+  pick(nowMs: number, random: Random, key: number): EndpointLoad | undefined {
+    let ticket = this.#hashed?.ticketOf(key) ?? random();
+    let index = 0;
+    for (; index < this.#levels.length - 1; index++) {
+      ticket -= this.#levels[index]?.share ?? 0;
+      if (ticket < 0) break;
+    }
+    return this.#policies[index]?.pick(nowMs, random, key);
+  }
+
+  /** See `Policy.ended`. */
+  ended(
+    load: EndpointLoad,
+    outcome: AttemptOutcome,
+    startedAtMs: number,
+    responseMs: number,
+  ): void {
+    this.#policyOf.get(load)?.ended?.(outcome, startedAtMs, responseMs);
+  }
+
+  /** Passes a report to the endpoint's policy. Ignores removed endpoints, which the policy would pick again. */
+  reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
+    this.#policyOf.get(load)?.reported?.(load, report, nowMs);
+  }
+
+  /** Forgets the loads that may have left their level. @returns for each level, the loads that may be new to it */
+  #forgetLeft(levels: readonly Level[]): (readonly EndpointLoad[])[] {
+    const arrivals = levels.map(({ loads }) => loads);
+    for (const { priority, loads } of this.#levels) {
+      const i = levels.findIndex((level) => level.priority === priority);
+      const next = arrivals[i] ?? [];
+      const { start, formerEnd, nextEnd } = changedPart(loads, next);
+      for (const load of loads.slice(start, formerEnd)) this.#policyOf.delete(load);
+      if (i >= 0) arrivals[i] = next.slice(start, nextEnd);
+    }
+    return arrivals;
+  }
+}

@@ -1,0 +1,49 @@
+import type { Random } from "../../shared/core/random.ts";
+import { BoundedLoad, type BoundedLoadOptions } from "./bounded-load.ts";
+import type { EndpointLoad } from "./endpoint-load.ts";
+import { BestScoredEndpoint, HashRing } from "./hash-ring.ts";
+import type { Policy } from "./policy.ts";
+import { weightOf, withoutZeroWeights } from "./weights.ts";
+
+/**
+ * Picks the same endpoint for the same key on every agent, in O(1). The endpoint with the lowest score in the
+ * `HashRing` wins. Removing an endpoint moves only its own keys. Shares follow the weights within about 3 %.
+ * Source: Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998.
+ */
+export class Rendezvous implements Policy {
+  readonly #bound: BoundedLoad | undefined;
+  /** One ring per group of endpoints whose weights differ by less than a factor of two. */
+  #rings: readonly HashRing[] = [];
+  readonly #best = new BestScoredEndpoint();
+
+  /** @param bound the load limit; default: no limit */
+  constructor(bound?: BoundedLoadOptions) {
+    this.#bound = bound && new BoundedLoad(bound);
+  }
+
+  update(candidates: readonly EndpointLoad[]): void {
+    const loads = withoutZeroWeights(candidates);
+    if (this.#bound !== undefined) this.#bound.totalWeight = totalOf(loads);
+    const classes = new Map<number, EndpointLoad[]>();
+    for (const load of loads) {
+      const magnitude = Math.clz32(weightOf(load));
+      const similar = classes.get(magnitude);
+      if (similar === undefined) classes.set(magnitude, [load]);
+      else similar.push(load);
+    }
+    // Search the heaviest ring first: it probably has the lowest score, which shortens the other searches.
+    this.#rings = [...classes.values()]
+      .sort((a, b) => totalOf(b) - totalOf(a))
+      .map((similar) => new HashRing(similar));
+  }
+
+  pick(_nowMs: number, _random: Random, key: number): EndpointLoad | undefined {
+    this.#best.reset();
+    for (const ring of this.#rings) ring.search(key, this.#best, this.#bound);
+    return this.#best.load;
+  }
+}
+
+function totalOf(loads: readonly EndpointLoad[]): number {
+  return loads.reduce((sum, load) => sum + weightOf(load), 0);
+}

@@ -1,0 +1,166 @@
+import type { Random } from "../../shared/core/random.ts";
+import type { EndpointLoad } from "./endpoint-load.ts";
+import type { LoadReport } from "./load-report.ts";
+import { excessOverTolerance, Mean } from "./mean.ts";
+import { claimsOwedTurns, passTurn } from "./owed-turns.ts";
+import { isOfSimilarWeight, weightOf, withoutZeroWeights } from "./weights.ts";
+
+/** How many endpoints may have a report in the pool. */
+export const MAX_REPORTS = 16;
+
+/** The minimum number of reports needed for a comparison. */
+const MIN_REPORTS = 2;
+
+/** Older reports are dropped: they are stale, and would keep a client on the few endpoints that it knows. */
+const MAX_AGE_MS = 1_000;
+
+/** The maximum report age if all endpoints fit in the pool. Longer, for clients with only two requests a second. */
+const MAX_AGE_OF_ALL_MS = 10_000;
+
+/** The time over which a reported load decays to the typical load. */
+const FADE_MS = 12_000;
+
+/** The window of the moving averages, in reports. */
+const REPORTS = 50;
+
+/** Below this typical number of requests in flight, most endpoints are idle and reports differ only by chance. */
+const MIN_USUAL_LOAD = 1 / 3;
+
+/** Reports are used even at low load if an endpoint's cost reaches this value. An idle endpoint costs 1. */
+const STRIKING_COST = 3;
+
+/** Differences in log time and in error rate are ignored up to these tolerances. */
+const TIME_TOLERANCE = 0.15;
+const ERROR_TOLERANCE = 0.1;
+
+/**
+ * The exponent applied to slowness. Below 1, because an I/O-bound program seems slower the fewer requests it has, and
+ * would otherwise never get more.
+ */
+const SLOWNESS_POWER = 0.65;
+
+/** Limits the benefit of reporting above-average speed, because a wrong claim would overload the endpoint. */
+const MIN_CLAIMED_SLOWNESS = 0.85;
+
+/** The owed turns that offset one request in flight. Higher than in two choices, since reports count all clients. */
+const TURNS_PER_REQUEST = 20;
+
+/** A default report. Using `?.` instead would make V8 allocate each number that is read. */
+const NO_REPORT: LoadReport = { inFlight: 0, idleMs: 0, errorRate: 0 };
+
+/** The fixed-point scale of costs. Costs are integers, because V8 allocates 16 bytes to return any other number. */
+const PARTS = 1_024;
+const MAX_COST = 2 ** 30 - 1;
+
+/**
+ * Holds the latest load reports of a service's endpoints. Each report is used for one pick, whose response brings a new
+ * report, so clients do not all follow the same report. All constants come from simulation; see
+ * docs/reference/balancing.md.
+ */
+export class ReportPool {
+  /** The endpoints that have a report in the pool, oldest report first, without duplicates. */
+  readonly #loads: EndpointLoad[] = [];
+  /** A plain mean. With logarithms, endpoints that claim to be very fast would make honest endpoints seem slow. */
+  readonly #usualIdleMs = new Mean();
+  readonly #usualLoadPerWeight = new Mean();
+  /** Rises slowly, so that traffic leaves a failing endpoint before its error rate becomes the baseline. */
+  readonly #usualErrorRate = new Mean(0, REPORTS);
+  #maxAgeMs = MAX_AGE_MS;
+  /** The time of the current pick. */
+  #nowMs = 0;
+
+  /** Adds an endpoint's new report. Values are clamped, so one absurd report barely moves the averages. */
+  add(load: EndpointLoad, report: LoadReport): void {
+    const weight = weightOf(load);
+    const mostLoad = 2 * this.#usualLoadPerWeight.value + 4 / weight;
+    const requests = Math.max(Math.round(report.inFlight), load.inFlight - 1);
+    this.#usualLoadPerWeight.add(Math.min(mostLoad, requests / weight), REPORTS);
+    let slowness = 1;
+    if (report.idleMs > 0) {
+      const usualMs = this.#usualIdleMs.value || report.idleMs;
+      slowness = Math.exp(
+        SLOWNESS_POWER * excessOverTolerance(Math.log(report.idleMs / usualMs), TIME_TOLERANCE),
+      );
+      this.#usualIdleMs.add(Math.min(report.idleMs, 2 * usualMs), REPORTS);
+    }
+    const moreErrors = report.errorRate - this.#usualErrorRate.value - ERROR_TOLERANCE;
+    this.#usualErrorRate.add(report.errorRate - Math.max(0, moreErrors), REPORTS);
+    // Errors weigh more than load, because an endpoint that fails immediately always looks idle.
+    load.reportedCost =
+      Math.max(MIN_CLAIMED_SLOWNESS, slowness) / (1 - Math.max(0, moreErrors)) ** 3;
+    const known = this.#loads.indexOf(load);
+    if (known >= 0) this.#remove(known);
+    else if (this.#loads.length === MAX_REPORTS) this.#remove(0);
+    this.#loads.push(load);
+  }
+
+  update(candidates: readonly EndpointLoad[]): void {
+    const kept = withoutZeroWeights(candidates);
+    this.#maxAgeMs = kept.length <= MAX_REPORTS ? MAX_AGE_OF_ALL_MS : MAX_AGE_MS;
+    for (let i = this.#loads.length - 1; i >= 0; i--) {
+      if (!kept.includes(this.#loads[i] as EndpointLoad)) this.#remove(i);
+    }
+  }
+
+  /** Whether the reports are informative enough to find a better endpoint than `holder`, whose turn it is. */
+  canAdvise(holder: EndpointLoad, nowMs: number): boolean {
+    this.#nowMs = nowMs;
+    for (let oldest = this.#loads[0]; oldest !== undefined; oldest = this.#loads[0]) {
+      if (nowMs - oldest.reportedAtMs <= this.#maxAgeMs) break;
+      this.#remove(0);
+    }
+    if (this.#loads.length < MIN_REPORTS) return false;
+    if (this.#usualLoadPerWeight.value * weightOf(holder) >= MIN_USUAL_LOAD) return true;
+    return ((holder.report ?? NO_REPORT).inFlight + 1) * holder.reportedCost >= STRIKING_COST;
+  }
+
+  /** @returns the least loaded endpoint of similar weight, or `holder` if it is probably just as good */
+  take(holder: EndpointLoad, random: Random): EndpointLoad {
+    const countsOwed = claimsOwedTurns(holder);
+    const own = this.#loads.indexOf(holder);
+    let best = own;
+    let least = this.#costOf(holder, own >= 0, countsOwed);
+    let ties = 0;
+    for (let i = 0; i < this.#loads.length; i++) {
+      const load = this.#loads[i] as EndpointLoad;
+      if (i === own || load.isFailing || !isOfSimilarWeight(load, holder)) continue;
+      const cost = this.#costOf(load, true, countsOwed);
+      if (cost > least || (cost === least && best === own)) continue;
+      ties = cost < least ? 1 : ties + 1;
+      least = cost;
+      if (random() * ties < 1) best = i;
+    }
+    const picked = best < 0 ? undefined : this.#loads[best];
+    if (picked === undefined) return holder;
+    this.#remove(best);
+    picked.isReportUsed = true;
+    return picked === holder ? holder : passTurn(holder, picked);
+  }
+
+  #costOf(load: EndpointLoad, hasReport: boolean, countsOwed: boolean): number {
+    const usual = this.#usualLoadPerWeight.value * weightOf(load);
+    const fresh = (load.report ?? NO_REPORT).inFlight;
+    const faded = (this.#nowMs - load.reportedAtMs) / FADE_MS;
+    // An endpoint without a report is assumed to have a slightly above-average load.
+    const reported = hasReport
+      ? fresh + (usual - fresh) * faded
+      : Math.floor(usual + 1 + Math.sqrt(usual) / 2);
+    // Round loads below 1 down to 0, so that all idle endpoints tie.
+    const requests = Math.max(reported < 1 ? 0 : reported, load.inFlight) + 1;
+    const stillFails = load.isFailing && this.#nowMs - load.reportedAtMs <= MAX_AGE_OF_ALL_MS;
+    const each = hasReport || stillFails ? load.reportedCost : 1;
+    // This client's own measurements correct for an endpoint that falsely claims to be idle.
+    const cost = (requests * each) / (load.reliability * Math.min(1, load.speed));
+    // Truncate to half requests, so that a few owed turns do not break ties.
+    const owed = countsOwed ? Math.trunc((2 * load.owedTurns) / TURNS_PER_REQUEST) / 2 : 0;
+    return Math.min(MAX_COST, (cost - owed) * PARTS) | 0;
+  }
+
+  #remove(index: number): void {
+    // For a short array, this loop is much faster than `splice`, which also allocates.
+    for (let i = index + 1; i < this.#loads.length; i++) {
+      this.#loads[i - 1] = this.#loads[i] as EndpointLoad;
+    }
+    this.#loads.pop();
+  }
+}

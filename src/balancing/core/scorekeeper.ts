@@ -1,0 +1,172 @@
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { type EndpointLoad, LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
+import { excessOverTolerance, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
+import { weightOf } from "./weights.ts";
+
+/** The window of an endpoint's scores, in turns of that endpoint. */
+const TURNS = 32;
+
+/**
+ * The minimum window of the service-wide averages, which otherwise span one visit per candidate. A longer window would
+ * lag, and make every endpoint seem to deviate.
+ */
+const MIN_VISITS = 6;
+
+/** The window of the success rate, in responses. */
+const OUTCOMES = 20;
+
+/** Added to each response time, so that a few milliseconds of network jitter do not count. */
+const NETWORK_MS = 3;
+
+/** Differences in log time and in error rate are ignored up to these tolerances. */
+const TIME_TOLERANCE = 0.1;
+const ERROR_TOLERANCE = 0.03;
+
+/** The number of standard errors for a likely difference, and for a certain difference. */
+const LIKELY = 0.5;
+const CERTAIN = 2.5;
+
+/** An endpoint that takes twice as long gets an eighth of its weight, since it raises tail latency before it saturates. */
+const SLOWNESS_POWER = 3;
+
+/** One slow response removes at most three quarters of the weight, so the endpoint still gets requests to recover. */
+const MIN_SPEED_PER_SAMPLE = 0.25;
+
+/** A longer error streak reduces the weight until the next success. The floor lets a recovery be detected soon. */
+const HARMLESS_ROW = 3;
+const MIN_ROW_FACTOR = 1 / 8;
+
+/** Keeps a ratio of success rates finite. */
+const MIN_SUCCESSES = 0.02;
+
+/**
+ * Scores the endpoints of one service against each other, separately by time to first byte and by errors. Only
+ * statistically significant differences count. Samples age by request count rather than by time, so the same constants
+ * suit any request rate, and an avoided endpoint is retried as its samples decay.
+ * The constants come from simulation; see docs/reference/balancing.md.
+ */
+export class Scorekeeper {
+  #candidates: readonly EndpointLoad[] = [];
+  #meanWeight = 1;
+  #visited = 0;
+  /** Service-wide averages per candidate. Averaged per request, an endpoint that fails fast would dominate them. */
+  readonly #usualLogTime = new Mean();
+  readonly #usualErrors = new Mean();
+  /** The variance of one endpoint's log times. Starts high, because a few responses cannot prove low variance. */
+  readonly #variance = new Mean(1, 2);
+
+  update(candidates: readonly EndpointLoad[]): void {
+    this.#candidates = candidates;
+    const weight = candidates.reduce((sum, load) => sum + weightOf(load), 0);
+    this.#meanWeight = weight / candidates.length;
+  }
+
+  began(load: EndpointLoad): void {
+    load.unanswered += 1;
+    if (load.takenFrom === undefined) return;
+    load.takenFrom.owedTurns += 1;
+    load.owedTurns -= 1;
+    load.takenFrom = undefined;
+  }
+
+  /** @param firstByteMs the time to first byte, or the attempt's duration if there was no response */
+  ended(load: EndpointLoad, outcome: AttemptOutcome, firstByteMs: number, nowMs: number): void {
+    // An unsuccessful attempt's duration is only a lower bound, so it is recorded only if it is slower than usual.
+    if (outcome === "success" || this.#isSlow(load, outcome, firstByteMs)) {
+      this.#addTime(load, firstByteMs, nowMs);
+    }
+    if (outcome === "cancelled") {
+      load.unanswered = Math.min(load.unanswered, load.inFlight);
+    } else {
+      load.unanswered = 0;
+      load.failuresInARow = outcome === "failure" ? load.failuresInARow + 1 : 0;
+      if (outcome === "failure") load.failedAtMs = nowMs;
+      load.successRate += ((outcome === "failure" ? 0 : 1) - load.successRate) / OUTCOMES;
+      load.errorsInARow = outcome === "success" ? 0 : load.errorsInARow + 1;
+      load.errors.add(outcome === "success" ? 0 : 1, TURNS);
+      this.#visitNext();
+    }
+    this.#score(load);
+  }
+
+  #isSlow({ logTimes }: EndpointLoad, outcome: AttemptOutcome, ms: number): boolean {
+    const usual = logTimes.count > 0 ? logTimes : this.#usualLogTime;
+    if (usual.count === 0) return outcome === "cancelled";
+    return Math.log(ms + NETWORK_MS) > usual.value;
+  }
+
+  #addTime(load: EndpointLoad, ms: number, nowMs: number): void {
+    if (ms > LONGEST_RESPONSE_MS) return;
+    const { logTimes } = load;
+    const usual = logTimes.count >= 1 ? logTimes : this.#usualLogTime;
+    let logTime = Math.log(ms + NETWORK_MS);
+    if (usual.count > 0) {
+      const deviation = Math.min(MAX_DEVIATION, Math.abs(logTime - usual.value));
+      this.#variance.add(deviation * deviation, 4 * TURNS);
+      const mostDeviation = TIME_TOLERANCE + 3 * Math.sqrt(this.#variance.value);
+      logTime = Math.min(logTime, usual.value + mostDeviation);
+    }
+    logTimes.add(logTime, TURNS);
+    load.ewmaMs += (ms - load.ewmaMs) / logTimes.count;
+    load.ewmaAtMs = nowMs;
+  }
+
+  /** Ages the samples of the next candidate. Called once per response, so each round ages every candidate in O(1) steps. */
+  #visitNext(): void {
+    const candidates = this.#candidates;
+    this.#visited = this.#visited + 1 < candidates.length ? this.#visited + 1 : 0;
+    const load = candidates[this.#visited];
+    if (load === undefined) return;
+    const { logTimes, errors } = load;
+    const window = Math.max(MIN_VISITS, candidates.length);
+    // Down-weight endpoints with few samples, so that one slow response does not make all other endpoints seem fast.
+    const weight = Math.min(1, logTimes.count / FEW_SAMPLES);
+    if (weight > 0) this.#usualLogTime.add(logTimes.value, window, weight);
+    if (errors.count > 0) this.#usualErrors.add(errors.value, window);
+    const kept = TURNS / (TURNS + weightOf(load) / this.#meanWeight);
+    logTimes.count *= kept;
+    errors.count *= kept;
+    load.owedTurns *= kept;
+    this.#score(load);
+  }
+
+  #score(load: EndpointLoad): void {
+    const { logTimes, errors } = load;
+    if (logTimes.count > 0 && this.#usualLogTime.count > 0) {
+      const slower = logTimes.value - this.#usualLogTime.value;
+      const error = Math.sqrt(this.#variance.value / logTimes.count);
+      load.likelySpeed = speedOf(
+        excessOverTolerance(slower, TIME_TOLERANCE + LIKELY * error),
+        logTimes.count,
+      );
+      load.speed = speedOf(
+        excessOverTolerance(slower, 2 * TIME_TOLERANCE + CERTAIN * error),
+        logTimes.count,
+      );
+    }
+    if (errors.count === 0) return;
+    const usual = this.#usualErrors.value;
+    if (usual === 0 && errors.value === 0) {
+      load.reliability = 1;
+      load.isFailing = false;
+      return;
+    }
+    const excess = errors.value - usual;
+    const error = Math.sqrt((usual * (1 - usual)) / errors.count);
+    // Always tolerate a single error, however rare errors are.
+    const one = 1 / errors.count;
+    const more = excessOverTolerance(excess, ERROR_TOLERANCE + Math.max(one, CERTAIN * error));
+    load.reliability = more === 0 ? 1 : (1 - more / (1 - usual + MIN_SUCCESSES)) ** 3;
+    const isUnusual = excess > 0 || errors.value === 1;
+    load.isFailing =
+      excess > ERROR_TOLERANCE + Math.max(one, error) || (load.errorsInARow > 0 && isUnusual);
+    if (!isUnusual || load.errorsInARow <= HARMLESS_ROW) return;
+    load.reliability *= Math.max(MIN_ROW_FACTOR, HARMLESS_ROW / load.errorsInARow);
+  }
+}
+
+function speedOf(slower: number, samples: number): number {
+  // Most endpoints are within the tolerance, and powers are expensive.
+  if (slower === 0) return 1;
+  return Math.max(MIN_SPEED_PER_SAMPLE ** samples, Math.exp(-SLOWNESS_POWER * slower));
+}

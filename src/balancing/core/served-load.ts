@@ -1,0 +1,120 @@
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
+import type { ServedReport } from "./load-report.ts";
+import { LogTimeMean } from "./mean.ts";
+
+/** The window of the moving averages, in responses. */
+const RESPONSES = 30;
+
+/**
+ * The weight of the recent average in the reported `inFlight`, because a report is slightly stale when it is used. In
+ * the simulation, this lowers the p99 of servers of unequal speed by 2 to 4 %.
+ */
+const RECENT_SHARE = 0.25;
+const RECENT_MS = 100;
+
+/** Rates are measured over one to two times this window. */
+const RATE_WINDOW_MS = 5_000;
+
+/** The minimum period for a rate, so that one request in the first millisecond does not count as 1,000 per second. */
+const MIN_RATE_MS = 1_000;
+
+/** The minimum number of responses for an estimate of `idleMs`. */
+const MIN_RESPONSES = 4;
+
+/** A request in flight: its start time, and the instance's cumulative load at that time. */
+export interface ServedRequest {
+  readonly startedAtMs: number;
+  readonly load: number;
+}
+
+/** A snapshot of the cumulative counters. */
+interface Totals {
+  readonly atMs: number;
+  readonly load: number;
+  readonly requests: number;
+  readonly failures: number;
+}
+
+/** Measures the load on one instance from all clients, on the server side, and produces its load reports. */
+export class ServedLoad {
+  #inFlight = 0;
+  #recentInFlight = 0;
+  /** The integral of requests in flight over milliseconds. Differences give the mean concurrency during a request. */
+  #load = 0;
+  #changedAtMs: number;
+  readonly #logIdleMs = new LogTimeMean();
+  #errorRate = 0;
+  #requests = 0;
+  #failures = 0;
+  /** The snapshot from which rates are computed. */
+  #since: Totals;
+  #nextSince: Totals;
+
+  constructor(nowMs: number) {
+    this.#changedAtMs = nowMs;
+    this.#since = { atMs: nowMs, load: 0, requests: 0, failures: 0 };
+    this.#nextSince = this.#since;
+  }
+
+  /** Records the start of a request. Call `end` exactly once for it. */
+  begin(nowMs: number): ServedRequest {
+    this.#advance(nowMs);
+    this.#inFlight += 1;
+    return { startedAtMs: nowMs, load: this.#load };
+  }
+
+  end({ startedAtMs, load }: ServedRequest, outcome: AttemptOutcome, nowMs: number): void {
+    this.#advance(nowMs);
+    this.#inFlight -= 1;
+    const tookMs = nowMs - startedAtMs;
+    // Skip cancelled requests and long-lived streams, whose duration does not reflect the processing time.
+    if (outcome === "cancelled" || tookMs > LONGEST_RESPONSE_MS) return;
+    const failed = outcome === "success" ? 0 : 1;
+    this.#requests += 1;
+    this.#failures += failed;
+    this.#errorRate += (failed - this.#errorRate) / RESPONSES;
+    if (failed === 1 || tookMs <= 0) return;
+    const meanInFlight = (this.#load - load) / tookMs;
+    this.#logIdleMs.add(Math.log(tookMs / Math.max(1, meanInFlight)), RESPONSES);
+  }
+
+  /**
+   * @param answering the outcome of the still unfinished request whose response carries the report. The rates include
+   * it, because gRPC libraries give no weight to an instance with a rate of 0, and far too much to an instance with an
+   * unreported fast failure.
+   */
+  report(nowMs: number, answering?: AttemptOutcome): ServedReport {
+    this.#advance(nowMs);
+    const now = this.#inFlight - (answering === undefined ? 0 : 1);
+    const failing = answering === "failure" || answering === "client_error" ? 1 : 0;
+    const ending = answering === "success" ? 1 : failing;
+    const { atMs, load, requests, failures } = this.#since;
+    const ms = Math.max(MIN_RATE_MS, nowMs - atMs);
+    return {
+      inFlight: now + (this.#recentInFlight - now) * RECENT_SHARE,
+      idleMs: this.#logIdleMs.count < MIN_RESPONSES ? 0 : Math.exp(this.#logIdleMs.value),
+      errorRate: this.#errorRate,
+      meanInFlight: (this.#load - load) / ms,
+      requestsPerSecond: ((this.#requests + ending - requests) * 1_000) / ms,
+      failuresPerSecond: ((this.#failures + failing - failures) * 1_000) / ms,
+    };
+  }
+
+  #advance(nowMs: number): void {
+    const elapsedMs = nowMs - this.#changedAtMs;
+    if (elapsedMs <= 0) return;
+    this.#load += this.#inFlight * elapsedMs;
+    const changed = 1 - Math.exp(-elapsedMs / RECENT_MS);
+    this.#recentInFlight += (this.#inFlight - this.#recentInFlight) * changed;
+    this.#changedAtMs = nowMs;
+    if (nowMs - this.#nextSince.atMs < RATE_WINDOW_MS) return;
+    this.#since = this.#nextSince;
+    this.#nextSince = {
+      atMs: nowMs,
+      load: this.#load,
+      requests: this.#requests,
+      failures: this.#failures,
+    };
+  }
+}

@@ -1,0 +1,27 @@
+import { hash32, mix32 } from "../../shared/core/hash.ts";
+import type { Level } from "./candidates.ts";
+import type { EndpointLoad } from "./endpoint-load.ts";
+
+/** Which endpoints one agent uses. */
+export interface Subset {
+  /** The maximum number of endpoints per priority level. */
+  readonly size: number;
+  /** Differs between agents, so that together they use all endpoints. */
+  readonly seed: number;
+}
+
+/**
+ * Limits how many endpoints of each level one agent uses, and thus its connections. When an endpoint leaves, only that
+ * endpoint is replaced. Source: gRPC A68, random subsetting.
+ */
+export function withSubsets(levels: readonly Level[], { size, seed }: Subset): Level[] {
+  return levels.map((level) => ({ ...level, loads: subsetOf(level.loads, size, seed) }));
+}
+
+function subsetOf(loads: readonly EndpointLoad[], size: number, seed: number) {
+  if (loads.length <= size) return loads;
+  const rankOf = ({ endpoint }: EndpointLoad): number => mix32(seed ^ hash32(endpoint.id));
+  const ranked = loads.map((load) => ({ load, rank: rankOf(load) }));
+  ranked.sort((a, b) => a.rank - b.rank);
+  return ranked.slice(0, size).map(({ load }) => load);
+}

@@ -1,0 +1,92 @@
+import type { Random } from "../../shared/core/random.ts";
+import type { EndpointLoad } from "./endpoint-load.ts";
+import { claimsOwedTurns, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
+import type { Policy } from "./policy.ts";
+import { WeightedLottery } from "./weighted-lottery.ts";
+import { WeightedRoundRobin } from "./weighted-round-robin.ts";
+import { isOfSimilarWeight, weightOf, weightsOf, withoutZeroWeights } from "./weights.ts";
+
+/** Scales a random draw so that its fractional part serves as a second, independent draw. */
+const PARTS = 65_536;
+
+/**
+ * Weighted round robin in which a random challenger takes the turn if it is less loaded or scores better. Equal
+ * endpoints win as many turns as they lose, so shares follow the weights. Unlike picking the global minimum, this does
+ * not stampede one idle endpoint.
+ * Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001.
+ */
+export class TwoChoices implements Policy {
+  readonly #usesSpeed: boolean;
+  #candidates: readonly EndpointLoad[] = [];
+  #totalWeight = 0;
+  readonly #turns = new WeightedRoundRobin();
+  readonly #lottery = new WeightedLottery();
+  #turn = 0;
+
+  /** @param by `time` also avoids endpoints that respond more slowly */
+  constructor(by: "requests" | "time") {
+    this.#usesSpeed = by === "time";
+  }
+
+  update(candidates: readonly EndpointLoad[]): void {
+    this.#candidates = withoutZeroWeights(candidates);
+    const weights = weightsOf(this.#candidates);
+    this.#totalWeight = weights.reduce((sum, weight) => sum + weight, 0);
+    this.#turns.updateWeighted(this.#candidates, weights);
+    this.#lottery.update(weights);
+  }
+
+  pick(_nowMs: number, random: Random): EndpointLoad | undefined {
+    const holder = this.nextHolder(random);
+    const challenger = this.challenger(random);
+    if (holder === undefined || challenger === undefined) return holder;
+    return this.winner(holder, challenger, random);
+  }
+
+  /** Step 1 of a pick: returns the holder, which is the endpoint whose turn it is. */
+  nextHolder(random: Random): EndpointLoad | undefined {
+    this.#turn = this.#turns.next(random);
+    return this.#candidates[this.#turn];
+  }
+
+  /** Step 2 of a pick: draws an endpoint other than the holder, by weight. */
+  challenger(random: Random): EndpointLoad | undefined {
+    if (this.#candidates.length < 2) return undefined;
+    return this.#candidates[this.#lottery.drawOther(random, this.#turn)];
+  }
+
+  /** Step 3 of a pick: decides whether the holder or the challenger gets the request. */
+  winner(holder: EndpointLoad, challenger: EndpointLoad, random: Random): EndpointLoad {
+    if (challenger.isFailing && !holder.isFailing) return holder;
+    // Normalise by weight: an endpoint with three times the weight is compared using a third of its requests.
+    const unit = Math.min(weightOf(holder), weightOf(challenger));
+    const holderPart = unit / weightOf(holder);
+    const challengerPart = unit / weightOf(challenger);
+    // One draw serves three decisions, because V8 would not inline more calls and would allocate their results.
+    const draw = random();
+    const rounding = draw * PARTS - Math.floor(draw * PARTS);
+    const held = Math.floor(holder.inFlight * holderPart + rounding);
+    const offered = Math.floor(challenger.inFlight * challengerPart + rounding);
+    let quality = holder.reliability / challenger.reliability;
+    if (this.#usesSpeed) {
+      // Use the noisier `likelySpeed` only between similar weights, where its errors cancel out.
+      const isEqual = isOfSimilarWeight(holder, challenger);
+      quality *= isEqual
+        ? holder.likelySpeed / challenger.likelySpeed
+        : holder.speed / challenger.speed;
+    }
+    if ((offered + 1) * quality > held + 1) return holder;
+
+    // Compensate for low-weight endpoints challenging high-weight ones more often. Source: Metropolis and Hastings.
+    const total = this.#totalWeight;
+    const chance = Math.min(1, (total - weightOf(holder)) / (total - weightOf(challenger)));
+    const weightLost = (1 - quality) * chance;
+    if (quality < 1 && draw * (quality + weightLost) < weightLost) return challenger;
+
+    const owed = holder.owedTurns * holderPart - challenger.owedTurns * challengerPart;
+    const lead = held - offered - (claimsOwedTurns(holder) ? owed / TURNS_PER_REQUEST : 0);
+    const isFarBehind = held > 2 * (offered + 1);
+    if (lead < 0.5 || (!isFarBehind && 1 - draw > chance)) return holder;
+    return passTurn(holder, challenger);
+  }
+}

@@ -1,0 +1,49 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { isUsable } from "./candidates.ts";
+import type { EndpointLoad } from "./endpoint-load.ts";
+
+/**
+ * Events that close open connections to an instance. `unhealthy`: the instance fails its checks or is unregistered.
+ * `failback`: the instance is a backup, and instances with a lower priority number serve all new connections again.
+ */
+export const CLOSE_OCCASIONS = ["unhealthy", "failback"] as const;
+
+export type CloseOccasion = (typeof CLOSE_OCCASIONS)[number];
+
+/** The reason that `reasonToCloseConnections` returns for a failback. */
+export const FAILBACK = "the instance is a backup, and its master is back";
+
+/** The endpoints of a service as one agent sees them. */
+export interface ServiceCandidatesView {
+  /** The endpoints that new requests may go to, the lowest priority number first. */
+  readonly candidates: readonly EndpointLoad[];
+  loadOf(id: string): EndpointLoad | undefined;
+}
+
+/** @returns why the connections to an endpoint (even an unlisted one) should be closed now; `""` to keep them. */
+export function reasonToCloseConnections(
+  load: EndpointLoad,
+  service: ServiceCandidatesView,
+  occasions: readonly CloseOccasion[],
+): string {
+  const listed = service.loadOf(load.endpoint.id);
+  // After an agent takeover the same server has a new registration, whose state also applies to the old one.
+  const now =
+    listed !== undefined && isSameServer(listed.endpoint, load.endpoint) ? listed : undefined;
+  if (occasions.includes("unhealthy")) {
+    if (now === undefined) return "the instance is no longer registered";
+    if (now.endpoint.state === "unhealthy") return "the instance is unhealthy";
+  }
+  const last = service.candidates.at(-1);
+  const isSpare =
+    last !== undefined &&
+    isUsable(last) &&
+    (now ?? load).endpoint.priority > last.endpoint.priority;
+  if (!isSpare || !occasions.includes("failback")) return "";
+  return service.candidates.some(({ isUnproven }) => isUnproven) ? "" : FAILBACK;
+}
+
+function isSameServer(a: Endpoint, b: Endpoint): boolean {
+  if (a === b) return true;
+  return a.address.value === b.address.value && a.ports[0]?.port === b.ports[0]?.port;
+}

@@ -1,0 +1,96 @@
+import type { Health, Instance, ServiceDefaults } from "../shared/core/instance.ts";
+import type { RegistrationWarning } from "../shared/core/registration-warning.ts";
+import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
+import type { StreamEnd } from "../shared/grpc/stream-end.ts";
+
+/** Identifies one registration of an instance. In operators' calls, an empty `registrationId` matches any. */
+export interface LeaseName {
+  readonly namespace: string;
+  readonly service: string;
+  readonly instanceId: string;
+  readonly registrationId: string;
+}
+
+export interface Registration {
+  readonly instance: Instance;
+  /** Service-wide defaults; `undefined` when this instance sets none. */
+  readonly defaults: ServiceDefaults | undefined;
+  /** The token from this process's previous registration; empty on the first registration. */
+  readonly leaseToken: Uint8Array;
+  /** The time since the registration was first sent, if no response has arrived. */
+  readonly unansweredMs?: number;
+}
+
+export type RegistrationResult =
+  | {
+      readonly kind: "accepted";
+      readonly registrationId: string;
+      readonly generation: number;
+      readonly leaseToken: Uint8Array;
+      readonly renewIntervalMs: number;
+      readonly warnings?: readonly RegistrationWarning[];
+    }
+  | {
+      readonly kind: "refused";
+      /** A gRPC status code. */
+      readonly code: number;
+      /** `ErrorInfo.reason`, for example `SUPERSEDED`. */
+      readonly reason: string;
+      /** A human-readable error that names the invalid field. */
+      readonly message: string;
+    };
+
+/** A server notice about one instance of the session. */
+export interface AttachNotice {
+  readonly lease: LeaseName;
+  readonly kind: "superseded" | "reattach" | "evicted";
+  /** A human-readable explanation, such as which registration holds the id. */
+  readonly detail: string;
+}
+
+/** Receives the messages of one Attach session, in order. */
+export interface AttachListener {
+  welcome(welcome: {
+    readonly sessionId: string;
+    readonly replicaId: string;
+    readonly renewIntervalMs: number;
+    /** The replicas known to the server; empty if the server does not list them. */
+    readonly replicas: readonly ReplicaAddress[];
+  }): void;
+  /**
+   * @param requestId as passed to `register`; results are in the order of the registrations.
+   * @param isUnannounced other replicas have not confirmed this session's changes yet
+   */
+  registered(
+    requestId: number,
+    results: readonly RegistrationResult[],
+    isUnannounced?: boolean,
+  ): void;
+  deregistered(requestId: number): void;
+  /** Called when the server acknowledges a heartbeat. */
+  beat(isUnannounced?: boolean): void;
+  notice(notice: AttachNotice): void;
+  /** Called when the server is about to end the session. @param moveTo the id of the replica to try first, if any */
+  drain(retryAfterMs: number, replicas: readonly ReplicaAddress[], moveTo?: string): void;
+  /** Called exactly once, as the last call; not called after `close`. */
+  end(end: StreamEnd): void;
+}
+
+/** The client's side of one Attach session. Calls after its end have no effect. */
+export interface AttachSession {
+  /** At most 1,000 registrations per call. */
+  register(requestId: number, registrations: readonly Registration[]): void;
+  beat(sequence: number): void;
+  health(reports: readonly { readonly lease: LeaseName; readonly health: Health }[]): void;
+  deregister(requestId: number, leases: readonly LeaseName[]): void;
+  /** Closes the session and its connection; its leases stay valid until they expire. */
+  close(): void;
+}
+
+export interface AttachSource {
+  open(
+    destination: Destination,
+    hello: { readonly clientId: string; readonly softwareVersion: string },
+    listener: AttachListener,
+  ): AttachSession;
+}

@@ -1,0 +1,16 @@
+import { DRAINING, endpointClass } from "../../balancing/core/endpoint-class.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+
+/** Selects the endpoints to export to registries without health or priorities: the masters, or else the backups. */
+export function endpointsToMirror(endpoints: readonly Endpoint[]): Endpoint[] {
+  const usable = endpoints.filter(
+    (endpoint) => endpointClass(endpoint) < DRAINING && endpoint.address.kind !== "unix",
+  );
+  const best = Math.min(...usable.map(rankOf));
+  return usable.filter((endpoint) => rankOf(endpoint) === best);
+}
+
+/** Ranks an endpoint; lower is better. As in agents, weight 0 serves only when no other instance can. */
+function rankOf(endpoint: Endpoint): number {
+  return endpointClass(endpoint) * 1_000 + endpoint.priority;
+}

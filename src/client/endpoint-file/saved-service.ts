@@ -1,0 +1,39 @@
+import {
+  resumeFromWire,
+  resumeToWire,
+  serviceRecord,
+  serviceResourcesFromWire,
+} from "../../discovery/wire/update.ts";
+import { ResolveResponse } from "../../gen/weir/v1/discovery.ts";
+import { endpointFromWire, endpointToWire } from "../../shared/wire/endpoint.ts";
+import { defaultsUnchecked } from "../../shared/wire/instance.ts";
+import type { SavedService } from "../last-known-good.ts";
+
+/** Encodes a service as a `weir.v1.ResolveResponse`, for an agent to save to disk. */
+export function encodeService(saved: SavedService): Uint8Array {
+  const message: ResolveResponse = {
+    service: serviceRecord(saved),
+    endpoints: saved.endpoints.map(endpointToWire),
+    ...resumeToWire(saved.resume),
+    settled: true,
+  };
+  return ResolveResponse.encode(message).finish();
+}
+
+/** @throws Error for malformed bytes. */
+export function decodeService(bytes: Uint8Array): SavedService {
+  const message = ResolveResponse.decode(bytes);
+  const { namespace = "", name: service = "", defaults: said } = message.service ?? {};
+  const resume = resumeFromWire(message);
+  if (service === "" || resume === undefined) throw new Error("a service has no name");
+  const endpoints = message.endpoints.map(endpointFromWire);
+  const defaults = defaultsUnchecked(said);
+  const saved = {
+    namespace,
+    service,
+    endpoints,
+    resume,
+    ...serviceResourcesFromWire(message.service),
+  };
+  return defaults === undefined ? saved : { ...saved, defaults };
+}

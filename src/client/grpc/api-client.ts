@@ -1,0 +1,31 @@
+import { Client, type ClientOptions } from "@grpc/grpc-js";
+import type { ControlPlaneApi, ServiceApis } from "../../api/control-plane-api.ts";
+import { SERVICES } from "../../api/services.ts";
+import {
+  createUnaryCaller,
+  unaryApi,
+  withProbeAfterPause,
+} from "../../shared/grpc/client/api-call.ts";
+import { type ChannelAccess, PLAIN_ACCESS } from "../../shared/grpc/client/channel-access.ts";
+import { systemClock } from "../../shared/timing/system-clock.ts";
+
+const CHANNEL: ClientOptions = {
+  // A command reports a failure immediately, and the user decides whether to retry.
+  "grpc.enable_retries": 0,
+  // A page of instances, or the former specs of a batch of resources, can be larger than grpc-js's 4 MiB.
+  "grpc.max_receive_message_length": 64 * 1024 * 1024,
+};
+
+/** The control plane's API over gRPC. Connects with the first call. @param address `host:port`. */
+export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS): ControlPlaneApi {
+  const client = new Client(address, access.credentials(), CHANNEL);
+  const plain = createUnaryCaller(client, address, access);
+  // `getCaller` needs no permission, so the probe adds no denial to the audit log.
+  const { getCaller } = unaryApi(SERVICES.rights.definition, plain);
+  const call = withProbeAfterPause(plain, () => getCaller({}), systemClock);
+  const services = Object.entries(SERVICES).map(([name, { definition, methods }]) => [
+    name,
+    unaryApi(definition, call, methods),
+  ]);
+  return { ...(Object.fromEntries(services) as ServiceApis), close: () => client.close() };
+}

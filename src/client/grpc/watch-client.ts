@@ -1,0 +1,193 @@
+import { status } from "@grpc/grpc-js";
+import {
+  ackToWire,
+  inFlightToWire,
+  resumeToWire,
+  updateFromWire,
+} from "../../discovery/wire/update.ts";
+import {
+  DiscoveryServiceClient,
+  WatcherRole,
+  type WatchRequest,
+  type WatchResponse,
+} from "../../gen/weir/v1/discovery.ts";
+import type { LimitShares } from "../../routing/core/limits/limit-spec.ts";
+import { AGENT_CAPABILITIES } from "../../shared/core/capabilities.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { type ChannelAccess, PLAIN_ACCESS } from "../../shared/grpc/client/channel-access.ts";
+import type { Destination } from "../../shared/grpc/client/destination.ts";
+import { prepareStream, StreamClient } from "../../shared/grpc/client/stream-client.ts";
+import { durationToMs } from "../../shared/wire/duration.ts";
+import { localityToWire } from "../../shared/wire/parts.ts";
+import { positionToWire } from "../../shared/wire/positions.ts";
+import { answerToWire } from "../../telemetry/wire/tap.ts";
+import { trafficToWire } from "../../telemetry/wire/traffic.ts";
+import type { AgentHello, WatchListener, WatchSource, WatchStream } from "../watch-source.ts";
+
+/** The heartbeat interval if the server specifies none. Matches the server's default. */
+const DEFAULT_HEARTBEAT_MS = 10_000;
+
+/** Watch streams over gRPC. @param access is read for each stream, so certificates and tokens can change. */
+export function grpcWatchSource(access: ChannelAccess = PLAIN_ACCESS): WatchSource {
+  return {
+    open: (destination, hello, listener) => openWatch(access, destination, hello, listener),
+  };
+}
+
+/** The stream returned when credentials cannot be used. */
+const NOT_OPEN: WatchStream = {
+  subscribe() {},
+  unsubscribe() {},
+  acknowledge() {},
+  reportInFlight() {},
+  reportTraffic() {},
+  heartbeat() {},
+  goodbye() {},
+  close() {},
+};
+
+function openWatch(
+  access: ChannelAccess,
+  destination: Destination,
+  hello: AgentHello,
+  listener: WatchListener,
+): WatchStream {
+  const setup = prepareStream(access, destination);
+  if ("code" in setup) {
+    listener.end(setup);
+    return NOT_OPEN;
+  }
+  const client = new DiscoveryServiceClient(setup.target, setup.sockets, setup.channel);
+  const call = client.watch(setup.metadata);
+  const stream = new StreamClient<WatchRequest>(call, client, setup, (end) => listener.end(end));
+  call.on("data", (response: WatchResponse) => {
+    if (!stream.isOver) receive(response, listener, stream);
+  });
+  stream.write({ message: { $case: "hello", value: helloToWire(hello) } });
+  return watchStream(stream);
+}
+
+function helloToWire(hello: AgentHello) {
+  const { agentId, runId = "", isDataPlane, locality, softwareVersion, seen = [] } = hello;
+  const { metricsAddress = "", meshMetricsAddress = "", gatewayRoute = "", taps } = hello;
+  const role = isDataPlane
+    ? WatcherRole.WATCHER_ROLE_DATA_PLANE
+    : WatcherRole.WATCHER_ROLE_OBSERVER;
+  return {
+    agentId,
+    role,
+    locality: localityToWire(locality),
+    softwareVersion,
+    capabilities: [...AGENT_CAPABILITIES, ...(taps ? ["tap"] : [])],
+    seen: seen.map(positionToWire),
+    runId,
+    metricsAddress,
+    meshMetricsAddress,
+    gatewayRoute,
+    servedServices: [...(taps?.served ?? [])],
+  };
+}
+
+function receive(
+  { message }: WatchResponse,
+  listener: WatchListener,
+  stream: StreamClient<WatchRequest>,
+): void {
+  switch (message?.$case) {
+    case "welcome": {
+      const { replicaId, epoch, heartbeatInterval, replicas } = message.value;
+      const heartbeatIntervalMs = durationToMs(heartbeatInterval) || DEFAULT_HEARTBEAT_MS;
+      listener.welcome({ replicaId, epoch: Number(epoch), heartbeatIntervalMs, replicas });
+      return;
+    }
+    case "update": {
+      const update = translated(() => updateFromWire(message.value), stream);
+      if (update !== undefined) listener.update(update);
+      return;
+    }
+    case "heartbeat":
+      listener.heartbeat(message.value.trafficReportSeconds);
+      return;
+    case "limits":
+      listener.limits?.(message.value as unknown as LimitShares);
+      return;
+    case "tap": {
+      const { number, request: query, limit } = message.value;
+      if (query !== undefined) listener.tap?.({ number, query, limit });
+      return;
+    }
+    case "refused":
+      listener.refused?.(message.value.subscriptions, message.value.reason);
+      return;
+    case "drain": {
+      const { retryAfter, reason, replicas, moveTo } = message.value;
+      listener.drain(durationToMs(retryAfter) ?? 0, reason, replicas, moveTo);
+      return;
+    }
+    case "list":
+      // Lists are sent only in simple mode, which this client never requests.
+      return;
+    case undefined:
+      // Ignore message types from a newer protocol. The server knows this client's version from `hello`.
+      return;
+  }
+}
+
+/** Decodes a message. An invalid message ends the stream, because skipping it would leave the agent's state wrong. */
+function translated<T>(translate: () => T, stream: StreamClient<WatchRequest>): T | undefined {
+  try {
+    return translate();
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error;
+    stream.end({
+      code: status.INVALID_ARGUMENT,
+      reason: error.code,
+      message: error.message,
+      retryAfterMs: undefined,
+      error,
+    });
+    return undefined;
+  }
+}
+
+function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
+  return {
+    subscribe(all, subscriptions) {
+      const value = {
+        all,
+        subscriptions: subscriptions.map(({ namespace, service, resume }) => ({
+          namespace,
+          service,
+          resume: resume && resumeToWire(resume),
+        })),
+      };
+      stream.write({ message: { $case: "subscribe", value } });
+    },
+    unsubscribe(services) {
+      const subscriptions = services.map((name) => ({ ...name, resume: undefined }));
+      stream.write({ message: { $case: "unsubscribe", value: { subscriptions } } });
+    },
+    acknowledge(acks) {
+      stream.write({ message: { $case: "acknowledge", value: { acks: acks.map(ackToWire) } } });
+    },
+    reportInFlight(reports) {
+      const value = { endpoints: reports.map(inFlightToWire) };
+      stream.write({ message: { $case: "inFlight", value } });
+    },
+    reportTraffic(traffic) {
+      const value = trafficToWire(traffic);
+      stream.write({ message: { $case: "traffic", value } });
+    },
+    reportDemand(demands) {
+      stream.write({ message: { $case: "demands", value: { demands: [...demands] } } });
+    },
+    answerTap(answer) {
+      stream.write({ message: { $case: "tap", value: answerToWire(answer) } });
+    },
+    heartbeat(sequence) {
+      stream.write({ message: { $case: "heartbeat", value: { sequence: BigInt(sequence) } } });
+    },
+    goodbye: () => stream.finish(),
+    close: () => stream.close(),
+  };
+}

@@ -1,0 +1,36 @@
+import type { ResumeToken } from "../discovery/core/update.ts";
+import type { Endpoint } from "../shared/core/endpoint.ts";
+import type { ServiceDefaults } from "../shared/core/instance.ts";
+import type { DeliveredResource, ResourcesPosition } from "../shared/core/resource.ts";
+import type { OriginPosition } from "../shared/core/version-vector.ts";
+
+/** An agent's last known state of a service. */
+export interface SavedService {
+  readonly namespace: string;
+  readonly service: string;
+  readonly defaults?: ServiceDefaults;
+  readonly resources?: readonly DeliveredResource[];
+  readonly resourcesPosition?: ResourcesPosition;
+  readonly endpoints: readonly Endpoint[];
+  readonly resume: ResumeToken;
+}
+
+/** An agent's last known state of all services. */
+export interface AgentKnownState {
+  readonly services: readonly SavedService[];
+  /** The replication positions that this state reflects. The agent's next replica must not be behind them. */
+  readonly positions: readonly OriginPosition[];
+}
+
+export interface SavedAgentKnownState extends AgentKnownState {
+  /** Milliseconds since 1970. */
+  readonly savedAtWallMs: number;
+}
+
+/** An agent's saved state, so that it can start while the control plane is unreachable. */
+export interface LastKnownGood {
+  /** @returns `undefined` when nothing was saved, or the file is damaged. */
+  load(): SavedAgentKnownState | undefined;
+  /** @throws MeshError STORAGE_FAILED; the previously saved state is kept then. */
+  save(known: AgentKnownState): Promise<void>;
+}

@@ -1,0 +1,69 @@
+import { certificateOf, meshAccess } from "../identity/member/member-certificate.ts";
+import type { MeshIdentity } from "../identity/mesh-identity.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
+import { ACCESS_NAMES } from "../shared/grpc/client/access-names.ts";
+import { type ChannelAccess, channelAccess } from "../shared/grpc/client/channel-access.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { ClientCertificateFiles, SYSTEM_CA } from "../shared/tls/client-certificates.ts";
+import { tokenSource } from "../shared/tls/token-files.ts";
+import type { ControlPlaneAccessSettings } from "./control-plane-access.ts";
+
+export interface ControlPlaneAccess extends ChannelAccess {
+  /**
+   * Whether the client may use replicas that a server lists but that are not configured. To protect a token, this
+   * requires a certificate from the operator's own CA for the replica's address, or one for `serverName`. A public CA's
+   * certificate for the address proves only that someone owns that name.
+   */
+  readonly usesListedReplicas: boolean;
+}
+
+/**
+ * Access to a control plane with certificates and tokens from files. The files are checked for changes at
+ * each stream and call, so replacing them needs no restart.
+ *
+ * @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix.
+ */
+export function controlPlaneAccess(
+  settings: ControlPlaneAccessSettings,
+  clock: Clock,
+  log: Log,
+): ControlPlaneAccess {
+  if (settings.member !== undefined) return memberAccess(settings.member, clock);
+  const { ca, cert, key, serverName, insecure = false, program = "verb" } = settings;
+  if ((cert === undefined) !== (key === undefined)) {
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `a client certificate needs its key: give both ${ACCESS_NAMES[program].pair}`,
+    );
+  }
+  const isTls = ca !== undefined || cert !== undefined || key !== undefined;
+  const hasToken = settings.tokenFile !== undefined || settings.token !== undefined;
+  const hasOwnCa = ca !== undefined && ca !== SYSTEM_CA;
+  const access = channelAccess({
+    certificates: isTls ? new ClientCertificateFiles({ ca, cert, key }, clock, log) : undefined,
+    serverName,
+    token: tokenSource(settings, clock, log),
+    allowsPlaintextToken: insecure,
+    program,
+  });
+  const usesListedReplicas = !hasToken || hasOwnCa || (isTls && serverName !== undefined);
+  return { ...access, usesListedReplicas };
+}
+
+function memberAccess(member: MeshIdentity, clock: Clock): ControlPlaneAccess {
+  const access = meshAccess(certificateOf(member));
+  return {
+    ...access,
+    usesListedReplicas: true,
+    metadata(address) {
+      // Fail locally with a retryable error. A server's rejection would make streams wait for an operator during
+      // renewal.
+      if (member.svids()[0].expiresAtMs > clock.wallMs()) return access.metadata(address);
+      throw new MeshError(
+        "UNREACHABLE",
+        "this program's certificate has expired, and is not renewed yet",
+      );
+    },
+  };
+}

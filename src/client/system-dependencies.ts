@@ -1,0 +1,46 @@
+import { randomUUID } from "node:crypto";
+import type { MeshIdentity } from "../identity/mesh-identity.ts";
+import { newFastRandom } from "../shared/core/fast-random.ts";
+import type { Log } from "../shared/log/log.ts";
+import { systemNameResolver } from "../shared/network/host-lookup.ts";
+import { systemClock } from "../shared/timing/system-clock.ts";
+import type { ClientDependencies } from "./client-dependencies.ts";
+import type { ControlPlaneAccessSettings } from "./control-plane-access.ts";
+import { connectApi } from "./grpc/api-client.ts";
+import { grpcAttachSource } from "./grpc/attach-client.ts";
+import { grpcWatchSource } from "./grpc/watch-client.ts";
+import { controlPlaneAccess } from "./open-control-plane-access.ts";
+
+/**
+ * Creates the gRPC-based dependencies of a control plane client. @throws MeshError INVALID_ARGUMENT for unusable
+ * credentials
+ */
+export function clientDependencies(
+  settings: ControlPlaneAccessSettings,
+  softwareVersion: string,
+  log: Log,
+): Required<ClientDependencies> {
+  const access = controlPlaneAccess(settings, systemClock, log);
+  return {
+    softwareVersion,
+    clock: systemClock,
+    random: newFastRandom(Math.floor(Math.random() * 2 ** 32)),
+    log,
+    newId: randomUUID,
+    watchSource: grpcWatchSource(access),
+    attachSource: grpcAttachSource(access),
+    usesListedReplicas: access.usesListedReplicas,
+    onRenewal: (listener) => onRenewal(settings.member, listener),
+    nameResolver: systemNameResolver,
+    openApi: (address) => connectApi(address, access),
+  };
+}
+
+function onRenewal(member: MeshIdentity | undefined, listener: () => void): () => void {
+  if (member === undefined) return () => undefined;
+  let known = member.svids();
+  return member.onChange(() => {
+    if (member.svids() !== known) listener();
+    known = member.svids();
+  });
+}

@@ -1,0 +1,75 @@
+import { beforeEach, expect, test } from "vitest";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
+import { Coalescer, MAX_COALESCE_MS, MIN_COALESCE_MS } from "./coalescer.ts";
+
+let clock: FakeClock;
+/** When changes were sent. */
+let toldAtMs: number[];
+let costMs: number;
+let isHeard: boolean;
+let coalescer: Coalescer;
+
+beforeEach(() => {
+  clock = new FakeClock();
+  toldAtMs = [];
+  costMs = 0;
+  isHeard = true;
+  coalescer = new Coalescer(clock, () => {
+    toldAtMs.push(clock.nowMs());
+    clock.advance(costMs);
+    return isHeard;
+  });
+});
+
+test("the first change is sent immediately, and subsequent simultaneous changes are batched", () => {
+  coalescer.changed();
+  coalescer.changed();
+  coalescer.changed();
+  expect(toldAtMs).toEqual([0]);
+  clock.advance(MIN_COALESCE_MS);
+  expect(toldAtMs).toEqual([0, MIN_COALESCE_MS]);
+  clock.advance(100);
+  expect(toldAtMs).toHaveLength(2);
+});
+
+test("the pause between sends grows with the cost of sending, up to the maximum", () => {
+  costMs = 0.125;
+  coalescer.changed();
+  coalescer.changed();
+  clock.advance(MAX_COALESCE_MS);
+  expect(toldAtMs).toEqual([0, 0.625]);
+  clock.advance(100);
+  costMs = 1.5;
+  const startMs = clock.nowMs();
+  coalescer.changed();
+  coalescer.changed();
+  clock.advance(100);
+  expect(toldAtMs.slice(2)).toEqual([startMs, startMs + MAX_COALESCE_MS]);
+});
+
+test("after a send without receivers, the next change waits for the maximum pause", () => {
+  isHeard = false;
+  coalescer.changed();
+  coalescer.changed();
+  clock.advance(MAX_COALESCE_MS - MIN_COALESCE_MS);
+  expect(toldAtMs).toEqual([0]);
+  clock.advance(MIN_COALESCE_MS);
+  expect(toldAtMs).toHaveLength(2);
+});
+
+test("an urgent change is sent at once, together with waiting ones", () => {
+  coalescer.changed();
+  coalescer.changed();
+  coalescer.changed(true);
+  expect(toldAtMs).toEqual([0, 0]);
+  clock.advance(100);
+  expect(toldAtMs).toHaveLength(2);
+});
+
+test("nothing is sent after a stop", () => {
+  coalescer.changed();
+  coalescer.changed();
+  coalescer.stop();
+  clock.advance(100);
+  expect(toldAtMs).toEqual([0]);
+});

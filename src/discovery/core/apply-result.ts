@@ -1,0 +1,26 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { RejectedEndpoint } from "./update.ts";
+
+/** The result of applying an update. */
+export interface ApplyResult {
+  /**
+   * - `applied`: the set is at the update's version; acknowledge it.
+   * - `collected`: the snapshot is not complete yet; acknowledge this chunk.
+   * - `kept`: the server does not know the service yet (`pending`); acknowledge it.
+   * - `out-of-step`: the update does not follow the held version; subscribe again with the resume token.
+   */
+  readonly outcome: "applied" | "collected" | "kept" | "out-of-step";
+  /** True when `endpoints()` changed. */
+  readonly changed: boolean;
+  /** True when an endpoint was drained or removed, so the update must be acknowledged immediately. */
+  readonly urgent: boolean;
+  readonly rejected: readonly RejectedEndpoint[];
+  /** True after two or more consecutive digest mismatches. The caller must resubscribe without a resume token. */
+  readonly digestMismatch: boolean;
+  /** True while the set retains endpoints that an unsettled server omitted. */
+  readonly held: boolean;
+  /** The update's draining endpoints, including unusable ones. The caller must report their requests in flight. */
+  readonly draining: readonly Endpoint[];
+  /** Ids of the instances that the update removes because an operator evicted them. */
+  readonly evicted: readonly string[];
+}

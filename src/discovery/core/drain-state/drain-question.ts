@@ -1,0 +1,38 @@
+import type { InstanceId, RegistrationId, ServiceKey } from "../../../shared/core/names.ts";
+import type { ResourceKey } from "../../../shared/core/resource.ts";
+import type { PendingAgent } from "./drain-barrier.ts";
+
+/** The maximum number of agents listed in one request or reply. Each takes up to about 350 bytes. */
+export const MAX_NAMED_AGENTS = 1_000;
+
+/** Asks which of a replica's agents may still use a draining instance. */
+export interface DrainQuestion {
+  readonly service: ServiceKey;
+  readonly instanceId: InstanceId;
+  readonly registrationId: RegistrationId;
+  /** The operator revision of the drain. */
+  readonly operatorRevision: number;
+}
+
+/** Asks which of a replica's agents lack a revision of one of the service's resources. */
+export interface DeliveryQuestion {
+  readonly service: ServiceKey;
+  readonly resource: { readonly key: ResourceKey; readonly revision: number };
+}
+
+export type PendingQuestion = (DrainQuestion | DeliveryQuestion) & {
+  /** Agents that disconnected from other replicas. The reply lists those that are connected to the queried replica. */
+  readonly lostAgentIds: readonly string[];
+};
+
+/** One replica's reply about which of its agents are pending. */
+export interface PendingAnswer {
+  /** The pending agents, at most `MAX_NAMED_AGENTS`. */
+  readonly pending: readonly PendingAgent[];
+  /** The number of further pending agents that are not listed. */
+  readonly moreCount: number;
+  /** The number of agents that watch the service on the replica, including recently disconnected agents. */
+  readonly agentCount: number;
+  /** The agents from `lostAgentIds` that watch the service on the replying replica. */
+  readonly backAgentIds: readonly string[];
+}

@@ -1,0 +1,53 @@
+/** Server-side endpoint selection for clients in simple mode. */
+import { isUsable, type Level, selectLevels } from "../../balancing/core/candidates.ts";
+import { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { withWeight } from "./weighted-endpoint.ts";
+
+/** Suspect endpoints are excluded only if that raises the load on healthy endpoints by at most this factor. */
+const MAX_LOAD_FACTOR = 4;
+
+/** The highest weight of an endpoint. */
+const FULL_WEIGHT = 10_000;
+
+/** The endpoints of one version of a service, as a client uses them. */
+export interface EndpointList {
+  /** The active endpoints, which share requests in proportion to their weights. All weights are above 0. */
+  readonly endpoints: readonly Endpoint[];
+  /** Fallbacks for requests that cannot connect to any of `endpoints`, best first. */
+  readonly backups: readonly Endpoint[];
+}
+
+/** Selects endpoints as agents do, but avoids suspect endpoints, because a simple client cannot eject dead ones. */
+export function endpointListOf(all: readonly Endpoint[]): EndpointList {
+  const loads = all.map((endpoint) => new EndpointLoad(endpoint));
+  const levels = selectLevels(loads);
+  const endpoints = levels.flatMap((level) => weighted(level, levels.length > 1));
+  const chosen = new Set(endpoints.map(({ id }) => id));
+  const backups = loads
+    .filter((load) => isUsable(load) && !chosen.has(load.endpoint.id))
+    .map(({ endpoint }) => endpoint)
+    .sort((a, b) => a.priority - b.priority || Number(isSuspect(a)) - Number(isSuspect(b)));
+  return { endpoints, backups };
+}
+
+/** @param isShared whether several priorities get requests, so the weights must also express the level's share */
+function weighted({ loads, share }: Level, isShared: boolean): Endpoint[] {
+  const all = loads.map(({ endpoint }) => endpoint);
+  const unsuspected = all.filter((endpoint) => !isSuspect(endpoint));
+  const isEnough =
+    unsuspected.length > 0 && MAX_LOAD_FACTOR * weightOf(unsuspected) >= weightOf(all);
+  const chosen = isEnough ? unsuspected : all;
+  const factor = isShared ? (FULL_WEIGHT * share) / weightOf(chosen) : 1;
+  return chosen.map((endpoint) =>
+    withWeight(endpoint, Math.max(1, Math.round(factor * endpoint.weight))),
+  );
+}
+
+function isSuspect({ state }: Endpoint): boolean {
+  return state === "suspect";
+}
+
+function weightOf(endpoints: readonly Endpoint[]): number {
+  return endpoints.reduce((sum, { weight }) => sum + weight, 0);
+}

@@ -1,0 +1,386 @@
+import {
+  type Digest,
+  digestAdd,
+  digestRemove,
+  digestsEqual,
+  EMPTY_DIGEST,
+} from "../../shared/core/digest.ts";
+import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
+import type { ApplyResult } from "./apply-result.ts";
+import { isOlderContent, isOlderProcess, withoutOlderState } from "./older-state.ts";
+import { RetiredRegistrations } from "./retired-registrations.ts";
+import type { EndpointsUpdate, RejectedEndpoint, ResumeToken } from "./update.ts";
+import { whyUnusable } from "./usable-endpoint.ts";
+
+/** Far above the largest service (40 MB of endpoints); a server that sends more is faulty. */
+const MAX_ENDPOINTS = 100_000;
+
+/** One digest mismatch may be a race that the next update repairs. Two in a row mean that the set is wrong. */
+const MISMATCHES_UNTIL_ALARM = 2;
+
+/** How far an update can be trusted to be newer than what the agent has. */
+type Freshness = Pick<EndpointsUpdate, "settled" | "lacksResources">;
+
+const SETTLED: Freshness = { settled: true };
+
+interface Slot {
+  /** The endpoint as the server lists it, even if rejected, ended or held; `undefined` if it is not listed. */
+  listed: Endpoint | undefined;
+  /** The endpoint used for routing; `undefined` if it was unusable or had already ended when first listed. */
+  readonly content: Endpoint | undefined;
+  /** Whether an unsettled server omits the endpoint or lists an older state. It is kept until a settled update. */
+  isHeld: boolean;
+}
+
+/**
+ * An agent's copy of one service's endpoints.
+ * Tracks two sets: the endpoints that the server lists, which the version and digest describe, and the endpoints that
+ * the agent routes to. The sets differ by rejected endpoints, ended registrations and held endpoints. An endpoint is
+ * held until the next settled update if an unsettled server omits it or lists an older state.
+ */
+export class EndpointSet {
+  readonly #slots = new Map<InstanceId, Slot>();
+  readonly #retired: RetiredRegistrations;
+  #digest: Digest = EMPTY_DIGEST;
+  #cursor: { readonly epoch: number; readonly version: number } | undefined;
+  readonly #chunks = new SnapshotChunks(MAX_ENDPOINTS);
+  #mismatchCount = 0;
+  #heldCount = 0;
+  #endpoints: readonly Endpoint[] | undefined;
+
+  constructor(retired: RetiredRegistrations = new RetiredRegistrations()) {
+    this.#retired = retired;
+  }
+
+  /** Returns the endpoints to route to, including held endpoints. Returns the same array until the set changes. */
+  endpoints(): readonly Endpoint[] {
+    if (this.#endpoints === undefined) {
+      const list: Endpoint[] = [];
+      for (const { content } of this.#slots.values()) if (content !== undefined) list.push(content);
+      this.#endpoints = list;
+    }
+    return this.#endpoints;
+  }
+
+  /** The number of endpoints that are retained, or left unchanged, only because the server is unsettled. */
+  get heldCount(): number {
+    return this.#heldCount;
+  }
+
+  /** The version of the last applied update; `undefined` before the first. */
+  get version(): number | undefined {
+    return this.#cursor?.version;
+  }
+
+  /** The state to resume from; `undefined` when the server must send a snapshot. */
+  resumeToken(): ResumeToken | undefined {
+    return this.#cursor && { ...this.#cursor, digest: this.#digest };
+  }
+
+  /** Discards the resume position but keeps the endpoints, so the next update will be a snapshot. */
+  forgetPosition(): void {
+    this.#cursor = undefined;
+    this.#chunks.forget();
+    // Otherwise the first chunk of the new snapshot would report a digest mismatch again.
+    this.#mismatchCount = 0;
+  }
+
+  /** Loads saved endpoints; only valid before the first update. */
+  restore(endpoints: readonly Endpoint[], resume: ResumeToken | undefined): void {
+    const effects = newEffects();
+    for (const endpoint of endpoints.slice(0, MAX_ENDPOINTS))
+      this.#upsert(endpoint, SETTLED, effects);
+    this.#endpoints = undefined;
+    // With a token that does not match the endpoints, the server would send deltas to the wrong base.
+    if (resume !== undefined && digestsEqual(resume.digest, this.#digest)) {
+      this.#cursor = { epoch: resume.epoch, version: resume.version };
+    }
+  }
+
+  /** @param epoch the sending server's epoch. Versions are comparable only within one epoch. */
+  apply(update: EndpointsUpdate, epoch: number): ApplyResult {
+    const effects = newEffects();
+    if (update.kind !== "snapshot") this.#chunks.forget();
+    switch (update.kind) {
+      case "pending":
+        return this.#result("kept", effects);
+      case "resumed":
+        for (const { content } of this.#slots.values()) noteDraining(content, effects);
+        break;
+      case "delta":
+        if (this.#cursor?.version !== update.fromVersion || this.#cursor.epoch !== epoch) {
+          return this.#result("out-of-step", effects);
+        }
+        this.#merge(update, update, effects);
+        break;
+      case "snapshot": {
+        const collected = this.#chunks.add(update);
+        if (collected === undefined) return this.#result("out-of-step", effects);
+        if (!update.isLastChunk) return this.#result("collected", effects);
+        this.#chunks.forget();
+        this.#replace(collected, update, effects);
+        break;
+      }
+      case "absent":
+        this.#unlistExcept(new Set());
+        this.#merge({ upserts: [], removals: update.removals }, update, effects);
+        break;
+    }
+    if (update.settled) this.#dropHeld(effects);
+    if (effects.changed) this.#endpoints = undefined;
+    this.#cursor = { epoch, version: update.version };
+    this.#verify(update);
+    return this.#result("applied", effects);
+  }
+
+  #replace(collected: CollectedSnapshot, freshness: Freshness, effects: Effects): void {
+    this.#unlistExcept(new Set(collected.upserts.map(({ id }) => id)));
+    this.#merge(collected, freshness, effects);
+  }
+
+  /** Applies upserts and removals. Explicit removals have a known reason, so they apply even from an unsettled server. */
+  #merge(
+    { upserts, removals }: Pick<EndpointsUpdate, "upserts" | "removals">,
+    freshness: Freshness,
+    effects: Effects,
+  ): void {
+    const upserted = new Map<InstanceId, RegistrationId>();
+    for (const upsert of upserts) {
+      upserted.set(upsert.id, upsert.registrationId);
+      this.#upsert(upsert, freshness, effects);
+    }
+    for (const removal of removals) {
+      if (removal.reason === "evicted") effects.evicted.push(removal.id);
+      const winner = upserted.get(removal.id);
+      if (winner === undefined) this.#remove(removal, freshness, effects);
+      // An upsert in the same update replaces the removed process.
+      else if (winner !== removal.registrationId) this.#retired.removed(removal, undefined);
+    }
+  }
+
+  #upsert(endpoint: Endpoint, freshness: Freshness, effects: Effects): void {
+    const former = this.#slots.get(endpoint.id);
+    if (former !== undefined) this.#uncount(former);
+    const newer = this.#newerPartOf(endpoint, former?.content, freshness);
+    const isHeld = newer !== endpoint;
+    const isKept = newer === undefined || (isHeld && newer === former?.content);
+    const content = isKept ? former?.content : this.#contentOf(newer, former?.content, effects);
+    this.#slots.set(endpoint.id, { listed: endpoint, content, isHeld });
+    if (isHeld) this.#heldCount++;
+    this.#digest = digestAdd(this.#digest, endpoint.hash);
+    const isOutdated = isKept && content?.registrationId === endpoint.registrationId;
+    if (content !== endpoint && !isOutdated) this.#retired.saw(endpoint);
+    // The server waits for a report on each draining endpoint, even if it is not routed to.
+    noteDraining(content?.state === "draining" ? content : endpoint, effects);
+    if (content === former?.content) return;
+    if (isOlderProcess(former?.content, endpoint)) this.#retire(former?.content);
+    effects.changed = true;
+    const wasDraining = former?.content?.state === "draining";
+    effects.urgent ||= content === undefined || (content.state === "draining" && !wasDraining);
+  }
+
+  /** @returns the offered endpoint without stale state; `undefined` if this agent has since seen its process leave */
+  #newerPartOf(
+    offered: Endpoint,
+    known: Endpoint | undefined,
+    { settled, lacksResources = false }: Freshness,
+  ): Endpoint | undefined {
+    if (settled) return offered;
+    const isKnown = known?.registrationId === offered.registrationId;
+    if (!isKnown && this.#retired.hasLeftSince(offered)) return undefined;
+    return known === undefined ? offered : withoutOlderState(offered, known, lacksResources);
+  }
+
+  /** The endpoint to route to after the server sent `endpoint`. */
+  #contentOf(
+    endpoint: Endpoint,
+    former: Endpoint | undefined,
+    effects: Effects,
+  ): Endpoint | undefined {
+    const isSameProcess = former?.registrationId === endpoint.registrationId;
+    const reason = whyUnusable(endpoint);
+    if (reason !== undefined) {
+      effects.rejected.push({ id: endpoint.id, reason });
+      // A drain applies even when the rest of the content is unusable.
+      const drains = isSameProcess && endpoint.state === "draining";
+      return drains && former !== undefined ? { ...former, state: "draining" } : former;
+    }
+    switch (this.#retired.judge(endpoint)) {
+      case "gone":
+        return isSameProcess ? undefined : former;
+      case "draining":
+        return isSameProcess && former?.state === "draining"
+          ? former
+          : { ...endpoint, state: "draining" };
+      case "allowed":
+        this.#retired.accepted(endpoint);
+        return newestOf(former, endpoint);
+    }
+  }
+
+  /** Marks a replaced process as ended, so that a lagging replica cannot bring it back. */
+  #retire(former: Endpoint | undefined): void {
+    if (former !== undefined) this.#retired.removed({ ...former, reason: "superseded" }, undefined);
+  }
+
+  #remove(removal: Removal, { settled }: Freshness, effects: Effects): void {
+    const slot = this.#slots.get(removal.id);
+    const known =
+      slot?.content?.registrationId === removal.registrationId ? slot.content : undefined;
+    // The process has registered again at another replica since this lease expired.
+    if (slot && !settled && isOlderContent(removal.contentVersion, known?.contentVersion))
+      return void this.#unlist(removal.id, slot);
+    this.#retired.removed(removal, slot?.content);
+    if (slot === undefined) return;
+    const { listed, content } = slot;
+    if (content?.registrationId !== removal.registrationId) {
+      // The server did not list the held process, which may be newer than the removed process.
+      if (listed === undefined) return;
+      // A lagging server removed an older process, which does not affect the newer process.
+      if (isOlderProcess(listed, content)) {
+        this.#unlist(removal.id, slot);
+        return;
+      }
+      // The id is free, so the process known here has ended too, even if the removed process was never seen.
+      this.#retire(content);
+    }
+    this.#delete(removal.id, slot);
+    effects.changed = true;
+    effects.urgent = true;
+  }
+
+  #delete(id: InstanceId, slot: Slot): void {
+    this.#slots.delete(id);
+    this.#uncount(slot);
+  }
+
+  #uncount({ listed, isHeld }: Slot): void {
+    if (listed !== undefined) this.#digest = digestRemove(this.#digest, listed.hash);
+    if (isHeld) this.#heldCount--;
+  }
+
+  #unlistExcept(kept: ReadonlySet<InstanceId>): void {
+    for (const [id, slot] of this.#slots) {
+      if (slot.listed !== undefined && !kept.has(id)) this.#unlist(id, slot);
+    }
+  }
+
+  #unlist(id: InstanceId, slot: Slot): void {
+    this.#uncount(slot);
+    if (slot.content === undefined) {
+      this.#slots.delete(id);
+      return;
+    }
+    slot.listed = undefined;
+    slot.isHeld = true;
+    this.#heldCount++;
+  }
+
+  #dropHeld(effects: Effects): void {
+    if (this.#heldCount === 0) return;
+    for (const [id, slot] of this.#slots) {
+      if (slot.listed === undefined) {
+        if (slot.content !== undefined) this.#retired.left(slot.content);
+        this.#delete(id, slot);
+      } else if (slot.isHeld) this.#upsert(slot.listed, SETTLED, effects);
+    }
+    effects.changed = true;
+    effects.urgent = true;
+  }
+
+  #verify({ kind, digest }: EndpointsUpdate): void {
+    // The server has compared the digests itself before it sends `resumed`.
+    const matches = kind === "resumed" || digestsEqual(digest, this.#digest);
+    this.#mismatchCount = matches ? 0 : this.#mismatchCount + 1;
+  }
+
+  #result(outcome: ApplyResult["outcome"], effects: Effects): ApplyResult {
+    const digestMismatch = this.#mismatchCount >= MISMATCHES_UNTIL_ALARM;
+    return { outcome, ...effects, digestMismatch, held: this.#heldCount > 0 };
+  }
+}
+
+/** Collects the effects of one update. */
+interface Effects {
+  changed: boolean;
+  urgent: boolean;
+  readonly rejected: RejectedEndpoint[];
+  readonly draining: Endpoint[];
+  readonly evicted: InstanceId[];
+}
+
+function newEffects(): Effects {
+  return { changed: false, urgent: false, rejected: [], draining: [], evicted: [] };
+}
+
+function noteDraining(content: Endpoint | undefined, { draining }: Effects): void {
+  if (content?.state === "draining") draining.push(content);
+}
+
+/**
+ * Merges a received endpoint with the held content of the same process; returns the same object when
+ * nothing changed. The highest operator revision seen is kept, because a server that lost its disk counts
+ * from 0 again. The hash covers everything but that revision.
+ */
+function newestOf(former: Endpoint | undefined, endpoint: Endpoint): Endpoint {
+  if (former?.registrationId !== endpoint.registrationId) return endpoint;
+  const { operatorRevision, hash } = former;
+  if (operatorRevision < endpoint.operatorRevision) {
+    const { contentVersion } = former;
+    const isOlder =
+      hash === endpoint.hash && isOlderContent(endpoint.contentVersion, contentVersion);
+    return isOlder ? { ...endpoint, contentVersion } : endpoint;
+  }
+  if (hash === endpoint.hash && !isOlderContent(former.contentVersion, endpoint.contentVersion))
+    return former;
+  return operatorRevision === endpoint.operatorRevision
+    ? endpoint
+    : { ...endpoint, operatorRevision };
+}
+
+/** The joined content of the chunks received so far. */
+export interface CollectedSnapshot {
+  readonly upserts: readonly Endpoint[];
+  readonly removals: readonly Removal[];
+}
+
+interface Collecting {
+  readonly version: number;
+  nextChunk: number;
+  readonly upserts: Endpoint[];
+  readonly removals: Removal[];
+}
+
+/** Collects the chunks of one snapshot. */
+class SnapshotChunks {
+  readonly #maxEndpoints: number;
+  #collecting: Collecting | undefined;
+
+  constructor(maxEndpoints: number) {
+    this.#maxEndpoints = maxEndpoints;
+  }
+
+  forget(): void {
+    this.#collecting = undefined;
+  }
+
+  /** @returns `undefined` when an earlier chunk is missing, or the limit is exceeded */
+  add(update: EndpointsUpdate): CollectedSnapshot | undefined {
+    if (update.chunk === 0) {
+      this.#collecting = { version: update.version, nextChunk: 0, upserts: [], removals: [] };
+    }
+    const collecting = this.#collecting;
+    if (collecting?.version !== update.version || collecting.nextChunk !== update.chunk) {
+      return undefined;
+    }
+    if (collecting.upserts.length + update.upserts.length > this.#maxEndpoints) {
+      this.#collecting = undefined;
+      return undefined;
+    }
+    collecting.nextChunk++;
+    for (const upsert of update.upserts) collecting.upserts.push(upsert);
+    for (const removal of update.removals) collecting.removals.push(removal);
+    return collecting;
+  }
+}

@@ -1,0 +1,97 @@
+import type { ContentVersion, Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { RegistrationId } from "../../shared/core/names.ts";
+import { isOlderContent } from "./older-state.ts";
+
+/**
+ * The limit per service; the oldest entry is dropped first. Entries take about 100 bytes and matter only for lagging
+ * servers. 10,000 cover hours of constant redeployment.
+ */
+export const MAX_RETIRED = 10_000;
+
+interface Retirement {
+  /** `draining`: listed but not picked. `gone`: neither listed nor picked. */
+  readonly kind: "draining" | "gone";
+  /** Only a higher operator revision makes the registration usable again. */
+  readonly operatorRevision: number;
+}
+
+/**
+ * The registrations that this agent has seen drained or permanently removed, so that a lagging or restarted replica
+ * cannot make the agent use them again. An expired process may return, so only its last version is stored.
+ */
+export class RetiredRegistrations {
+  #retired = new Map<RegistrationId, Retirement>();
+  /** The last versions of processes that have expired, or have left for an unknown reason. */
+  readonly #left = new Map<RegistrationId, ContentVersion>();
+  readonly #limit: number;
+
+  constructor(limit = MAX_RETIRED) {
+    this.#limit = limit;
+  }
+
+  get size(): number {
+    return this.#retired.size;
+  }
+
+  /** Decides whether a received endpoint may be used, or must be treated as draining or removed. */
+  judge(endpoint: Endpoint): "allowed" | "draining" | "gone" {
+    const retirement = this.#retired.get(endpoint.registrationId);
+    if (retirement === undefined || endpoint.operatorRevision > retirement.operatorRevision)
+      return "allowed";
+    if (retirement.kind === "draining" && endpoint.state === "draining") return "allowed";
+    return retirement.kind;
+  }
+
+  /** Whether the endpoint's process has left since this content version. */
+  hasLeftSince({ registrationId, contentVersion }: Endpoint): boolean {
+    const last = contentVersion && this.#left.get(registrationId);
+    return last !== undefined && !isOlderContent(last, contentVersion);
+  }
+
+  /** Remembers a process that has left, but may return with a higher version. */
+  left({ registrationId, contentVersion }: Endpoint | Removal): void {
+    if (
+      contentVersion === undefined ||
+      isOlderContent(contentVersion, this.#left.get(registrationId))
+    )
+      return;
+    this.#remember(this.#left, registrationId, contentVersion);
+  }
+
+  /** Records the drain of an accepted endpoint, or forgets an earlier drain that was undone. */
+  accepted(endpoint: Endpoint): void {
+    const former = this.#retired.get(endpoint.registrationId);
+    if (endpoint.state !== "draining") {
+      if (former !== undefined) this.#retired.delete(endpoint.registrationId);
+      return;
+    }
+    const operatorRevision = Math.max(endpoint.operatorRevision, former?.operatorRevision ?? 0);
+    this.#remember(this.#retired, endpoint.registrationId, { kind: "draining", operatorRevision });
+  }
+
+  /** Like `accepted`, for a received endpoint that is not used for routing. Ignores retired registrations. */
+  saw(endpoint: Endpoint): void {
+    if (this.judge(endpoint) === "allowed") this.accepted(endpoint);
+  }
+
+  /** Records a removal. @param held the agent's copy of the endpoint; without it, the removal is permanent. */
+  removed(removal: Removal, held: Endpoint | undefined): void {
+    if (removal.reason === "expired") return void this.left(removal);
+    if (removal.registrationId === "") return;
+    const isSame = held !== undefined && held.registrationId === removal.registrationId;
+    // Never lower the revision, because a server that lost its disk restarts revisions at 0.
+    const former = this.#retired.get(removal.registrationId)?.operatorRevision ?? 0;
+    const operatorRevision = isSame
+      ? Math.max(held.operatorRevision, former)
+      : Number.MAX_SAFE_INTEGER;
+    this.#remember(this.#retired, removal.registrationId, { kind: "gone", operatorRevision });
+  }
+
+  #remember<Value>(map: Map<RegistrationId, Value>, id: RegistrationId, value: Value): void {
+    map.delete(id);
+    map.set(id, value);
+    if (map.size <= this.#limit) return;
+    const [oldest] = map.keys();
+    if (oldest !== undefined) map.delete(oldest);
+  }
+}

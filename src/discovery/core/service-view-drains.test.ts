@@ -1,0 +1,64 @@
+import { beforeEach, expect, test } from "vitest";
+import {
+  type EndpointOverrides,
+  endpoint,
+  removal,
+} from "../../../test/support/client/endpoint-updates.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
+import { ServiceView } from "./service-view.ts";
+
+let view: ServiceView;
+
+const draining = (revision: number, more: EndpointOverrides = {}) =>
+  endpoint("a", { state: "draining", revision, ...more });
+
+/** Returns the first version that excludes the process from routing, for the given operator revision. */
+const outSince = (operatorRevision: number, process = "a-1") =>
+  view.outSince({
+    instanceId: "a" as InstanceId,
+    registrationId: process as RegistrationId,
+    operatorRevision,
+  });
+
+beforeEach(() => {
+  view = new ServiceView("default/orders" as ServiceKey, "default", "orders", 0);
+  view.upsert(endpoint("a"), 1);
+});
+
+test("a drain dates from the first version that contained it, despite later changes", () => {
+  expect(outSince(1)).toBeUndefined();
+  view.upsert(draining(1), 4);
+  expect(view.drainedNow()).toEqual(["a-1"]);
+  view.upsert(draining(1, { port: 81 }), 9);
+  expect(view.drainedNow()).toEqual([]);
+  view.upsert(endpoint("b"), 12);
+  expect(outSince(1)).toBe(4);
+});
+
+test("undoing a drain clears its version, and a second drain gets a new version", () => {
+  view.upsert(draining(1), 4);
+  view.upsert(endpoint("a", { revision: 2 }), 5);
+  expect(outSince(1)).toBeUndefined();
+  view.upsert(draining(3), 6);
+  expect(outSince(1)).toBe(6);
+  expect(outSince(3)).toBe(6);
+});
+
+test("a drain with a higher revision gets a new version even if the undrain in between was missed", () => {
+  view.upsert(draining(1), 4);
+  expect(outSince(3)).toBeUndefined();
+  view.upsert(draining(3), 7);
+  expect(view.drainedNow()).toEqual(["a-1"]);
+  expect(outSince(3)).toBe(7);
+});
+
+test("a removed process counts as drained from its removal, until a successor takes its id", () => {
+  view.upsert(draining(1), 4);
+  view.remove(removal("a"), 5);
+  expect(outSince(1)).toBe(5);
+  view.upsert(draining(1, { process: "a-2" }), 6);
+  expect(outSince(1)).toBeUndefined();
+  expect(outSince(1, "a-2")).toBe(6);
+  view.upsert(endpoint("a", { process: "a-3" }), 7);
+  expect(outSince(1, "a-2")).toBeUndefined();
+});

@@ -1,0 +1,95 @@
+import { endpointClass, ORDINARY } from "../../balancing/core/endpoint-class.ts";
+import { isInSubset } from "../../routing/core/label-subset.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import type { Backend, Split } from "../../routing/core/split.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { withWeight } from "./weighted-endpoint.ts";
+
+/**
+ * Represents a traffic split as one cluster whose endpoint weights give each backend its share. Shares and instances
+ * therefore change in one message, an empty or dead backend fails no requests, and a proxy needs no route from Weir to
+ * follow a service-wide split.
+ */
+
+/** An endpoint's backend, priority and weight within a traffic split. */
+export interface Share {
+  readonly backend: string;
+  /** The rank of the endpoint's priority within its backend, from 0. */
+  readonly priority: number;
+  readonly weight: number;
+}
+
+/** The total weight of one priority: precise to 0.01 %, and far below the 32-bit limit on the sum of weights. */
+const TOTAL_WEIGHT = 1_000_000;
+
+/** Returns the split of the rule with this name, or the service's default split if there is no such rule. */
+export function splitNamed(rules: ServiceRules, name: string | undefined): Split {
+  return (rules.rules.find((rule) => rule.name === name) ?? rules.fallback).split;
+}
+
+/**
+ * Computes each endpoint's share of a traffic split.
+ * @param name the name of a rule in `rules`; any other name selects the service's default split
+ * @returns the shares of the participating endpoints; `undefined` if all participate with their own weights
+ */
+export function sharesOf(
+  endpoints: readonly Endpoint[],
+  rules: ServiceRules,
+  name: string | undefined,
+): ReadonlyMap<Endpoint, Share> | undefined {
+  const split = splitNamed(rules, name);
+  const healthy = endpoints.filter((one) => endpointClass(one) === ORDINARY);
+  const serving = (backends: readonly Backend[]): Backend[] =>
+    backends.filter(
+      ({ service, subset }) =>
+        service === rules.service && healthy.some(({ metadata }) => isInSubset(metadata, subset)),
+    );
+  let backends = serving(split.backends);
+  if (backends.length === 0 && split.failsWhenEmpty) return new Map();
+  if (backends.length === 0) backends = serving(rules.fallback.split.backends);
+  if (backends.every(({ subset }) => subset === undefined)) return undefined;
+  const total = backends.reduce((sum, { weight }) => sum + weight, 0);
+  const shares = new Map<Endpoint, Share>();
+  for (const backend of backends) {
+    const members = endpoints.filter(({ metadata }) => isInSubset(metadata, backend.subset));
+    divide(members, backend.name, (TOTAL_WEIGHT * backend.weight) / total, shares);
+  }
+  return shares;
+}
+
+/** Applies a rollout's weights: 0 for a retired version, at most 10,000. @param rules compiled from the rollout only */
+export function withRolloutWeights(
+  endpoints: readonly Endpoint[],
+  rules: ServiceRules | undefined,
+): readonly Endpoint[] {
+  const shares = rules && sharesOf(endpoints, rules, undefined);
+  if (shares === undefined) return endpoints;
+  const isSplit = rules?.rollout?.percent !== undefined;
+  return endpoints.map((endpoint) => {
+    const share = shares.get(endpoint);
+    if (share === undefined) return withWeight(endpoint, 0);
+    if (!isSplit || endpoint.weight === 0) return endpoint;
+    const weight = Math.ceil((10_000 * Math.min(share.weight, TOTAL_WEIGHT)) / TOTAL_WEIGHT);
+    return withWeight(endpoint, weight);
+  });
+}
+
+function divide(
+  members: readonly Endpoint[],
+  backend: string,
+  total: number,
+  shares: Map<Endpoint, Share>,
+): void {
+  const weights = new Map<number, number>();
+  for (const { priority, weight } of members.filter((one) => endpointClass(one) === ORDINARY))
+    weights.set(priority, (weights.get(priority) ?? 0) + weight);
+  const priorities = [...weights.keys()].sort((a, b) => a - b);
+  for (const member of members) {
+    const own =
+      (total * member.weight) / (weights.get(member.priority) ?? Number.POSITIVE_INFINITY);
+    const first = shares.get(member);
+    const priority = Math.max(0, priorities.indexOf(member.priority));
+    const weight = Math.max(1, Math.round(own)) + (first?.weight ?? 0);
+    shares.set(member, { backend, priority, ...first, weight });
+  }
+}

@@ -1,0 +1,106 @@
+import type { Digest } from "../../shared/core/digest.ts";
+import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { ServiceDefaults } from "../../shared/core/instance.ts";
+import type { DeliveredResource, ResourcesPosition } from "../../shared/core/resource.ts";
+import type { OriginPosition } from "../../shared/core/version-vector.ts";
+
+/**
+ * A message about one resource on a Watch stream. Versions form one sequence per replica epoch. `shared/wire` encodes and
+ * decodes these messages.
+ */
+export type Update = ServiceUpdate | EndpointsUpdate;
+
+/** A service's full record, never a delta. Sent before the service's endpoints. */
+export interface ServiceUpdate {
+  readonly type: "service";
+  readonly namespace: string;
+  readonly service: string;
+  readonly version: number;
+  readonly settled: boolean;
+  /** `undefined` until an instance has declared defaults for its service. */
+  readonly defaults: ServiceDefaults | undefined;
+  /** All resources of the service; omitted if it has none. */
+  readonly resources?: readonly DeliveredResource[];
+  readonly resourcesPosition?: ResourcesPosition;
+}
+
+/**
+ * - `pending`: the server may not know the service yet; the client keeps its endpoints.
+ * - `resumed`: the client's set matches this version, which is current unless a delta follows.
+ * - `delta`: changes to the set at `fromVersion`.
+ * - `snapshot`: the whole set, in chunks.
+ * - `absent`: no endpoints; `exists` indicates whether any instance ever registered.
+ */
+export type UpdateKind = "pending" | "resumed" | "delta" | "snapshot" | "absent";
+
+export interface EndpointsUpdate {
+  readonly type: "endpoints";
+  readonly kind: UpdateKind;
+  readonly namespace: string;
+  readonly service: string;
+  readonly fromVersion: number;
+  readonly version: number;
+  /** Position within a snapshot, from 0. */
+  readonly chunk: number;
+  readonly isLastChunk: boolean;
+  /** Whether the server knows all instances. Clients merge an unsettled update into their endpoints. */
+  readonly settled: boolean;
+  readonly exists: boolean;
+  readonly upserts: readonly Endpoint[];
+  readonly removals: readonly Removal[];
+  /** The digest of the whole set after this update; valid only if `isLastChunk` is true. */
+  readonly digest: Digest;
+  /** The replication positions that this update is known to include. Omitted by servers that do not report them. */
+  readonly positions?: readonly OriginPosition[];
+  /** Set by the receiving client if it has seen newer resources than this update includes. */
+  readonly lacksResources?: boolean;
+}
+
+/** Identifies an update; the same for every watcher. */
+export interface Nonce {
+  readonly type: "service" | "endpoints";
+  readonly namespace: string;
+  readonly service: string;
+  readonly version: number;
+  readonly chunk: number;
+}
+
+/** An endpoint that an agent could not use, and why. */
+export interface RejectedEndpoint {
+  readonly id: string;
+  readonly reason: string;
+}
+
+/** Acknowledges everything up to one nonce of one resource. */
+export interface ResourceAck {
+  readonly nonce: Nonce;
+  readonly rejected: readonly RejectedEndpoint[];
+  readonly digestMismatch: boolean;
+  /** Whether the agent retains endpoints that an unsettled server did not list. */
+  readonly held: boolean;
+}
+
+/** Confirms an endpoint list in simple mode. */
+export interface ListApplied {
+  readonly namespace: string;
+  readonly service: string;
+  readonly version: number;
+  /** The registration id of each request in flight to an endpoint that the list omits. */
+  readonly busy: readonly string[];
+}
+
+/** Identifies the endpoint set that an agent already has when it subscribes to a service. */
+export interface ResumeToken {
+  readonly epoch: number;
+  readonly version: number;
+  readonly digest: Digest;
+}
+
+/** The number of requests in flight from one agent to one draining endpoint; 0 means idle. */
+export interface InFlightReport {
+  readonly namespace: string;
+  readonly service: string;
+  readonly instanceId: string;
+  readonly registrationId: string;
+  readonly count: number;
+}

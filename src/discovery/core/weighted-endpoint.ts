@@ -1,0 +1,37 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { hash64 } from "../../shared/core/hash.ts";
+
+/** An endpoint whose weight overrides its registered weight. */
+interface Reweighted extends Endpoint {
+  readonly registered: Endpoint;
+}
+
+/** The endpoint as its instance registered it. */
+export function asRegistered(endpoint: Endpoint): Endpoint {
+  return (endpoint as Partial<Reweighted>).registered ?? endpoint;
+}
+
+/** Returns the endpoint with another weight. The new hash is deterministic, so replicas have equal digests. */
+export function withWeight(registered: Endpoint, weight: number): Endpoint {
+  if (weight === registered.weight) return registered;
+  const { id, registrationId, address, ports, priority, locality, state, metadata } = registered;
+  const { operatorRevision, firstRegistered = 0 } = registered;
+  const endpoint: Reweighted = {
+    id,
+    registrationId,
+    address,
+    ports,
+    priority,
+    locality,
+    state,
+    metadata,
+    operatorRevision,
+    firstRegistered,
+    weight,
+    registered,
+    native: registered.native,
+    contentVersion: registered.contentVersion,
+    hash: hash64(`${registered.hash} ${weight}`),
+  };
+  return endpoint;
+}

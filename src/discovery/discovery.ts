@@ -1,0 +1,335 @@
+import type { InstanceRecord, RegisteredService } from "../registry/core/record.ts";
+import type { RegistryObserver } from "../registry/core/registry-listener.ts";
+import { type PolicyOverrides, withOverrides } from "../routing/core/service-policy.ts";
+import type { Endpoint, Removal, RemovalReason } from "../shared/core/endpoint.ts";
+import type { ServiceDefaults } from "../shared/core/instance.ts";
+import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
+import type { DeliveredResource, ResourcesPosition } from "../shared/core/resource.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { Coalescer } from "./coalescer.ts";
+import type { ServiceAgent } from "./core/drain-state/drain-barrier.ts";
+import { ServiceView } from "./core/service-view.ts";
+import { asRegistered, withWeight } from "./core/weighted-endpoint.ts";
+import type { FollowedServices, Follower } from "./follower.ts";
+
+/** Computes the effective weight of a registered endpoint. */
+type Weigh = (key: ServiceKey, registered: Endpoint) => number;
+
+interface AttachedResources {
+  readonly list: readonly DeliveredResource[] | undefined;
+  readonly position: ResourcesPosition | undefined;
+}
+
+/** Turns the registry's changes into versions of services, and sends each to its followers. */
+export class Discovery implements RegistryObserver, FollowedServices {
+  readonly epoch: number;
+  version = 0;
+  isSettled = false;
+  /** Whether the replica has loaded the pre-restart instances, from a settled peer or (if standalone) from disk. */
+  isRestored = false;
+  /** True until a clustered replica receives its peers' instances or times out. Its disk holds only its own instances. */
+  awaitsPeers = false;
+  #isCutOff = false;
+  readonly #services = new Map<ServiceKey, PublishedService>();
+  readonly #staged = new Set<PublishedService>();
+  /** Operators' policies by service, including services without registered instances. */
+  readonly #overrides = new Map<ServiceKey, PolicyOverrides>();
+  /** The resources that agents receive, by service, including services without registered instances. */
+  readonly #resources = new Map<ServiceKey, AttachedResources>();
+  /** Services that exist because of their resources, even without registered instances. */
+  readonly #virtual = new Set<ServiceKey>();
+  readonly #followers: Follower[] = [];
+  readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
+  readonly #coalescer: Coalescer;
+  #isUrgent = false;
+  #weightOf: Weigh = (_key, { weight }) => weight;
+  #isWithheld: (key: ServiceKey, registered: Endpoint) => boolean = () => false;
+  readonly #weigh: Weigh = (key, registered) =>
+    this.#isWithheld(key, registered) ? 0 : this.#weightOf(key, registered);
+
+  constructor(clock: Clock, epoch: number) {
+    this.epoch = epoch;
+    this.#coalescer = new Coalescer(clock, () => this.#flush());
+  }
+
+  /** Subscribes `follower` to all subsequent changes. */
+  follow(follower: Follower): void {
+    this.#followers.push(follower);
+  }
+
+  get isCutOff(): boolean {
+    return this.#isCutOff;
+  }
+
+  /** Whether the replica's view is authoritative: a service that is not listed does not exist. */
+  get isComplete(): boolean {
+    return this.isSettled && !this.#isCutOff;
+  }
+
+  upserted(record: InstanceRecord): void {
+    const service = this.#stage(record.service.key);
+    service.isRegistered = true;
+    service.stage(record.endpoint);
+    if (record.isDraining) this.#isUrgent = true;
+  }
+
+  /** Stages an endpoint whose content has not changed. */
+  republish(key: ServiceKey, endpoint: Endpoint): void {
+    this.#stage(key).stage(endpoint);
+  }
+
+  removed(record: InstanceRecord, reason: RemovalReason): void {
+    const { id, registrationId } = record.instance;
+    // An expired instance may return. The version lets agents distinguish that from a lagging replica's stale data.
+    const version = reason === "expired" && { contentVersion: record.endpoint.contentVersion };
+    this.#stage(record.service.key).stage({ id, registrationId, reason, ...version });
+    this.#isUrgent = true;
+  }
+
+  serviceChanged(service: RegisteredService): void {
+    this.#stage(service.key).stageDefaults(service.defaults);
+  }
+
+  forgotten(key: ServiceKey): void {
+    const service = this.#services.get(key);
+    if (service === undefined) return;
+    service.isRegistered = false;
+    if (!this.#virtual.has(key)) this.#stage(key).stageEnd();
+  }
+
+  /**
+   * Sets the operator's policy, which overrides registered defaults; `undefined` removes it. `publish` sends the
+   * change.
+   */
+  setPolicyOverrides(key: ServiceKey, overrides: PolicyOverrides | undefined): void {
+    if (overrides === undefined) this.#overrides.delete(key);
+    else this.#overrides.set(key, overrides);
+    const service = this.#services.get(key);
+    if (service === undefined) return;
+    service.stageOverrides(overrides);
+    // A policy alone does not make a service exist.
+    if (service.view.exists) this.#staged.add(service);
+  }
+
+  weighWith(weigh: Weigh): void {
+    this.#weightOf = weigh;
+  }
+
+  /** Sets the predicate for endpoints that are published with weight 0, and so get requests only as a last resort. */
+  withholdWith(isWithheld: (key: ServiceKey, registered: Endpoint) => boolean): void {
+    this.#isWithheld = isWithheld;
+  }
+
+  /** Recomputes a service's weights. `publish` sends the weights that changed. */
+  reweigh(key: ServiceKey): void {
+    const service = this.#services.get(key);
+    if (service?.stageWeights(this.#weigh)) this.#staged.add(service);
+  }
+
+  /**
+   * Sets the resources in the service's record. `publish` sends the change.
+   * @param isVirtual whether the resources make the service exist without instances
+   */
+  attach(
+    key: ServiceKey,
+    resources: readonly DeliveredResource[],
+    isVirtual = false,
+    position?: ResourcesPosition,
+  ): void {
+    if (resources.length === 0 && position === undefined) this.#resources.delete(key);
+    else
+      this.#resources.set(key, { list: resources.length === 0 ? undefined : resources, position });
+    if (isVirtual) this.#virtual.add(this.#stage(key).view.key);
+    else if (this.#virtual.delete(key) && !this.#stage(key).isRegistered) this.forgotten(key);
+    this.setPolicyOverrides(key, this.#overrides.get(key));
+  }
+
+  /** Sends staged changes: at once, or within 2 ms together with later ones. Removals never wait. */
+  publish(): void {
+    if (this.#staged.size > 0) this.#coalescer.changed(this.#isUrgent);
+  }
+
+  /** Sends staged changes immediately, so that all later responses include them. */
+  commit(): void {
+    if (this.#staged.size > 0) this.#coalescer.changed(true);
+  }
+
+  /** Sets `isRestored` and notifies the followers. */
+  restored(): void {
+    this.commit();
+    this.isRestored = true;
+    for (const follower of this.#followers) follower.restored?.();
+  }
+
+  /** Clears `awaitsPeers` and notifies the followers. */
+  stopAwaitingPeers(): void {
+    this.commit();
+    this.awaitsPeers = false;
+    for (const follower of this.#followers) follower.restored?.();
+  }
+
+  /** Marks the replica as settled, and notifies the followers if that makes it complete. */
+  settle(): void {
+    this.commit();
+    this.isSettled = true;
+    if (this.isComplete) this.#completed();
+  }
+
+  /** Records whether this replica is cut off from its peers, in which case an unlisted service may still exist. */
+  setCutOff(isCutOff: boolean): void {
+    if (isCutOff === this.#isCutOff) return;
+    this.#isCutOff = isCutOff;
+    if (!this.isComplete) return;
+    this.commit();
+    this.#completed();
+  }
+
+  /** The published view of the service; `undefined` while the service is unknown. */
+  find(key: ServiceKey): ServiceView | undefined {
+    return this.#services.get(key)?.view;
+  }
+
+  /** The resources that agents receive for a service, even before its first instance is published. */
+  resourcesOf(key: ServiceKey): readonly DeliveredResource[] | undefined {
+    return this.#resources.get(key)?.list;
+  }
+
+  views(): ServiceView[] {
+    return Array.from(this.#services.values(), ({ view }) => view);
+  }
+
+  /** Returns a service's view, even if the service does not exist, and pins it until the matching `release`. */
+  hold(key: ServiceKey): ServiceView {
+    const service = this.#serviceOf(key);
+    service.holders++;
+    return service.view;
+  }
+
+  release(key: ServiceKey): void {
+    const service = this.#services.get(key);
+    if (service === undefined || --service.holders > 0) return;
+    if (!service.view.exists && !this.#staged.has(service)) this.#services.delete(key);
+  }
+
+  /** The agents of all followers that may send requests to the service. */
+  agentsOf(service: ServiceKey): ServiceAgent[] {
+    return this.#followers.flatMap((follower) => [...follower.agentsOf(service)]);
+  }
+
+  /** Called by followers when an agent of the service applies a version, becomes idle, connects or disconnects. */
+  progressed(service: ServiceKey): void {
+    for (const listener of this.#progressListeners) listener(service);
+  }
+
+  onProgress(listener: (service: ServiceKey) => void): void {
+    this.#progressListeners.push(listener);
+  }
+
+  #completed(): void {
+    for (const follower of this.#followers) follower.completed?.();
+  }
+
+  #stage(key: ServiceKey): PublishedService {
+    const service = this.#serviceOf(key);
+    this.#staged.add(service);
+    return service;
+  }
+
+  #serviceOf(key: ServiceKey): PublishedService {
+    const known = this.#services.get(key);
+    if (known !== undefined) return known;
+    const service = new PublishedService(key, this.version, this.#overrides.get(key));
+    this.#services.set(key, service);
+    return service;
+  }
+
+  /** @returns whether any client follows a changed service */
+  #flush(): boolean {
+    this.#isUrgent = false;
+    const version = ++this.version;
+    let isFollowed = false;
+    for (const service of this.#staged) {
+      const { view } = service;
+      const before = view.version;
+      service.commit(version, this.#weigh, this.#resources.get(view.key));
+      for (const follower of this.#followers) {
+        if (follower.changed(view, before)) isFollowed = true;
+      }
+      if (!view.exists && service.holders === 0) this.#services.delete(view.key);
+    }
+    this.#staged.clear();
+    return isFollowed;
+  }
+}
+
+/** One service: its published view and its staged changes. */
+class PublishedService {
+  readonly view: ServiceView;
+  /** The number of `hold` calls that pin the view, even if the service does not exist. */
+  holders = 0;
+  /** An instance has registered, and the registry has not forgotten the service since. */
+  isRegistered = false;
+  #changes: (Endpoint | Removal)[] = [];
+  #hasNewDefaults = false;
+  #isEnding = false;
+  /** Defaults that instances registered, and the operator's overrides, which take precedence. */
+  #defaults: ServiceDefaults | undefined;
+  #overrides: PolicyOverrides | undefined;
+
+  constructor(key: ServiceKey, version: number, overrides: PolicyOverrides | undefined) {
+    const { namespace, service } = splitServiceKey(key);
+    this.view = new ServiceView(key, namespace, service, version);
+    this.#overrides = overrides;
+  }
+
+  stage(change: Endpoint | Removal): void {
+    this.#changes.push(change);
+  }
+
+  stageDefaults(defaults: ServiceDefaults | undefined): void {
+    this.#defaults = defaults;
+    this.#hasNewDefaults = true;
+  }
+
+  stageEnd(): void {
+    this.#isEnding = true;
+    if (this.#defaults !== undefined) this.stageDefaults(undefined);
+  }
+
+  stageOverrides(overrides: PolicyOverrides | undefined): void {
+    this.#overrides = overrides;
+    this.#hasNewDefaults = true;
+  }
+
+  /** @returns whether any weight differs from the published one */
+  stageWeights(weigh: Weigh): boolean {
+    const { view } = this;
+    const outdated = view
+      .endpoints()
+      .filter((endpoint) => weigh(view.key, asRegistered(endpoint)) !== endpoint.weight);
+    // Prepended, so that the newer changes that are already staged take precedence.
+    this.#changes = [...outdated.map(asRegistered), ...this.#changes];
+    return outdated.length > 0;
+  }
+
+  /** Publishes the staged changes as one version; the last of several changes to an id wins. */
+  commit(version: number, weigh: Weigh, resources: AttachedResources | undefined): void {
+    for (const change of this.#changes) {
+      if ("reason" in change) this.view.remove(change, version);
+      else this.view.upsert(withWeight(change, weigh(this.view.key, change)), version);
+    }
+    this.#changes = [];
+    // A service that already has resources or a policy must publish them with its first registration, even without
+    // defaults.
+    const isFirst = (this.#overrides ?? resources) !== undefined && this.view.serviceVersion === 0;
+    if (this.#hasNewDefaults || isFirst) {
+      this.view.resources = resources?.list;
+      this.view.resourcesPosition = resources?.position;
+      this.view.setDefaults(withOverrides(this.#defaults, this.#overrides), version);
+    }
+    this.#hasNewDefaults = false;
+    // An instance may have registered after the service's removal was staged.
+    if (this.#isEnding && this.view.size === 0) this.view.forget(version);
+    this.#isEnding = false;
+  }
+}

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { aControlPlane, aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../test/support/registry/builders.ts";
+import type { ServiceAgent } from "./core/drain-state/drain-barrier.ts";
+import type { ServiceView } from "./core/service-view.ts";
+import type { FollowedServices, Follower } from "./follower.ts";
+
+/** A minimal follower with one agent, which records every change and reports its requests in flight. */
+class OneAgent implements Follower {
+  readonly told: string[] = [];
+  readonly #discovery: FollowedServices;
+  #agent: ServiceAgent = { agentId: "envoy", ackedVersion: -1, inFlightTo: () => undefined };
+
+  constructor(discovery: FollowedServices) {
+    this.#discovery = discovery;
+    discovery.follow(this);
+  }
+
+  changed(view: ServiceView): boolean {
+    this.told.push(
+      view
+        .endpoints()
+        .map(({ id, state }) => `${id} ${state}`)
+        .join(", "),
+    );
+    return true;
+  }
+
+  agentsOf(): ServiceAgent[] {
+    return [this.#agent];
+  }
+
+  says(ackedVersion: number, inFlight: number): void {
+    this.#agent = { ...this.#agent, ackedVersion, inFlightTo: () => inFlight };
+    this.#discovery.progressed("default/orders" as never);
+  }
+}
+
+test("a custom follower receives every change, and delays a drain until its agent is idle", async () => {
+  const clock = new FakeClock();
+  const { replica, discovery } = aControlPlane(clock);
+  clock.advance(10);
+  const follower = new OneAgent(discovery);
+  for (const id of ["a", "b"])
+    replica.register(aRegisterInput({ id, registrationId: `r-${id}` as never }));
+  clock.advance(10);
+  const ends: string[] = [];
+  const drain = replica.drain(aLease("a"), 60_000, new AbortController().signal);
+  void drain.then(({ outcome }) => ends.push(outcome));
+  for (const inFlight of [3, 0]) {
+    await null;
+    expect(ends).toEqual([]);
+    follower.says(discovery.version, inFlight);
+  }
+  expect((await drain).outcome).toBe("safe");
+  expect(follower.told).toEqual(["a healthy", "a healthy, b healthy", "a draining, b healthy"]);
+});

@@ -1,0 +1,41 @@
+import type { ServiceKey } from "../shared/core/names.ts";
+import type { ServiceAgent } from "./core/drain-state/drain-barrier.ts";
+import type { ServiceView } from "./core/service-view.ts";
+
+/**
+ * A protocol that pushes service changes to agents, such as Watch. It receives every change and reports what its agents
+ * have applied, because drains wait for the agents of all followers.
+ */
+export interface Follower {
+  /**
+   * Called once for each new version of a service, after the view is updated.
+   * @param before the previous endpoints version, or the current version if only the defaults changed
+   * @returns whether any agent follows the service; if not, the next change can be delayed longer
+   */
+  changed(view: ServiceView, before: number): boolean;
+  /** Called when `isComplete` becomes true, after which an unlisted service is known not to exist. */
+  completed?(): void;
+  /** Called before `completed`, when instances were restored from disk or from peers, so that more lists can be served. */
+  restored?(): void;
+  /** The agents that may send requests to the service. The follower reports changes to `FollowedServices.progressed`. */
+  agentsOf(service: ServiceKey): Iterable<ServiceAgent>;
+}
+
+/** A replica's services, as exposed to followers. */
+export interface FollowedServices {
+  /** Identifies one run of one replica. Versions are comparable only within an epoch. */
+  readonly epoch: number;
+  /** Whether the replica knows all services, so that an unlisted service does not exist. */
+  readonly isComplete: boolean;
+  /** Subscribes `follower` to all future changes. */
+  follow(follower: Follower): void;
+  /** Reports that one of the service's agents applied an update, became idle, connected or disconnected. */
+  progressed(service: ServiceKey): void;
+  views(): ServiceView[];
+  find(service: ServiceKey): ServiceView | undefined;
+  /** Returns a reference-counted view, even of a nonexistent service. It stays valid until each `hold` is released. */
+  hold(service: ServiceKey): ServiceView;
+  release(service: ServiceKey): void;
+  /** Immediately notifies followers of changes that are waiting to be batched. */
+  commit(): void;
+}

@@ -1,0 +1,47 @@
+import type { Clock } from "../../shared/timing/clock.ts";
+import type { TapAnswer, TapQuestion } from "../../telemetry/core/tap/tap.ts";
+import type { Watcher } from "./watcher.ts";
+
+interface Asked {
+  readonly watcher: Watcher;
+  readonly end: (answer: TapAnswer | undefined) => void;
+}
+
+/** Tracks the tap polls that were sent to agents and await a response. */
+export class PendingTapQuestions {
+  readonly #clock: Clock;
+  readonly #asked = new Map<number, Asked>();
+  #lastNumber = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @returns `undefined` when no answer comes in time */
+  ask(
+    watcher: Watcher,
+    question: Omit<TapQuestion, "number">,
+    timeoutMs: number,
+  ): Promise<TapAnswer | undefined> {
+    // Nothing is queued for a stream under backpressure.
+    if (!watcher.isWritable) return Promise.resolve(undefined);
+    this.#lastNumber = (this.#lastNumber + 1) >>> 0;
+    const number = this.#lastNumber;
+    return new Promise((resolve) => {
+      const end = (answer: TapAnswer | undefined): void => {
+        cancel();
+        this.#asked.delete(number);
+        resolve(answer);
+      };
+      const cancel = this.#clock.after(timeoutMs, () => end(undefined));
+      this.#asked.set(number, { watcher, end });
+      watcher.sink.tap?.({ ...question, number });
+    });
+  }
+
+  /** Delivers an agent's response. Drops it if it is late, or if the poll was sent to another stream. */
+  answered(watcher: Watcher, answer: TapAnswer): void {
+    const asked = this.#asked.get(answer.number);
+    if (asked?.watcher === watcher) asked.end(answer);
+  }
+}

@@ -1,0 +1,62 @@
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { OriginPosition } from "../../shared/core/version-vector.ts";
+
+/** How long subscriptions wait for changes that their agent saw at another replica. Normal lag is milliseconds. */
+export const CATCH_UP_MS = 2_000;
+
+/**
+ * Changes that have not arrived within this time are assumed lost with the replica that made them. The timeout restarts
+ * while any replica is unreachable.
+ */
+export const LOST_CHANGES_TIMEOUT_MS = 30_000;
+
+/**
+ * Resolves with true once this replica has received all changes up to `seen`, or with false on timeout. Never rejects.
+ * An origin replica that this replica has forgotten counts as caught up.
+ */
+export type WhenCaughtUp = (seen: readonly OriginPosition[], timeoutMs: number) => Promise<boolean>;
+
+/** The services that a request subscribes to. */
+type RequestedServices = readonly ServiceKey[] | "all";
+
+/** Defers a stream's requests until this replica has the changes that the agent saw at another replica. */
+export class DeferredSubscriptions {
+  #held: { readonly request: () => void; readonly wanted: RequestedServices }[] | undefined;
+
+  get isHolding(): boolean {
+    return this.#held !== undefined;
+  }
+
+  hold(): void {
+    this.#held ??= [];
+  }
+
+  /** Runs a request at once, or queues it until `release`. @param wanted the services that it subscribes to */
+  run(request: () => void, wanted: () => RequestedServices = () => []): void {
+    if (this.#held === undefined) request();
+    else this.#held.push({ request, wanted: wanted() });
+  }
+
+  /** Whether a held request subscribes to the service. */
+  wants(key: ServiceKey): boolean {
+    return (this.#held ?? []).some(({ wanted }) => wanted === "all" || wanted.includes(key));
+  }
+
+  /** The services that held requests subscribe to. @param all returns every known service */
+  wanted(all: () => ServiceKey[]): ServiceKey[] {
+    const held = this.#held ?? [];
+    if (held.some(({ wanted }) => wanted === "all")) return all();
+    return held.flatMap(({ wanted }) => (wanted === "all" ? [] : wanted));
+  }
+
+  release(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const { request } of held) request();
+  }
+
+  /** Discards the held requests of a closed stream. */
+  drop(): void {
+    this.#held = undefined;
+  }
+}

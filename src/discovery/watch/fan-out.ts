@@ -1,0 +1,390 @@
+import { digestsEqual } from "../../shared/core/digest.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { OriginPosition } from "../../shared/core/version-vector.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { inSlices } from "../../shared/timing/in-slices.ts";
+import type { ServiceView } from "../core/service-view.ts";
+import type { UnackedUpdate } from "../core/subscription.ts";
+import type { ResumeToken } from "../core/update.ts";
+import type { FollowedServices } from "../follower.ts";
+import type { UpdateEncoder } from "../update-encoder.ts";
+import { WatchedService } from "./watched-service.ts";
+import type { StreamSubscription, Watcher } from "./watcher.ts";
+
+/** A watcher that acknowledges nothing for this long is disconnected, which frees its memory. */
+const MAX_SILENT_ACK_MS = 30_000;
+
+/** After this many bytes, a large snapshot yields to the event loop. Encoding them takes 40 ms. */
+const CHUNK_BYTES_A_TURN = 512 * 1_024;
+
+/** The typical size of an endpoint, used to estimate a list's size for flow control. */
+const USUAL_ENDPOINT_BYTES = 200;
+
+/**
+ * Brings every watcher from its cursor to the current version. There are no queues: a watcher under backpressure
+ * receives one merged delta later.
+ */
+export class FanOut {
+  readonly watchers = new Set<Watcher>();
+  /** How many watchers were disconnected because they acknowledged nothing. */
+  slowCount = 0;
+  readonly #clock: Clock;
+  readonly #discovery: FollowedServices;
+  readonly #encoder: UpdateEncoder;
+  readonly #positions: () => readonly OriginPosition[];
+  /** Services with at least one subscribed stream. */
+  readonly #services = new Map<ServiceKey, WatchedService>();
+  readonly #all = new Set<Watcher>();
+
+  constructor(
+    clock: Clock,
+    discovery: FollowedServices,
+    encoder: UpdateEncoder,
+    positions: () => readonly OriginPosition[],
+  ) {
+    this.#positions = positions;
+    this.#clock = clock;
+    this.#discovery = discovery;
+    this.#encoder = encoder;
+  }
+
+  /** Sends a change to the service's watchers, in one shared frame where possible. @returns whether it has watchers */
+  changed(view: ServiceView, before: number): boolean {
+    const isWatched = this.#services.has(view.key) || (view.exists && this.#all.size > 0);
+    if (!isWatched) return false;
+    const service = this.#serviceOf(view.key);
+    this.#joinAll(service);
+    service.changed(view.version > before);
+    const nowMs = this.#clock.nowMs();
+    const canDelta = view.version > before && view.canDeltaFrom(before);
+    let update: UnackedUpdate | undefined;
+    for (const subscription of service.subscribers) {
+      const { watcher } = subscription;
+      const isSettled = this.#isSettledFor(watcher);
+      const isEven =
+        canDelta &&
+        subscription.busy === undefined &&
+        subscription.sentVersion === before &&
+        subscription.serviceSentVersion === view.serviceVersion &&
+        subscription.lastSent === (isSettled ? "settled" : "unsettled") &&
+        !watcher.isDirty(subscription);
+      const frame = isEven && watcher.mayReceive && service.deltaFrame(before, isSettled);
+      if (frame) {
+        update ??= endpointsUpdate(view.version, 0, frame);
+        subscription.sentVersion = view.version;
+        writeTrackedFrame(subscription, frame, update, nowMs);
+      } else {
+        watcher.markDirty(subscription);
+        this.pump(watcher);
+      }
+    }
+    return true;
+  }
+
+  /** Notifies watchers that this replica is complete, so agents may drop unlisted endpoints. */
+  completed(): void {
+    inSlices(this.#clock, [...this.watchers], (watcher) => {
+      if (this.watchers.has(watcher)) this.#settleFor(watcher);
+    });
+  }
+
+  /** Settles a watcher once this replica has all changes that its agent saw at other replicas. */
+  caughtUp(watcher: Watcher): void {
+    watcher.isBehind = false;
+    this.#discovery.commit();
+    if (this.#isSettledFor(watcher) && this.watchers.has(watcher)) this.#settleFor(watcher);
+  }
+
+  subscribersOf(key: ServiceKey): Iterable<StreamSubscription> {
+    return this.#services.get(key)?.subscribers ?? [];
+  }
+
+  subscribe(watcher: Watcher, key: ServiceKey, resume: ResumeToken | undefined): void {
+    const service = this.#serviceOf(key);
+    const { view, subscribers } = service;
+    const known = watcher.subscriptions.get(key);
+    if (known !== undefined) {
+      watcher.remove(known, this.#clock.nowMs());
+      subscribers.delete(known);
+    }
+    const subscription = watcher.add(view);
+    subscribers.add(subscription);
+    if (resume !== undefined && view.exists && !watcher.hello.simple)
+      this.#resume(subscription, resume);
+    watcher.markDirty(subscription);
+    this.pump(watcher);
+  }
+
+  subscribeAll(watcher: Watcher): void {
+    for (const { key, exists } of this.#discovery.views()) {
+      // A service that was subscribed by name before keeps its cursor, and with it its resume token.
+      if (exists && !watcher.subscriptions.has(key)) this.subscribe(watcher, key, undefined);
+    }
+    this.#all.add(watcher);
+    for (const subscription of [...watcher.subscriptions.values()])
+      if (!watcher.isDirty(subscription)) this.#dropIfUnknown(subscription);
+  }
+
+  /** Whether the watcher gets every service, whatever it subscribes to by name. */
+  watchesAll(watcher: Watcher): boolean {
+    return this.#all.has(watcher);
+  }
+
+  unsubscribe(watcher: Watcher, key: ServiceKey): void {
+    // Ignored for a watcher of all services, which would otherwise miss the service's creation.
+    if (this.#all.has(watcher)) return;
+    const subscription = watcher.subscriptions.get(key);
+    if (subscription !== undefined) this.#drop(watcher, subscription);
+  }
+
+  leave(watcher: Watcher): void {
+    this.#all.delete(watcher);
+    this.watchers.delete(watcher);
+    for (const subscription of [...watcher.subscriptions.values()]) {
+      this.#drop(watcher, subscription);
+    }
+  }
+
+  /** Sends updates until the watcher's flow control stops it. Deltas, with drains and removals, go before snapshots. */
+  pump(watcher: Watcher): void {
+    let chunkBytes = 0;
+    while (watcher.mayReceive) {
+      const subscription = watcher.nextDirty();
+      if (subscription === undefined) return;
+      const { chunks } = subscription;
+      chunkBytes += chunks?.frameAt(chunks.next - 1)?.bytes.length ?? 0;
+      if (chunkBytes > CHUNK_BYTES_A_TURN)
+        return void this.#clock.after(0, () => this.pump(watcher));
+      const service = this.#serviceOf(subscription.view.key);
+      const isSettled = this.#isSettledFor(watcher);
+      const step = { subscription, service, isSettled, nowMs: this.#clock.nowMs() };
+      if (watcher.hello.simple ? sendList(step, this.#positions) : sendNext(step)) continue;
+      watcher.clean(subscription);
+      this.#dropIfUnknown(subscription);
+    }
+  }
+
+  /** Disconnects watchers that acknowledge nothing. */
+  disconnectSilentWatchers(nowMs: number): void {
+    for (const watcher of this.watchers) {
+      const { unackedCount, progressAtMs } = watcher;
+      if (unackedCount === 0 || nowMs - progressAtMs < MAX_SILENT_ACK_MS) continue;
+      this.slowCount++;
+      watcher.sink.end(
+        new MeshError(
+          "SLOW_WATCHER",
+          `agent ${watcher.hello.agentId} acknowledged none of ${unackedCount} updates for ${MAX_SILENT_ACK_MS / 1_000} s; acknowledge updates, or watch as an observer`,
+          { retryAfterMs: 1_000 },
+        ),
+      );
+    }
+  }
+
+  #isSettledFor({ isBehind }: Watcher): boolean {
+    return this.#discovery.isComplete && !isBehind;
+  }
+
+  #settleFor(watcher: Watcher): void {
+    for (const subscription of watcher.subscriptions.values()) {
+      if (subscription.lastSent !== "settled") watcher.markDirty(subscription);
+    }
+    this.pump(watcher);
+  }
+
+  #serviceOf(key: ServiceKey): WatchedService {
+    const known = this.#services.get(key);
+    if (known !== undefined) return known;
+    const service = new WatchedService(this.#discovery.hold(key), this.#encoder);
+    this.#services.set(key, service);
+    return service;
+  }
+
+  #resume(subscription: StreamSubscription, resume: ResumeToken): void {
+    const { view } = subscription;
+    const isOurs = resume.epoch === this.#discovery.epoch && view.canDeltaFrom(resume.version);
+    if (digestsEqual(resume.digest, view.digest)) subscription.sentVersion = view.version;
+    else if (isOurs && resume.version < view.version) subscription.sentVersion = resume.version;
+    else if (!isOurs) this.#resumeFromElsewhere(subscription, resume);
+  }
+
+  /** Resumes by digest, because a set from another replica usually equals a recent version of this replica. */
+  #resumeFromElsewhere(subscription: StreamSubscription, { digest }: ResumeToken): void {
+    const version = subscription.view.versionOf(digest);
+    if (version === undefined) return;
+    subscription.sentVersion = version;
+    subscription.lastSent = "by-other-replica";
+  }
+
+  #joinAll(service: WatchedService): void {
+    const { view, subscribers } = service;
+    if (view.exists && !service.isJoinedByAll) {
+      for (const watcher of this.#all)
+        if (!watcher.subscriptions.has(view.key)) subscribers.add(watcher.add(view));
+    }
+    service.isJoinedByAll = view.exists;
+  }
+
+  /** Drops a watch-all stream's subscription to a service reported as absent. It is re-added if the service appears. */
+  #dropIfUnknown(subscription: StreamSubscription): void {
+    const { watcher, view, lastSent } = subscription;
+    if (!view.exists && lastSent === "settled" && this.#all.has(watcher))
+      this.#drop(watcher, subscription);
+  }
+
+  #drop(watcher: Watcher, subscription: StreamSubscription): void {
+    const { key } = subscription.view;
+    watcher.remove(subscription, this.#clock.nowMs());
+    const service = this.#services.get(key);
+    service?.subscribers.delete(subscription);
+    if (service === undefined || service.subscribers.size > 0) return;
+    this.#services.delete(key);
+    this.#discovery.release(key);
+  }
+}
+
+/** The context for sending one subscription's next update. */
+interface Step {
+  readonly subscription: StreamSubscription;
+  readonly service: WatchedService;
+  readonly isSettled: boolean;
+  readonly nowMs: number;
+}
+
+/** Sends one message that brings a watcher closer to the present version. @returns false when it is up to date. */
+function sendNext(step: Step): boolean {
+  const { subscription } = step;
+  const { view } = step.service;
+  if (view.serviceVersion > Math.max(0, subscription.serviceSentVersion)) return sendRecord(step);
+  subscription.serviceSentVersion = view.serviceVersion;
+  if (subscription.chunks !== undefined) return sendChunk(step);
+  if (subscription.sentVersion < 0) return sendFirst(step);
+  if (subscription.lastSent === "by-other-replica") return sendFormer(step);
+  if (view.version > subscription.sentVersion) return sendChanges(step);
+  if (subscription.lastSent === "nothing")
+    return sendNotice(step, view.size === 0 ? "absent" : "resumed");
+  if (subscription.lastSent === "settled" || !step.isSettled) return false;
+  // The agent may hold endpoints that this replica never listed, and only a snapshot removes them.
+  if (subscription.trouble?.isHeld && view.size > 0) return beginSnapshot(step);
+  return sendNotice(step, view.size === 0 ? "absent" : "resumed");
+}
+
+/** Sends the current list to a watcher in simple mode. @returns false when the watcher is up to date */
+function sendList(
+  { subscription, service, isSettled, nowMs }: Step,
+  positions: () => readonly OriginPosition[],
+): boolean {
+  const { watcher, view } = subscription;
+  subscription.serviceSentVersion = view.serviceVersion;
+  subscription.lastSent = isSettled ? "settled" : "unsettled";
+  // An empty list would claim that the service has no instances.
+  const isUnknown = !view.exists && !isSettled;
+  if (subscription.sentVersion === view.version || isUnknown) return false;
+  const list = service.list(watcher.hello.simple?.metadata);
+  subscription.busy ??= new Map();
+  subscription.sentVersion = view.version;
+  const bytes = USUAL_ENDPOINT_BYTES * (list.endpoints.length + list.backups.length);
+  subscription.sent({ type: "endpoints", version: view.version, chunk: 0, bytes }, nowMs);
+  if (watcher.sink.sendList?.(list, positions()) === false) watcher.isWritable = false;
+  return true;
+}
+
+/** Writes one frame and counts it until it is acknowledged. */
+export function writeTrackedFrame(
+  subscription: StreamSubscription,
+  frame: Uint8Array,
+  update: UnackedUpdate,
+  nowMs: number,
+): void {
+  const { watcher } = subscription;
+  subscription.sent(update, nowMs);
+  if (!watcher.sink.send(frame)) watcher.isWritable = false;
+}
+
+/** Builds the record that tracks an endpoints frame until it is acknowledged. */
+export function endpointsUpdate(version: number, chunk: number, frame: Uint8Array): UnackedUpdate {
+  return { type: "endpoints", version, chunk, bytes: frame.length };
+}
+
+function sendRecord({ subscription, service, isSettled, nowMs }: Step): true {
+  const version = service.view.serviceVersion;
+  subscription.serviceSentVersion = version;
+  const frame = service.recordFrame(isSettled);
+  writeTrackedFrame(
+    subscription,
+    frame,
+    { type: "service", version, chunk: 0, bytes: frame.length },
+    nowMs,
+  );
+  return true;
+}
+
+function sendFirst(step: Step): boolean {
+  const { view } = step.service;
+  if (view.size > 0) return beginSnapshot(step);
+  if (view.exists || step.isSettled) {
+    step.subscription.sentVersion = view.version;
+    return sendNotice(step, "absent");
+  }
+  return step.subscription.lastSent === "nothing" ? sendNotice(step, "pending") : false;
+}
+
+function sendChanges(step: Step): true {
+  const { subscription, service, isSettled, nowMs } = step;
+  const { view } = service;
+  if (!view.canDeltaFrom(subscription.sentVersion)) return beginSnapshot(step);
+  const frame = service.deltaFrame(subscription.sentVersion, isSettled);
+  if (frame === undefined) return beginSnapshot(step);
+  subscription.sentVersion = view.version;
+  subscription.lastSent = isSettled ? "settled" : "unsettled";
+  writeTrackedFrame(subscription, frame, endpointsUpdate(view.version, 0, frame), nowMs);
+  return true;
+}
+
+/** Sends the local version number that matches the agent's endpoint set, as the base for the following deltas. */
+function sendFormer(step: Step): true {
+  const { subscription, service, nowMs } = step;
+  const { sentVersion } = subscription;
+  const frame = service.formerFrame(sentVersion);
+  if (frame === undefined) return beginSnapshot(step);
+  subscription.lastSent = "unsettled";
+  writeTrackedFrame(subscription, frame, endpointsUpdate(sentVersion, 0, frame), nowMs);
+  return true;
+}
+
+function sendNotice(step: Step, kind: "pending" | "resumed" | "absent"): true {
+  const { subscription, service, isSettled, nowMs } = step;
+  subscription.lastSent = isSettled ? "settled" : "unsettled";
+  const frame = service.noticeFrame(kind, isSettled);
+  writeTrackedFrame(subscription, frame, endpointsUpdate(service.view.version, 0, frame), nowMs);
+  return true;
+}
+
+function beginSnapshot(step: Step): true {
+  const { subscription, service, isSettled } = step;
+  subscription.lastSent = isSettled ? "settled" : "unsettled";
+  const frameAt = service.snapshotFrames(isSettled);
+  subscription.chunks = { frameAt, version: service.view.version, next: 0 };
+  return sendChunk(step);
+}
+
+function sendChunk({ subscription, nowMs }: Step): true {
+  const { chunks } = subscription;
+  const frame = chunks?.frameAt(chunks.next);
+  if (chunks === undefined || frame === undefined) {
+    subscription.chunks = undefined;
+    return true;
+  }
+  const chunk = chunks.next++;
+  if (frame.isLast) {
+    subscription.chunks = undefined;
+    subscription.sentVersion = chunks.version;
+  }
+  writeTrackedFrame(
+    subscription,
+    frame.bytes,
+    endpointsUpdate(chunks.version, chunk, frame.bytes),
+    nowMs,
+  );
+  return true;
+}

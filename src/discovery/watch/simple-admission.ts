@@ -1,0 +1,59 @@
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { isBefore, type OriginPosition } from "../../shared/core/version-vector.ts";
+import { LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
+
+/** The number of tracked lag states, far more than the combinations of origins that can lag at one time. */
+const MAX_REMEMBERED = 1_000;
+
+/** How up to date a replica's state is. */
+export interface ReplicaFreshness {
+  /** Whether the replica has known all instances at some time since its start. */
+  readonly hasKnownAll: boolean;
+  /** Whether the replica has every change that the client has seen. */
+  readonly isCaughtUp: boolean;
+  /** Whether the replica is settled, and not partitioned from the cluster. */
+  readonly isComplete: boolean;
+  readonly positions: readonly OriginPosition[];
+  /** Returns the time since the last message from another replica; 0 for an unknown replica. */
+  readonly silentMsOf: (replicaId: string) => number;
+}
+
+/** Decides whether a replica's lists may replace those that a client in simple mode received elsewhere. */
+export class SimpleModeAdmission {
+  /** When this replica first lagged at each set of positions. Kept here because a rejected stream is closed. */
+  readonly #behindSinceMs = new Map<string, number>();
+
+  /** @returns `undefined` if the client may receive lists */
+  refusal(
+    seen: readonly OriginPosition[],
+    replica: ReplicaFreshness,
+    nowMs: number,
+  ): MeshError | undefined {
+    if (!replica.hasKnownAll)
+      return keepYourLists("has just started, and may not know all instances");
+    if (replica.isCaughtUp) return undefined;
+    const behind = replica.positions.filter((own) =>
+      seen.some((one) => one.replicaId === own.replicaId && isBefore(own, one)),
+    );
+    // If `behind` is empty, the client has seen an origin replica for which this replica has no position.
+    const key = JSON.stringify(
+      behind.length > 0 ? behind : seen.map(({ replicaId }) => replicaId.slice(0, 128)),
+    );
+    const sinceMs = this.#behindSinceMs.get(key) ?? nowMs;
+    if (this.#behindSinceMs.size >= MAX_REMEMBERED) this.#behindSinceMs.clear();
+    this.#behindSinceMs.set(key, sinceMs);
+    // Give up on changes stuck at a failed replica, because waiting would withhold all newer changes from the client.
+    const silentMs =
+      behind.length === 0
+        ? 0
+        : Math.min(...behind.map(({ replicaId }) => replica.silentMsOf(replicaId)));
+    const isLost =
+      replica.isComplete && Math.max(nowMs - sinceMs, silentMs) >= LOST_CHANGES_TIMEOUT_MS;
+    return isLost ? undefined : keepYourLists("lacks changes that the client has seen");
+  }
+}
+
+function keepYourLists(why: string): MeshError {
+  const message = `this replica ${why}; keep your endpoint lists, and try another replica`;
+  return new MeshError("NOT_SYNCED", message, { retryAfterMs: 1_000 });
+}

@@ -1,0 +1,299 @@
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { OriginPosition } from "../../shared/core/version-vector.ts";
+import type { ReplicaAddress } from "../../shared/grpc/client/destination.ts";
+import type { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { reportSecondsFor } from "../../telemetry/core/report-batcher.ts";
+import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
+import { agentRun } from "../core/drain-state/agent-run.ts";
+import type { ServiceAgent } from "../core/drain-state/drain-barrier.ts";
+import type { ServiceView } from "../core/service-view.ts";
+import type { FollowedServices, Follower } from "../follower.ts";
+import type { UpdateEncoder } from "../update-encoder.ts";
+import type { WatchHello, WatchSession, WatchSink } from "../watch-service.ts";
+import { AckTimes } from "./ack-times.ts";
+import { PendingTapQuestions } from "./agent-questions.ts";
+import type { AgentState, AgentView } from "./agent-views.ts";
+import { agentView, countStates, lostAgentView } from "./agent-views.ts";
+import {
+  CATCH_UP_MS,
+  DeferredSubscriptions,
+  LOST_CHANGES_TIMEOUT_MS,
+  type WhenCaughtUp,
+} from "./deferred-subscriptions.ts";
+import { FanOut } from "./fan-out.ts";
+import { type LostAgent, LostAgents } from "./lost-agents.ts";
+import type { SharedLimitSource } from "./open-watch.ts";
+import { OpenWatch, type WatchContext } from "./open-watch.ts";
+import { SimpleModeAdmission } from "./simple-admission.ts";
+import { Watcher } from "./watcher.ts";
+
+/** A watcher uses about 12 KB, so 20,000 use 240 MB. A fan-out to all of them takes 100 ms. */
+export const MAX_WATCHERS = 20_000;
+
+/** Agents consider a server dead after 2.5 intervals without a heartbeat. */
+export const HEARTBEAT_INTERVAL_MS = 10_000;
+
+/** Heartbeats are spread over the interval: 10,000 at once would block the loop. */
+const HEARTBEAT_SLOTS = 20;
+
+/** A client sends its subscriptions directly after its hello, or after the welcome. */
+const SUBSCRIBE_WITHIN_MS = 500;
+
+export interface WatchSessionsOptions {
+  readonly replicaId: string;
+  readonly clock: Clock;
+  readonly discovery: FollowedServices;
+  /** Returns the time since the last message from another replica; 0 for an unknown replica. */
+  readonly silentMsOf: (replicaId: string) => number;
+  /** Whether this replica has known all instances at some time since its start. */
+  readonly hasKnownAll: () => boolean;
+  readonly encoder: UpdateEncoder;
+  readonly peers: () => readonly ReplicaAddress[];
+  readonly turnover: StreamTurnover;
+  /** Receives agents' traffic reports. Default: reports are dropped. */
+  readonly traffic?: (traffic: ServiceTraffic) => void;
+  readonly limits?: SharedLimitSource;
+  /** Returns how far this replica has applied each origin's changes. Default: none, as for a standalone replica. */
+  readonly positions?: (() => readonly OriginPosition[]) | undefined;
+  /** If omitted, streams never wait for this replica to catch up. */
+  readonly whenCaughtUp?: WhenCaughtUp | undefined;
+  /** Whether all other replicas are reachable. If not, missing changes may still arrive. */
+  readonly hearsAll: () => boolean;
+}
+
+/** Manages the open Watch streams of Weir's own agents, and tracks recently disconnected agents. */
+export class WatchSessions implements Follower {
+  readonly replicaId: string;
+  readonly epoch: number;
+  readonly heartbeatIntervalMs = HEARTBEAT_INTERVAL_MS;
+  readonly ackTimes = new AckTimes();
+  readonly questions: PendingTapQuestions;
+  readonly peers: () => readonly ReplicaAddress[];
+  readonly #options: WatchSessionsOptions;
+  readonly #fanOut: FanOut;
+  readonly #slots: Set<Watcher>[] = Array.from({ length: HEARTBEAT_SLOTS }, () => new Set());
+  readonly #lost = new LostAgents(MAX_WATCHERS);
+  /** Streams with deferred requests. Their agents already use services to which they are not subscribed yet. */
+  readonly #waiting = new Map<Watcher, DeferredSubscriptions>();
+  readonly #simple = new SimpleModeAdmission();
+  readonly #context: WatchContext;
+  #cancelBeat: () => void;
+  #slot = 0;
+  #opened = 0;
+  #isDraining = false;
+
+  constructor(options: WatchSessionsOptions) {
+    const { clock, discovery, encoder } = options;
+    this.replicaId = options.replicaId;
+    this.epoch = discovery.epoch;
+    this.peers = options.peers;
+    this.#options = options;
+    this.#fanOut = new FanOut(clock, discovery, encoder, options.positions ?? (() => []));
+    this.questions = new PendingTapQuestions(clock);
+    this.#context = {
+      clock,
+      discovery,
+      fanOut: this.#fanOut,
+      ackTimes: this.ackTimes,
+      questions: this.questions,
+      traffic: options.traffic,
+      limits: options.limits,
+      closed: (watcher, isGoodbye) => this.#closed(watcher, isGoodbye),
+    };
+    this.#cancelBeat = this.#scheduleBeat();
+    discovery.follow(this);
+  }
+
+  /** How many streams are open. */
+  get size(): number {
+    return this.#fanOut.watchers.size;
+  }
+
+  /** The open streams, the oldest first. */
+  get watchers(): ReadonlySet<Watcher> {
+    return this.#fanOut.watchers;
+  }
+
+  /** How many streams were ended because their agents acknowledged nothing. */
+  get slowCount(): number {
+    return this.#fanOut.slowCount;
+  }
+
+  /** @throws MeshError LIMIT_REACHED or DRAINING */
+  open(hello: WatchHello, sink: WatchSink): WatchSession {
+    if (this.#isDraining) {
+      throw new MeshError("DRAINING", "this replica is shutting down; watch another one", {
+        retryAfterMs: 1_000,
+      });
+    }
+    if (this.size >= MAX_WATCHERS) {
+      throw new MeshError(
+        "LIMIT_REACHED",
+        `this replica serves ${MAX_WATCHERS} Watch streams already; watch another one`,
+        {
+          quota: { subject: "watch-streams", description: `${MAX_WATCHERS} streams a replica` },
+          retryAfterMs: 2_000,
+        },
+      );
+    }
+    const { clock, turnover, whenCaughtUp } = this.#options;
+    const watcher = new Watcher(hello, sink, clock.nowMs());
+    this.#slots[this.#opened++ % HEARTBEAT_SLOTS]?.add(watcher);
+    this.#fanOut.watchers.add(watcher);
+    turnover.opened(sink, "watch", hello.agentId);
+    const held = new DeferredSubscriptions();
+    if (hello.simple?.hasLists) {
+      held.hold();
+      this.#waiting.set(watcher, held);
+      void this.#admitSimple(watcher, held);
+    } else if (whenCaughtUp !== undefined && hello.seen?.length) {
+      held.hold();
+      this.#waiting.set(watcher, held);
+      void this.#catchUp(watcher, held, hello.seen, whenCaughtUp);
+    }
+    return new OpenWatch(watcher, held, this.#context);
+  }
+
+  changed(view: ServiceView, before: number): boolean {
+    return this.#fanOut.changed(view, before);
+  }
+
+  completed(): void {
+    this.#fanOut.completed();
+  }
+
+  *agentsOf(service: ServiceKey): Iterable<ServiceAgent> {
+    const subscriptions = this.#fanOut.subscribersOf(service);
+    for (const subscription of subscriptions) {
+      if (subscription.watcher.isDataPlane) yield subscription;
+    }
+    for (const [{ agentId, isDataPlane }, held] of this.#waiting) {
+      if (isDataPlane && held.wants(service)) yield { ...UNHEARD, agentId, isWaiting: true };
+    }
+    const nowMs = this.#options.clock.nowMs();
+    let backIds: ReadonlySet<string> | undefined;
+    for (const { hello, lostAtMs, services } of this.#lost.list(nowMs)) {
+      if (!services.has(service)) continue;
+      backIds ??= new Set(Array.from(subscriptions, ({ agentId }) => agentId));
+      const agentId = agentRun(hello.agentId, hello.runId);
+      if (!backIds.has(agentId)) yield { ...UNHEARD, agentId, lostForMs: nowMs - lostAtMs };
+    }
+  }
+
+  /** Returns the hello messages of the connected agents and observers. */
+  hellos(): WatchHello[] {
+    return Array.from(this.#fanOut.watchers, ({ hello }) => hello);
+  }
+
+  /** Returns the status of all connected agents and observers, and of recently disconnected agents. */
+  agentViews(): AgentView[] {
+    const nowMs = this.#options.clock.nowMs();
+    const live = Array.from(this.#fanOut.watchers, (watcher) => agentView(watcher, nowMs));
+    return [...live, ...this.lostAgents().map((agent) => lostAgentView(agent, nowMs))];
+  }
+
+  agentStates(): ReadonlyMap<AgentState, number> {
+    const lostCount = this.lostAgents().length;
+    return countStates(this.#fanOut.watchers).set("disconnected", lostCount);
+  }
+
+  /** Asks every agent to move to another replica. */
+  drain(retryAfterMs: number): void {
+    this.#isDraining = true;
+    const { turnover } = this.#options;
+    turnover.stop();
+    for (const { sink } of this.#fanOut.watchers)
+      sink.drain(retryAfterMs, "the server is shutting down", turnover.destinationOf(sink));
+  }
+
+  end(): void {
+    this.#cancelBeat();
+    for (const { sink } of [...this.#fanOut.watchers]) sink.end();
+  }
+
+  /** Defers the stream's requests until this replica catches up, so that the agent does not receive stale state. */
+  async #catchUp(
+    watcher: Watcher,
+    held: DeferredSubscriptions,
+    seen: readonly OriginPosition[],
+    whenCaughtUp: WhenCaughtUp,
+  ): Promise<void> {
+    watcher.isBehind = !(await whenCaughtUp(seen, CATCH_UP_MS));
+    this.#waiting.delete(watcher);
+    this.#options.discovery.commit();
+    held.release();
+    if (!watcher.isBehind) return;
+    while (!(await whenCaughtUp(seen, LOST_CHANGES_TIMEOUT_MS))) {
+      if (this.#options.hearsAll() || !this.#fanOut.watchers.has(watcher)) break;
+    }
+    this.#fanOut.caughtUp(watcher);
+  }
+
+  /** A client in simple mode cannot merge, so it receives only lists that are at least as new as its own. */
+  async #admitSimple(watcher: Watcher, held: DeferredSubscriptions): Promise<void> {
+    const { clock, discovery, whenCaughtUp, positions, hasKnownAll, silentMsOf } = this.#options;
+    const { seen = [] } = watcher.hello;
+    const isCaughtUp = (await whenCaughtUp?.(seen, CATCH_UP_MS)) ?? true;
+    const freshness = {
+      hasKnownAll: hasKnownAll(),
+      isComplete: discovery.isComplete,
+      isCaughtUp,
+      silentMsOf,
+      positions: positions?.() ?? [],
+    };
+    const refusal = this.#simple.refusal(seen, freshness, clock.nowMs());
+    if (refusal === undefined) {
+      this.#waiting.delete(watcher);
+      discovery.commit();
+      held.release();
+      return;
+    }
+    // Delay the rejection until the subscriptions arrive, because drains must also wait for a rejected agent.
+    clock.after(SUBSCRIBE_WITHIN_MS, () => {
+      if (this.#waiting.has(watcher)) watcher.sink.end(refusal);
+    });
+  }
+
+  /** Returns the recently disconnected agents that have not reconnected to this replica. */
+  lostAgents(): LostAgent[] {
+    const nowMs = this.#options.clock.nowMs();
+    const live = new Set(Array.from(this.#fanOut.watchers, ({ agentId }) => agentId));
+    return [...this.#lost.list(nowMs)].filter(
+      ({ hello }) => !live.has(agentRun(hello.agentId, hello.runId)),
+    );
+  }
+
+  #closed(watcher: Watcher, isGoodbye: boolean): void {
+    const { clock, discovery, turnover } = this.#options;
+    for (const slot of this.#slots) slot.delete(watcher);
+    turnover.closed(watcher.sink);
+    const services = new Set(watcher.subscriptions.keys());
+    const held = this.#waiting.get(watcher);
+    const all = (): ServiceKey[] => discovery.views().map(({ key }) => key);
+    for (const key of held?.wanted(all) ?? []) services.add(key);
+    this.#waiting.delete(watcher);
+    this.#fanOut.leave(watcher);
+    if (isGoodbye) this.#lost.exited(watcher.hello);
+    if (watcher.isDataPlane && !isGoodbye && services.size > 0) {
+      this.#lost.add({ hello: watcher.hello, lostAtMs: clock.nowMs(), services });
+    }
+    for (const key of services) discovery.progressed(key);
+  }
+
+  #scheduleBeat(): () => void {
+    const { clock } = this.#options;
+    return clock.after(HEARTBEAT_INTERVAL_MS / HEARTBEAT_SLOTS, () => {
+      const slot = this.#slots[this.#slot++ % HEARTBEAT_SLOTS];
+      const reportSeconds = reportSecondsFor(this.size);
+      for (const watcher of slot ?? [])
+        if (watcher.isWritable) watcher.sink.heartbeat(reportSeconds);
+      this.#fanOut.disconnectSilentWatchers(clock.nowMs());
+      this.#cancelBeat = this.#scheduleBeat();
+    });
+  }
+}
+
+/** The placeholder state of an agent without an active subscription. */
+const UNHEARD = { ackedVersion: -1, inFlightTo: () => undefined };

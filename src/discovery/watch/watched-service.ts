@@ -1,0 +1,142 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { hasMetadata } from "../../shared/core/has-metadata.ts";
+import type { Metadata } from "../../shared/core/instance.ts";
+import { endpointListOf } from "../core/endpoint-list.ts";
+import type { ServiceView } from "../core/service-view.ts";
+import type { SnapshotFrames } from "../core/subscription.ts";
+import type { UpdateEncoder } from "../update-encoder.ts";
+import type { ServiceList } from "../watch-service.ts";
+import type { StreamSubscription } from "./watcher.ts";
+
+/** Watchers are rarely at more than a few different versions. */
+const MAX_CACHED_DELTAS = 16;
+
+/** The cache size for `formerFrame`. After a reconnect storm, agents are at one of a few recent versions. */
+const MAX_CACHED_FORMERS = 16;
+
+/** A delta is one message, and gRPC clients reject messages over 4 MiB by default. */
+const MAX_DELTA_BYTES = 4 * 1024 * 1024;
+
+type NoticeKind = "pending" | "resumed" | "absent";
+
+/**
+ * A service that agents watch, with the bytes that its watchers share: an update is encoded once, and
+ * only when an agent needs it.
+ */
+export class WatchedService {
+  readonly view: ServiceView;
+  readonly subscribers = new Set<StreamSubscription>();
+  /** Whether the streams that watch all services have been subscribed. False while the service does not exist. */
+  isJoinedByAll = false;
+  readonly #encoder: UpdateEncoder;
+  #deltas = new Map<number, Uint8Array | undefined>();
+  readonly #notices = new Map<NoticeKind, Uint8Array>();
+  readonly #formers = new Map<number, Uint8Array>();
+  #snapshot: SnapshotFrames | undefined;
+  #record: Uint8Array | undefined;
+  #list: ServiceList | undefined;
+  #isSettled = false;
+
+  constructor(view: ServiceView, encoder: UpdateEncoder) {
+    this.view = view;
+    this.#encoder = encoder;
+  }
+
+  /** Drops outdated frames. @param hasNewEndpoints false when only defaults changed */
+  changed(hasNewEndpoints: boolean): void {
+    this.#record = undefined;
+    this.#forget();
+    if (!hasNewEndpoints) return;
+    // In-flight counts that agents reported during an earlier drain do not apply to this drain.
+    for (const registrationId of this.view.drainedNow()) {
+      for (const { watcher } of this.subscribers) watcher.forgetInFlight(registrationId);
+    }
+  }
+
+  /** @returns `undefined` if the delta is too large, so that the watcher needs a snapshot in chunks */
+  deltaFrame(fromVersion: number, settled: boolean): Uint8Array | undefined {
+    this.#useSettled(settled);
+    if (!this.#deltas.has(fromVersion)) {
+      const frame = this.#encoder.encode(this.view.delta(fromVersion, settled));
+      if (this.#deltas.size >= MAX_CACHED_DELTAS) this.#deltas.clear();
+      this.#deltas.set(fromVersion, frame.length <= MAX_DELTA_BYTES ? frame : undefined);
+    }
+    return this.#deltas.get(fromVersion);
+  }
+
+  snapshotFrames(settled: boolean): SnapshotFrames {
+    this.#useSettled(settled);
+    this.#snapshot ??= this.#newSnapshot(settled);
+    return this.#snapshot;
+  }
+
+  #newSnapshot(settled: boolean): SnapshotFrames {
+    const chunks = this.view.snapshot(settled, (endpoint) => this.#encoder.sizeOf(endpoint));
+    const frames: ReturnType<SnapshotFrames>[] = [];
+    return (chunk) => {
+      const update = chunk < frames.length ? undefined : chunks.next().value;
+      if (update !== undefined)
+        frames.push({ bytes: this.#encoder.encode(update), isLast: update.isLastChunk });
+      return frames[chunk];
+    };
+  }
+
+  /** The current list for a watcher in simple mode. */
+  list(wanted: Metadata | undefined): ServiceList {
+    if (wanted !== undefined)
+      return this.#listOf(
+        this.view.endpoints().filter(({ metadata }) => hasMetadata(metadata, wanted)),
+      );
+    this.#list ??= this.#listOf(this.view.endpoints());
+    return this.#list;
+  }
+
+  #listOf(endpoints: readonly Endpoint[]): ServiceList {
+    const { namespace, service, version } = this.view;
+    return { namespace, service, version, ...endpointListOf(endpoints) };
+  }
+
+  recordFrame(settled: boolean): Uint8Array {
+    this.#useSettled(settled);
+    this.#record ??= this.#encoder.encode(this.view.record(settled));
+    return this.#record;
+  }
+
+  /** Returns a cached notice, because thousands of watchers receive the same `resumed` after a reconnect storm. */
+  noticeFrame(kind: NoticeKind, settled: boolean): Uint8Array {
+    this.#useSettled(settled);
+    const known = this.#notices.get(kind);
+    if (known !== undefined) return known;
+    const frame = this.#encoder.encode(this.view.notice(kind, settled));
+    this.#notices.set(kind, frame);
+    return frame;
+  }
+
+  /** Encodes a notice that the agent's set equals this replica's `version`; `undefined` if that version is evicted. */
+  formerFrame(version: number): Uint8Array | undefined {
+    const known = this.#formers.get(version);
+    if (known !== undefined) return known;
+    const update = this.view.former(version);
+    if (update === undefined) return undefined;
+    if (this.#formers.size >= MAX_CACHED_FORMERS) this.#formers.clear();
+    const frame = this.#encoder.encode(update);
+    this.#formers.set(version, frame);
+    return frame;
+  }
+
+  #useSettled(settled: boolean): void {
+    if (settled === this.#isSettled) return;
+    this.#isSettled = settled;
+    this.#record = undefined;
+    this.#forget();
+  }
+
+  #forget(): void {
+    this.#snapshot = undefined;
+    this.#list = undefined;
+    // Clearing even an empty Map allocates a new table, and most services have no watcher at all.
+    if (this.#notices.size > 0) this.#notices.clear();
+    if (this.#formers.size > 0) this.#formers.clear();
+    if (this.#deltas.size > 0) this.#deltas = new Map();
+  }
+}

@@ -1,0 +1,73 @@
+import { agentRun } from "../core/drain-state/agent-run.ts";
+import type { ServiceView } from "../core/service-view.ts";
+import { Subscription, WatcherState } from "../core/subscription.ts";
+import type { WatchHello, WatchSink } from "../watch-service.ts";
+import { SubscriptionTable } from "./subscription-table.ts";
+
+/** One stream's subscription to one service. */
+export type StreamSubscription = Subscription<Watcher>;
+
+/** One Watch stream: its subscriptions, and which of them have updates to send. */
+export class Watcher extends WatcherState {
+  readonly hello: WatchHello;
+  readonly sink: WatchSink;
+  readonly openedAtMs: number;
+  /** The agent has seen newer changes than this replica has, so updates to it are marked unsettled. */
+  isBehind = false;
+  readonly subscriptions = new SubscriptionTable<StreamSubscription>();
+  #dirty: Set<StreamSubscription> | undefined;
+
+  constructor(hello: WatchHello, sink: WatchSink, nowMs: number) {
+    super(agentRun(hello.agentId, hello.runId), hello.isDataPlane, nowMs);
+    this.hello = hello;
+    this.sink = sink;
+    this.openedAtMs = nowMs;
+  }
+
+  override can(capability: string): boolean {
+    return this.hello.capabilities?.includes(capability) === true;
+  }
+
+  get dirtyCount(): number {
+    return this.#dirty?.size ?? 0;
+  }
+
+  add(view: ServiceView): StreamSubscription {
+    const subscription = new Subscription<Watcher>(this, view);
+    this.subscriptions.add(subscription);
+    return subscription;
+  }
+
+  remove(subscription: StreamSubscription, nowMs: number): void {
+    subscription.release(nowMs);
+    this.clean(subscription);
+    this.subscriptions.delete(subscription);
+  }
+
+  /** True while the subscription has something to send. */
+  isDirty(subscription: StreamSubscription): boolean {
+    return this.#dirty?.has(subscription) ?? false;
+  }
+
+  markDirty(subscription: StreamSubscription): void {
+    this.#dirty ??= new Set();
+    this.#dirty.add(subscription);
+  }
+
+  clean(subscription: StreamSubscription): void {
+    this.#dirty?.delete(subscription);
+    // Most watchers are up to date most of the time, and should not hold an empty Set.
+    if (this.#dirty?.size === 0) this.#dirty = undefined;
+  }
+
+  /** The lagging subscription to serve next: deltas (which carry drains and removals) before snapshots. */
+  nextDirty(): StreamSubscription | undefined {
+    let first: StreamSubscription | undefined;
+    for (const subscription of this.#dirty ?? []) {
+      const isDelta = subscription.chunks === undefined && subscription.sentVersion >= 0;
+      if (isDelta) return subscription;
+      first ??= subscription;
+    }
+    return first;
+  }
+}

@@ -1,0 +1,93 @@
+import { agentIdOf } from "../../discovery/core/drain-state/agent-run.ts";
+import {
+  LOST_AGENT_MS,
+  type PendingAgent,
+} from "../../discovery/core/drain-state/drain-barrier.ts";
+import {
+  MAX_NAMED_AGENTS,
+  type PendingAnswer,
+} from "../../discovery/core/drain-state/drain-question.ts";
+import { isLive, type ReplicaState } from "../../shared/core/replica-state.ts";
+
+/** A replica may have kept running for this long after its last heartbeat. */
+const LAST_BEAT_MS = 1_000;
+
+/** Another replica, and its last answer about a drain. */
+export interface PeerReport {
+  readonly replicaId: string;
+  /** `unheard`: only other replicas receive its heartbeats. */
+  readonly state: ReplicaState | "unheard";
+  /** The time since any replica last received a message from this peer. */
+  readonly silentMs: number;
+  /** The peer's last answer, or the reason why there is none. */
+  readonly answer: PendingAnswer | string;
+}
+
+/** The answers of all replicas about a drain, combined. */
+export interface DrainVerdict {
+  /** The entries that block the drain, without run ids, for display. Empty when the process may be killed. */
+  readonly pending: readonly PendingAgent[];
+  readonly agentCount: number;
+  /** The run ids of agents that disconnected from a replica. Other replicas are asked whether they reconnected. */
+  readonly lostAgentIds: readonly string[];
+}
+
+/**
+ * Combines the replicas' reports on their agents. An agent that moved to another replica is counted there. An
+ * unresponsive replica may have agents that still send requests, so it blocks the drain until it has been silent for
+ * `LOST_AGENT_MS`.
+ */
+export function drainVerdict(own: PendingAnswer, peers: readonly PeerReport[]): DrainVerdict {
+  const pending: PendingAgent[] = [];
+  const answers: Answered[] = [{ replicaId: "", answer: own }];
+  for (const peer of peers.filter(mayHaveAgents)) {
+    if (isAnswered(peer)) answers.push(peer);
+    else pending.push(unreachable(peer));
+  }
+  const back = new Set(answers.flatMap(({ answer }) => answer.backAgentIds));
+  const isBack = ({ kind, agentId }: PendingAgent) => kind === "disconnected" && back.has(agentId);
+  const lost = new Set<string>();
+  let agentCount = 0;
+  for (const { replicaId, answer } of answers) {
+    for (const { kind, agentId } of answer.pending) if (kind === "disconnected") lost.add(agentId);
+    const held = answer.pending.filter((agent) => !isBack(agent));
+    pending.push(...held.map((agent) => ({ ...agent, agentId: agentIdOf(agent.agentId) })));
+    if (answer.moreCount > 0) pending.push(more(replicaId, answer.moreCount));
+    agentCount += answer.agentCount - (answer.pending.length - held.length);
+  }
+  return { pending, agentCount, lostAgentIds: [...lost].slice(0, MAX_NAMED_AGENTS) };
+}
+
+interface Answered {
+  readonly replicaId: string;
+  readonly answer: PendingAnswer;
+}
+
+/** Whether the peer's agents can still block a drain: it is live, or has been silent for less than `LOST_AGENT_MS`. */
+function mayHaveAgents({ state, silentMs }: PeerReport): boolean {
+  return isLive(state) || silentMs < LOST_AGENT_MS + LAST_BEAT_MS;
+}
+
+function isAnswered(peer: PeerReport): peer is PeerReport & Answered {
+  return isLive(peer.state) && typeof peer.answer !== "string";
+}
+
+function unreachable({ replicaId: agentId, state, silentMs, answer }: PeerReport): PendingAgent {
+  const why = AWAY[state] ?? String(answer);
+  const silent = `${Math.floor(silentMs / 1_000)} s`;
+  return {
+    agentId,
+    kind: "replica-unreachable",
+    detail: `${why}, and was last heard ${silent} ago; agents that were connected to it may still be sending, and count until it is gone for ${LOST_AGENT_MS / 1_000} s`,
+  };
+}
+
+const AWAY: Partial<Record<PeerReport["state"], string>> = {
+  dead: "this replica considers it dead",
+  left: "it said goodbye",
+  unheard: "this replica does not hear it, and another one does",
+};
+
+function more(agentId: string, count: number): PendingAgent {
+  return { agentId, kind: "not-acknowledged", detail: `and ${count} more agents of it` };
+}

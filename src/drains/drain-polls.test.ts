@@ -1,0 +1,52 @@
+import { expect, test } from "vitest";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
+import type { PendingAnswer } from "../discovery/core/drain-state/drain-question.ts";
+import type { MemberView } from "../replication/core/member.ts";
+import { NO_PEERS } from "../replication/peers.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../shared/core/names.ts";
+import { ANSWER_AGE_MS, DrainPolls } from "./drain-polls.ts";
+
+const QUESTION = {
+  service: "default/orders" as ServiceKey,
+  instanceId: "a" as InstanceId,
+  registrationId: "ra" as RegistrationId,
+  operatorRevision: 1,
+  lostAgentIds: [],
+};
+
+const NO_AGENTS: PendingAnswer = { pending: [], moreCount: 0, agentCount: 0, backAgentIds: [] };
+
+const OTHER: MemberView = {
+  origin: { replicaId: "other", epoch: 1 },
+  state: "alive",
+  seq: 0,
+  received: [],
+  address: "",
+  softwareVersion: "",
+  capabilities: [],
+  flags: { isLeaving: false, isIsolated: false, isSettled: true },
+  silentMs: 0,
+  clockOffsetMs: 0,
+};
+
+test("a peer's answer from before this process was paused is not used", async () => {
+  const clock = new FakeClock();
+  const pending = () => Promise.resolve(NO_AGENTS);
+  const polls = new DrainPolls({ ...NO_PEERS, members: () => [OTHER], pending }, "self", clock);
+  const answers = () => polls.reports().map(({ answer }) => answer);
+  expect(answers()).toEqual(["it has not answered yet"]);
+  polls.ask(QUESTION, () => undefined);
+  await null;
+  expect(answers()).toEqual([NO_AGENTS]);
+  clock.advance(ANSWER_AGE_MS);
+  expect(answers()).toEqual(["it has not answered for 2 s"]);
+  polls.ask(QUESTION, () => undefined);
+  await null;
+  expect(answers()).toEqual([NO_AGENTS]);
+});
+
+test("a replica that has sent nothing since startup is reported as dead, because it may have agents", () => {
+  const unmet = () => [{ replicaId: "other", silentMs: 9_000 }];
+  const polls = new DrainPolls({ ...NO_PEERS, unmet }, "self", new FakeClock());
+  expect(polls.reports()).toMatchObject([{ replicaId: "other", state: "dead", silentMs: 9_000 }]);
+});

@@ -1,0 +1,193 @@
+import {
+  isDrainSafe,
+  type PendingAgent,
+  pendingAgents,
+  pendingWhileUnsettled,
+  type ServiceAgent,
+} from "../discovery/core/drain-state/drain-barrier.ts";
+import type {
+  DeliveryQuestion,
+  DrainQuestion,
+  PendingAnswer,
+  PendingQuestion,
+} from "../discovery/core/drain-state/drain-question.ts";
+import type { Discovery } from "../discovery/discovery.ts";
+import type { Registry } from "../registry/core/registry.ts";
+import type { Peers } from "../replication/peers.ts";
+import type { ServiceKey } from "../shared/core/names.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { drainVerdict } from "./core/drain-verdict.ts";
+import { DrainPolls } from "./drain-polls.ts";
+
+export interface DrainResult {
+  readonly outcome: "safe" | "deadline";
+  readonly pending: readonly PendingAgent[];
+  readonly waitedMs: number;
+  readonly agentCount: number;
+}
+
+/** The interval of the checks that poll peers and detect timed conditions (agent lost for 30 s, replica settled). */
+const RECHECK_MS = 250;
+
+/** The first delay between checks; it doubles each time. Most agents release an instance within milliseconds. */
+const FIRST_RECHECK_MS = 10;
+
+interface Wait {
+  readonly check: () => void;
+}
+
+export interface DrainWaitsOptions {
+  readonly clock: Clock;
+  readonly discovery: Discovery;
+  readonly registry: Registry;
+  readonly replicaId: string;
+  readonly settlesAtMs: number;
+  /** The other replicas: a drain waits for their agents as well. */
+  readonly peers: Peers;
+  readonly delivery: {
+    /** Lists the agents that have not acknowledged a revision of a resource. */
+    pending(
+      resource: DeliveryQuestion["resource"],
+      agents: readonly ServiceAgent[],
+      replicaId: string,
+    ): PendingAgent[];
+  };
+}
+
+/** Waits until the agents of all replicas have completed a drain or received a resource. */
+export class DrainWaits {
+  readonly #options: DrainWaitsOptions;
+  readonly #waits = new Map<ServiceKey, Set<Wait>>();
+
+  constructor(options: DrainWaitsOptions) {
+    this.#options = options;
+    options.discovery.onProgress((key) => {
+      for (const wait of this.#waits.get(key) ?? []) wait.check();
+    });
+  }
+
+  /** Reports which of this replica's agents a wait still depends on. Any replica may have started the wait. */
+  answer(question: PendingQuestion): PendingAnswer {
+    const { service, lostAgentIds } = question;
+    const agents = this.#options.discovery.agentsOf(service);
+    const pending =
+      "resource" in question
+        ? this.#undelivered(question, agents)
+        : this.#undrained(question, agents);
+    const backAgentIds = lostAgentIds.filter((lostId) =>
+      agents.some((agent) => agent.agentId === lostId && agent.lostForMs === undefined),
+    );
+    return { pending, moreCount: 0, agentCount: agents.length, backAgentIds };
+  }
+
+  until(
+    question: DrainQuestion | DeliveryQuestion,
+    deadlineMs: number,
+    signal: AbortSignal,
+  ): Promise<DrainResult> {
+    const { clock, peers, replicaId } = this.#options;
+    const startedMs = clock.nowMs();
+    const polls = new DrainPolls(peers, replicaId, clock);
+    let lostAgentIds: readonly string[] = [];
+    let waitMs = FIRST_RECHECK_MS;
+    return new Promise((resolve) => {
+      let cancelTimer: (() => void) | undefined;
+      let isFinished = false;
+      const finish = (result: DrainResult): void => {
+        isFinished = true;
+        cancelTimer?.();
+        signal.removeEventListener("abort", wait.check);
+        this.#remove(question.service, wait);
+        resolve(result);
+      };
+      const wait: Wait = {
+        check: () => {
+          if (isFinished) return;
+          const verdict = this.#verdict({ ...question, lostAgentIds }, polls);
+          ({ lostAgentIds } = verdict);
+          const { pending, agentCount } = verdict;
+          const waitedMs = clock.nowMs() - startedMs;
+          // A call with a deadline of 0 still returns the other replicas' answers.
+          const isOver = (waitedMs >= deadlineMs && polls.hasAsked) || signal.aborted;
+          const outcome = isDrainSafe(pending) ? "safe" : "deadline";
+          if (outcome === "safe" || isOver) finish({ outcome, pending, waitedMs, agentCount });
+        },
+      };
+      const recheck = (): void => {
+        polls.ask({ ...question, lostAgentIds }, wait.check);
+        const leftMs = deadlineMs - (clock.nowMs() - startedMs);
+        const nextMs = leftMs > 0 ? Math.max(1, Math.min(waitMs, leftMs)) : RECHECK_MS;
+        cancelTimer = clock.after(nextMs, () => {
+          waitMs = Math.min(2 * waitMs, RECHECK_MS);
+          recheck();
+          wait.check();
+        });
+      };
+      this.#add(question.service, wait);
+      signal.addEventListener("abort", wait.check);
+      recheck();
+      wait.check();
+    });
+  }
+
+  #undrained(question: DrainQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
+    const { discovery, registry, replicaId } = this.#options;
+    const { service, instanceId, registrationId } = question;
+    // A peer may ask about a service that is unknown here. The lookup must not create the service.
+    const view = discovery.find(service);
+    const hasEnded = registry.find(question) === undefined;
+    const endedSince = view && hasEnded ? this.#endedSince(question, view.version) : undefined;
+    return pendingAgents({
+      registrationId,
+      agents,
+      replicaId,
+      settlesInMs: this.#settlesInMs(),
+      hasEnded,
+      otherSince: view?.otherSince(instanceId),
+      outSince: view?.outSince(question) ?? endedSince,
+    });
+  }
+
+  #undelivered({ resource }: DeliveryQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
+    const { delivery, replicaId } = this.#options;
+    const pending = delivery.pending(resource, agents, replicaId);
+    return [...pending, ...pendingWhileUnsettled(replicaId, this.#settlesInMs())];
+  }
+
+  #settlesInMs(): number {
+    const { discovery, settlesAtMs, clock } = this.#options;
+    return discovery.isSettled ? 0 : Math.max(1, settlesAtMs - clock.nowMs());
+  }
+
+  #verdict(question: PendingQuestion, polls: DrainPolls): ReturnType<typeof drainVerdict> {
+    const own = this.answer(question);
+    const { peers, replicaId } = this.#options;
+    const isolated: PendingAgent = {
+      agentId: replicaId,
+      kind: "replica-unreachable",
+      detail:
+        "this replica hears too few others to know their agents; ask again when the network between them works",
+    };
+    const pending = peers.isIsolated ? [...own.pending, isolated] : own.pending;
+    return drainVerdict({ ...own, pending }, polls.reports());
+  }
+
+  /** For an ended registration that the view has dropped, returns the newest version, which excludes it. */
+  #endedSince(question: DrainQuestion, newestVersion: number): number | undefined {
+    const { tombstones } = this.#options.registry;
+    const { service, instanceId, registrationId } = question;
+    return tombstones.find(service, instanceId, registrationId) && newestVersion;
+  }
+
+  #add(key: ServiceKey, wait: Wait): void {
+    const waits = this.#waits.get(key);
+    if (waits === undefined) this.#waits.set(key, new Set([wait]));
+    else waits.add(wait);
+  }
+
+  #remove(key: ServiceKey, wait: Wait): void {
+    const waits = this.#waits.get(key);
+    waits?.delete(wait);
+    if (waits?.size === 0) this.#waits.delete(key);
+  }
+}

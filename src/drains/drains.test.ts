@@ -1,0 +1,220 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import {
+  aControlPlane,
+  aRegisterInput,
+  TestAgent,
+} from "../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../test/support/registry/builders.ts";
+import type { ControlPlane } from "../apps/control-plane/start.ts";
+import type { ServiceKey } from "../shared/core/names.ts";
+import type { DrainResult } from "./drain-waits.ts";
+
+let clock: FakeClock;
+let plane: ControlPlane;
+const patience = new AbortController().signal;
+
+/** Lets promises run without advancing the clock. */
+const settlePromises = async (): Promise<void> => {
+  for (let i = 0; i < 10; i++) await Promise.resolve();
+};
+
+/** Starts a drain of instance `a`. The returned object's `answer` is set when the drain finishes. */
+async function drain(deadlineMs = 10_000): Promise<{ answer: DrainResult | undefined }> {
+  const box: { answer: DrainResult | undefined } = { answer: undefined };
+  void plane.replica.drain(aLease("a"), deadlineMs, patience).then((answer) => {
+    box.answer = answer;
+  });
+  await settlePromises();
+  return box;
+}
+
+const reasons = (answer: DrainResult | undefined): string[] | undefined =>
+  answer?.pending.map(({ agentId, kind }) => `${agentId} ${kind}`);
+
+beforeEach(() => {
+  clock = new FakeClock();
+  plane = aControlPlane(clock);
+  clock.advance(10);
+  plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+  plane.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
+});
+
+describe("a drain", () => {
+  test("a drain is safe immediately when no agent watches the service", async () => {
+    expect((await drain()).answer).toMatchObject({ outcome: "safe", agentCount: 0 });
+  });
+
+  test("a drain stays safe when only the service's defaults change", async () => {
+    const agent = new TestAgent(plane, "agent").watch();
+    await drain(0);
+    agent.ack();
+    agent.inFlight("a", "ra", 0);
+    plane.discovery.setPolicyOverrides("default/orders" as ServiceKey, { balancing: "random" });
+    plane.discovery.commit();
+    agent.ack();
+    expect((await drain(0)).answer).toMatchObject({ outcome: "safe", pending: [] });
+  });
+
+  test("a drain waits until every agent has acknowledged it and is idle", async () => {
+    const agents = ["x", "y"].map((id) => new TestAgent(plane, id).watch());
+    const box = await drain();
+    for (const agent of agents) expect(agent.updateLines.at(-1)).toContain("+a:draining");
+    agents[0]?.ack();
+    agents[0]?.inFlight("a", "ra", 0);
+    agents[1]?.inFlight("a", "ra", 3);
+    agents[1]?.ack();
+    await settlePromises();
+    expect(box.answer).toBeUndefined();
+    agents[1]?.inFlight("a", "ra", 0);
+    await settlePromises();
+    expect(box.answer).toMatchObject({ outcome: "safe", pending: [], agentCount: 2 });
+  });
+
+  test("a drain waits for an agent that received the update but still uses its previous endpoints", async () => {
+    const agent = new TestAgent(plane, "agent").watch();
+    const box = await drain();
+    agent.inFlight("a", "ra", 0);
+    agent.ack({ held: true });
+    await settlePromises();
+    expect(box.answer).toBeUndefined();
+    agent.ack();
+    await settlePromises();
+    expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("a drain that reaches its deadline lists the blocking agents and their reasons", async () => {
+    const agents = ["deaf", "silent", "busy"].map((id) => new TestAgent(plane, id).watch());
+    const box = await drain(1_000);
+    agents[1]?.ack();
+    agents[2]?.ack();
+    agents[2]?.inFlight("a", "ra", 2);
+    clock.advance(1_001);
+    await settlePromises();
+    expect(box.answer?.outcome).toBe("deadline");
+    expect(reasons(box.answer)).toEqual([
+      "deaf not-acknowledged",
+      "silent in-flight",
+      "busy in-flight",
+    ]);
+  });
+
+  test("a drain ignores the acknowledgement of an older version", async () => {
+    const agent = new TestAgent(plane, "agent").watch();
+    agent.ack();
+    const box = await drain();
+    agent.inFlight("a", "ra", 0);
+    expect(reasons((await drain(0)).answer)).toEqual(["agent not-acknowledged"]);
+    agent.ack();
+    await settlePromises();
+    expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("a drain does not wait for observers", async () => {
+    new TestAgent(plane, "watch-command", false).watch();
+    expect((await drain()).answer?.outcome).toBe("safe");
+  });
+
+  test("a drain waits for a disconnected agent, and is safe once the agent reconnects and is idle", async () => {
+    const agent = new TestAgent(plane, "agent").watch();
+    agent.session.closed(false);
+    const box = await drain(60_000);
+    expect(reasons((await drain(0)).answer)).toEqual(["agent disconnected"]);
+    const back = new TestAgent(plane, "agent").watch();
+    back.ack();
+    back.inFlight("a", "ra", 0);
+    await settlePromises();
+    expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("a drain waits for an agent whose first update is delayed until the replica catches up", async () => {
+    plane = aControlPlane(clock, { whenCaughtUp: () => new Promise(() => undefined) });
+    plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+    plane.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
+    clock.advance(10);
+    const seen = [{ replicaId: "elsewhere", epoch: 5, sequence: 9 }];
+    const agent = new TestAgent(plane, "agent", true, seen).watch();
+    expect((await drain(0)).answer).toMatchObject({ outcome: "deadline", agentCount: 1 });
+    expect(reasons((await drain(0)).answer)).toEqual(["agent not-acknowledged"]);
+    agent.session.closed(false);
+    expect(reasons((await drain(0)).answer)).toEqual(["agent disconnected"]);
+  });
+
+  test("a drain waits 30 s for a lost agent, and does not wait for an agent that closed cleanly", async () => {
+    new TestAgent(plane, "polite").watch().session.closed(true);
+    new TestAgent(plane, "lost").watch().session.closed(false);
+    const box = await drain(60_000);
+    clock.advance(29_000);
+    await settlePromises();
+    expect(box.answer).toBeUndefined();
+    clock.advance(1_500);
+    await settlePromises();
+    expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("a drain is not safe while agents have no other endpoint", async () => {
+    await plane.replica.deregister(aLease("b"));
+    const agent = new TestAgent(plane, "agent").watch();
+    const box = await drain();
+    agent.ack();
+    agent.inFlight("a", "ra", 0);
+    expect(reasons((await drain(0)).answer)).toEqual(["cp last-endpoint"]);
+    plane.replica.register(aRegisterInput({ id: "c", registrationId: "rc" as never }));
+    clock.advance(300);
+    await settlePromises();
+    // The agent has not acknowledged the new instance, so it still has no other endpoint.
+    expect(box.answer).toBeUndefined();
+    agent.ack();
+    await settlePromises();
+    expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("if the instance is evicted during a drain, the drain waits only for agents with requests in flight", async () => {
+    const [idle, busy] = ["idle", "busy"].map((id) => new TestAgent(plane, id).watch());
+    const box = await drain();
+    await plane.replica.evict(aLease("a"));
+    busy?.inFlight("a", "ra", 1);
+    for (const agent of [idle, busy]) agent?.ack();
+    await settlePromises();
+    expect(box.answer).toBeUndefined();
+    busy?.inFlight("a", "ra", 0);
+    await settlePromises();
+    expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("a drain ignores agents' reports from an earlier drain", async () => {
+    const agent = new TestAgent(plane, "agent").watch();
+    await drain(0);
+    agent.inFlight("a", "ra", 0);
+    await plane.replica.undrain(aLease("a"));
+    clock.advance(10);
+    const again = await drain(0);
+    agent.ack();
+    expect(reasons((await drain(0)).answer)).toEqual(["agent in-flight"]);
+    expect(again.answer?.outcome).toBe("deadline");
+  });
+
+  test("a drain is not safe before the replica has settled", async () => {
+    clock = new FakeClock();
+    plane = aControlPlane(clock, { settleAfterMs: 30_000 });
+    plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+    expect(reasons((await drain(0)).answer)).toEqual(["cp not-settled"]);
+    const box = await drain(60_000);
+    clock.advance(14_000);
+    void plane.replica.renew([aLease("a")]);
+    clock.advance(14_000);
+    void plane.replica.renew([aLease("a")]);
+    clock.advance(3_000);
+    await settlePromises();
+    expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("a drain of an unknown instance or a superseded registration is rejected", async () => {
+    await expect(plane.replica.drain(aLease("zzz"), 0, patience)).rejects.toMatchObject({
+      code: "INSTANCE_NOT_FOUND",
+    });
+    await expect(plane.replica.drain(aLease("a", "other"), 0, patience)).rejects.toMatchObject({
+      code: "SUPERSEDED",
+    });
+  });
+});

@@ -1,0 +1,25 @@
+import type { DrainQuestion } from "../discovery/core/drain-state/drain-question.ts";
+import type { LeaseKey } from "../registry/core/registry.ts";
+import { findRecord } from "../registry/find-record.ts";
+import type { JournaledRegistry } from "../registry/journaled-registry.ts";
+import type { Peers } from "../replication/peers.ts";
+
+/** Records drains requested by operators. Any replica can record a drain for any registration. */
+export class OperatorDrains {
+  readonly #registry: JournaledRegistry;
+  readonly #peers: Peers;
+
+  constructor(registry: JournaledRegistry, peers: Peers) {
+    this.#registry = registry;
+    this.#peers = peers;
+  }
+
+  /** Starts or cancels a drain, and resolves once that is on disk. @returns the drain to wait for @throws MeshError */
+  async set(lease: LeaseKey, isDraining: boolean): Promise<DrainQuestion> {
+    const record = findRecord(this.#registry.records, lease, this.#peers.isSynced);
+    const { service, id: instanceId, instance } = record;
+    const { registrationId } = instance;
+    const operatorRevision = await this.#registry.setDraining(record, isDraining);
+    return { service: service.key, instanceId, registrationId, operatorRevision };
+  }
+}

@@ -1,0 +1,74 @@
+import { expect, test } from "vitest";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import { normalPath } from "../../shared/core/normal-path.ts";
+import { allowedTarget, isCallerPattern, readAccessSpec, rulesFor } from "./access-rules.ts";
+
+test.each([
+  ["/", "/"],
+  ["/a/b.c", "/a/b.c"],
+  ["//a///b/", "/a/b/"],
+  ["/a/./b/../c", "/a/c"],
+  ["/a/b/..", "/a/"],
+  ["/../..", "/"],
+  ["/a/%2e%2E/%62", "/b"],
+  ["/a%2fb%c3%a4", "/a%2Fb%C3%A4"],
+  ["/.well-known/..a", "/.well-known/..a"],
+])("%s is normalised to %s", (path, normal) => {
+  expect(normalPath(path)).toBe(normal);
+  expect(normalPath(normal)).toBe(normal);
+});
+
+test.each([
+  "*",
+  "",
+  "/a/..;/b",
+  "/a/..%2Fb",
+  "/a/x%2f..%2f../b",
+  "/a/..\\b",
+  "/a/%5c../b",
+  "/a/%252e%252e/b",
+  "/a%00",
+  "/a/%%32%65",
+])("the path %s is rejected as ambiguous", (path) => expect(normalPath(path)).toBeUndefined());
+
+test.each([
+  ["web", "ns/shop/svc/web", true],
+  ["web", "ns/other/svc/web", false],
+  ["other/web", "ns/other/svc/web", true],
+  ["shop/web", "ns/shop/svc/web", true],
+  ["other/*", "ns/other/svc/web", true],
+  ["other/*", "ns/shop/svc/web", false],
+  ["ann", "operator/ann", false],
+  ["spiffe://weir/operator/ann", "operator/ann", true],
+  ["*", "operator/ann", true],
+])("in the namespace shop, the caller pattern %s matches %s: %s", (pattern, path, isNamed) => {
+  expect(isCallerPattern(pattern)).toBe(true);
+  const rules = [{ callers: [pattern] }];
+  const service = "shop/orders" as ServiceKey;
+  expect(rulesFor(rules, `spiffe://weir/${path}`, service).length > 0).toBe(isNamed);
+  expect(rulesFor(rules, "", service)).toEqual([]);
+});
+
+test("a request must match both the methods and the paths of a rule, and a TCP connection matches neither", () => {
+  const rules = [
+    { methods: ["GET"], paths: ["/a"] },
+    { methods: ["PUT", "CONNECT"] },
+    { paths: ["/*"], methods: ["X"] },
+  ];
+  expect(allowedTarget(rules, "GET", "/a?x")).toBe("/a?x");
+  expect(allowedTarget(rules, "GET", "/a/")).toBeUndefined();
+  expect(allowedTarget(rules, "PUT", "//b")).toBe("//b");
+  expect(allowedTarget(rules, "CONNECT", "")).toBeUndefined();
+  expect(allowedTarget([{ paths: ["/*"] }], "CONNECT", "")).toBeUndefined();
+  expect(allowedTarget([{}], "CONNECT", "")).toBe("");
+});
+
+test.each([
+  '{"deny":[]}',
+  '{"allow":[{"callers":["*"],"hosts":["a"]}]}',
+  '{"mode":"x"}',
+  "[]",
+  "{",
+])("the Access spec %s is rejected rather than partly applied", (json) =>
+  expect(readAccessSpec(json)).toBeUndefined(),
+);

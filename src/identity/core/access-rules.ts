@@ -1,0 +1,109 @@
+import { isName, type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
+import { normalPath } from "../../shared/core/normal-path.ts";
+import { parseSpiffeId } from "../../shared/core/spiffe-id.ts";
+import { SECURITY_MODES, type SecurityMode } from "../../shared/core/trust.ts";
+
+export const ACCESS_KIND = "Access";
+export const BACKEND_TLS_KIND = "BackendTls";
+
+/**
+ * Allows requests that match all of the rule's lists. An omitted list matches everything, except that omitted `callers`
+ * match no caller.
+ */
+export interface AccessRule {
+  readonly callers?: readonly string[] | undefined;
+  /** Also matches callers without an identity. */
+  readonly anonymous?: boolean | undefined;
+  readonly methods?: readonly string[] | undefined;
+  /** Exact paths, or prefixes that end in `*`. */
+  readonly paths?: readonly string[] | undefined;
+}
+
+export interface AccessSpec {
+  /** Overrides the mode of the mesh. */
+  readonly mode?: SecurityMode | undefined;
+  /** Audit mode: requests that `allow` would reject are counted but let through. */
+  readonly audit?: boolean | undefined;
+  /** The allow rules. If omitted, every caller is allowed. */
+  readonly allow?: readonly AccessRule[] | undefined;
+}
+
+/** `web`, `shop/cart`, `shop/*`, `*` for every identity of the mesh, or a SPIFFE ID. */
+export function isCallerPattern(text: string): boolean {
+  if (text === "*" || parseSpiffeId(text) !== undefined) return true;
+  const [first = "", second, ...rest] = text.split("/");
+  return isName(first) && rest.length === 0 && (second === "*" || isName(second ?? first));
+}
+
+/** Returns the shortest pattern that matches exactly this caller in the rules of `service`. */
+export function callerPattern(id: string, service: ServiceKey): string {
+  const name = parseSpiffeId(id);
+  if (name?.role !== "service") return id;
+  const prefix = `${splitServiceKey(service).namespace}/`;
+  return name.name.startsWith(prefix) ? name.name.slice(prefix.length) : name.name;
+}
+
+/** Returns the rules that match a caller. @param id the caller's verified SPIFFE ID; `""` if it has none */
+export function rulesFor(
+  rules: readonly AccessRule[],
+  id: string,
+  service: ServiceKey,
+): AccessRule[] {
+  if (id === "") return rules.filter(({ anonymous }) => anonymous === true);
+  const name = parseSpiffeId(id);
+  const patterns = ["*", id, callerPattern(id, service)];
+  if (name?.role === "service") patterns.push(name.name, name.name.replace(/\/.*/, "/*"));
+  return rules.filter(({ callers = [] }) => callers.some((one) => patterns.includes(one)));
+}
+
+/**
+ * Matches a request against the rules for its caller.
+ * @param target the path with its query; `""` for a TCP connection, which no rule with methods or paths matches
+ * @returns the target to forward, normalised if a path rule matched; `undefined` if no rule matches
+ */
+export function allowedTarget(
+  rules: readonly AccessRule[],
+  method: string,
+  target: string,
+): string | undefined {
+  let patterns: readonly string[] | undefined;
+  for (const { methods, paths } of rules) {
+    if (methods !== undefined && (target === "" || !methods.includes(method))) continue;
+    if (paths === undefined) return target;
+    patterns = patterns === undefined ? paths : [...patterns, ...paths];
+  }
+  if (patterns === undefined) return undefined;
+  const queryAt = target.includes("?") ? target.indexOf("?") : target.length;
+  const path = normalPath(target.slice(0, queryAt));
+  if (path === undefined) return undefined;
+  const matches = (one: string): boolean =>
+    one.endsWith("*") ? path.startsWith(one.slice(0, -1)) : path === one;
+  return patterns.some(matches) ? path + target.slice(queryAt) : undefined;
+}
+
+/** Parses an Access spec. @returns `undefined` if any part is unknown, because an unknown field may restrict access */
+export function readAccessSpec(json: string): AccessSpec | undefined {
+  const isFlag = (value: unknown): boolean => typeof value === "boolean";
+  const isTexts = (value: unknown): boolean =>
+    Array.isArray(value) && value.every((one) => typeof one === "string");
+  const isRule = (value: unknown): boolean =>
+    hasOnly(value, { callers: isTexts, anonymous: isFlag, methods: isTexts, paths: isTexts });
+  try {
+    const spec: unknown = JSON.parse(json);
+    const isKnown = hasOnly(spec, {
+      mode: (value) => SECURITY_MODES.includes(value as SecurityMode),
+      audit: isFlag,
+      allow: (value) => Array.isArray(value) && value.every(isRule),
+    });
+    return isKnown ? (spec as AccessSpec) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function hasOnly(value: unknown, fields: Record<string, (value: unknown) => boolean>): boolean {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  return Object.entries(value).every(
+    ([name, field]) => Object.hasOwn(fields, name) && fields[name]?.(field) === true,
+  );
+}

@@ -1,0 +1,125 @@
+import { Client, Metadata } from "@grpc/grpc-js";
+import { IdentityServiceService, type MeshTrust } from "../../gen/weir/v1/identity.ts";
+import { hasCondition } from "../../shared/core/error-condition.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import {
+  CONTROL_PLANE_NAME,
+  type MemberTrust,
+  type RootLink,
+  type SecurityMode,
+} from "../../shared/core/trust.ts";
+import { createUnaryCaller, unaryApi } from "../../shared/grpc/client/api-call.ts";
+import type { ChannelAccess } from "../../shared/grpc/client/channel-access.ts";
+import { OwnedSockets } from "../../shared/grpc/client/owned-sockets.ts";
+import { STREAM_CHANNEL_OPTIONS } from "../../shared/grpc/client/stream-client.ts";
+import { TlsCredentials } from "../../shared/grpc/client/tls-credentials.ts";
+import type { UnaryApi } from "../../shared/grpc/unary-api.ts";
+import type { ClientCertificate } from "../../shared/tls/certificates.ts";
+import type { JoinToken } from "../core/token-text.ts";
+import type { MeshIdentity } from "../mesh-identity.ts";
+import { rootsSince } from "../tls/root-succession.ts";
+import { certificateOf, meshAccess } from "./member-certificate.ts";
+
+export type IdentityApi = UnaryApi<typeof IdentityServiceService>;
+
+export interface IdentityConnection {
+  readonly api: IdentityApi;
+  /** Closes the connection and fails open calls immediately. */
+  close(): void;
+}
+
+/** The ways in which a cluster member connects to a replica's identity service. */
+export interface IdentityTransport {
+  /** @returns a function that opens connections with the member's current certificate */
+  dialerOf(identity: MeshIdentity): (address: string) => IdentityConnection;
+  readonly callWith: typeof callWith;
+  readonly pinnedRoots: typeof pinnedRoots;
+}
+
+export const GRPC_TRANSPORT: IdentityTransport = {
+  dialerOf(identity) {
+    const access = meshAccess(certificateOf(identity));
+    return (address) => connectIdentity(address, access);
+  },
+  callWith,
+  pinnedRoots,
+};
+
+export function connectIdentity(address: string, access: ChannelAccess): IdentityConnection {
+  return connectService(IdentityServiceService, address, access);
+}
+
+/** Opens a dedicated connection, so that closing it frees the socket even when the server is frozen. */
+export function connectService<Definition extends object>(
+  definition: Definition,
+  address: string,
+  access: ChannelAccess,
+): { readonly api: UnaryApi<Definition>; close(): void } {
+  const sockets = new OwnedSockets(access.credentials());
+  const client = new Client(address, sockets, STREAM_CHANNEL_OPTIONS);
+  return {
+    api: unaryApi(definition, createUnaryCaller(client, address, access)),
+    close() {
+      sockets.destroy();
+      client.close();
+    },
+  };
+}
+
+/** Makes one call, without a client certificate, to a replica that is verified against `roots`. */
+export async function callWith<T>(
+  address: string,
+  roots: string,
+  call: (api: IdentityApi) => Promise<T>,
+): Promise<T> {
+  const certificate = { ca: roots, cert: undefined, key: undefined };
+  const { api, close } = connectIdentity(
+    address,
+    meshAccess(() => certificate),
+  );
+  return call(api).finally(close);
+}
+
+/**
+ * Fetches the CA roots from a server that is not trusted yet, and verifies them against the pin. Sends no secrets.
+ * @throws MeshError UNAUTHENTICATED if the server does not belong to the pinned cluster
+ */
+export async function pinnedRoots(address: string, pin: JoinToken["pin"]): Promise<string> {
+  const { api, close } = connectIdentity(address, unverifiedAccess());
+  const { roots } = await api.getRoots({}).finally(close);
+  return trustAnchorsForPin(roots, pin, address);
+}
+
+/** TLS that does not verify the server's certificate, for calls whose responses carry their own signatures. */
+export function unverifiedAccess(): ChannelAccess {
+  const unchecked = new TlsCredentials(() => UNCHECKED, CONTROL_PLANE_NAME, false);
+  const { explain } = meshAccess(() => UNCHECKED);
+  return { credentials: () => unchecked, metadata: () => new Metadata(), explain };
+}
+
+/** Returns the current trust anchors if the root chain from `address` matches the pin. @throws MeshError UNAUTHENTICATED */
+export function trustAnchorsForPin(
+  roots: readonly RootLink[],
+  pin: string,
+  address: string,
+): string {
+  const since = rootsSince(roots, pin);
+  if (since !== undefined)
+    return [...new Set(since.slice(-2).map(({ anchor }) => anchor))].join("");
+  const message = `${address} does not have the CA that was pinned, so nothing was sent to it: is it a replica of another cluster, or was the cluster initialised again?`;
+  throw new MeshError("UNAUTHENTICATED", message);
+}
+
+/** Whether a call failed because one side does not accept the other's certificate. */
+export function isCertificateRejection(error: MeshError): boolean {
+  return error.code === "UNAUTHENTICATED" || hasCondition(error, "SERVER_DISTRUSTED");
+}
+
+const UNCHECKED: ClientCertificate = { ca: undefined, cert: undefined, key: undefined };
+
+/** @throws MeshError PROTOCOL_VIOLATION */
+export function trustFromWire(trust: MeshTrust | undefined): MemberTrust {
+  if (trust === undefined) throw new MeshError("PROTOCOL_VIOLATION", "the response has no trust");
+  const mode: SecurityMode = trust.mode === "permissive" ? "permissive" : "strict";
+  return { ...trust, version: Number(trust.version), mode };
+}

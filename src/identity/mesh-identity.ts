@@ -1,0 +1,37 @@
+import type { Trust } from "../shared/core/trust.ts";
+
+/** A client of an inbound port with mutual TLS. */
+export interface Caller {
+  /** Its verified SPIFFE ID; `""` without a valid certificate. */
+  readonly id: string;
+  /** The reason to reject the caller regardless of access rules; `undefined` if the caller is trusted. */
+  readonly distrust: string | undefined;
+  /** Called when one of the caller's requests is rejected. */
+  refused?(): void;
+}
+
+/** An X.509 SVID with its key. */
+export interface Svid {
+  /** The SPIFFE ID. */
+  readonly id: string;
+  /** PEM: the leaf, followed by its chain without the root. */
+  readonly cert: string;
+  /** PEM, PKCS #8. */
+  readonly key: string;
+  /** Milliseconds since 1970. */
+  readonly expiresAtMs: number;
+}
+
+/**
+ * A program's identities, which are renewed automatically. `svids` and `trust` return the same object until it is
+ * replaced.
+ */
+export interface MeshIdentity {
+  /** Returns one SVID for each identity that the program joined for. Outgoing calls use the first. */
+  svids(): readonly [Svid, ...Svid[]];
+  trust(): Trust;
+  /** Returns why peers reject this identity, if the reason is known locally. */
+  whyUnusable?(): string | undefined;
+  /** Calls `listener` after the SVIDs or the trust bundle are replaced. @returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void;
+}

@@ -1,0 +1,94 @@
+import type { TLSSocket } from "node:tls";
+import type { MeshIdentity, Svid } from "../mesh-identity.ts";
+import type { VerifiedPeer } from "./verified-peer.ts";
+
+const SWEEP_MS = 1_000;
+
+/** How long before its certificate expires a connection is replaced; at most a quarter of the remaining time. */
+const EXPIRY_MARGIN_MS = 60_000;
+
+/** The grace period for in-flight requests once a peer is distrusted. Longer than the access gate's grace period. */
+const CUT_AFTER_MS = 7_000;
+
+/** A connection with mutual TLS. */
+export interface MeshConnection {
+  readonly socket: TLSSocket;
+  /** The certificate that this side presented last, at the handshake or in a renewal. */
+  own: Svid;
+  /** The certificate that the peer presented last; `undefined` if the peer was rejected at the handshake. */
+  peer: VerifiedPeer | undefined;
+  /** Moves new requests to another connection. Called at most once. */
+  replace(): void;
+}
+
+interface Lifetime {
+  readonly replaceAtMs: number;
+  isReplaced: boolean;
+  cutAtMs: number;
+}
+
+/** Closes connections whose peer's certificate has become invalid. TLS only checks it at the handshake. */
+export class ConnectionLifetimes {
+  readonly #identity: MeshIdentity;
+  readonly #open = new Map<MeshConnection, Lifetime>();
+  #stop: (() => void) | undefined;
+
+  readonly #onLasting: ((lasting: readonly MeshConnection[]) => void) | undefined;
+
+  /** @param onLasting called periodically with the connections that are still open after `replace` */
+  constructor(identity: MeshIdentity, onLasting?: (lasting: readonly MeshConnection[]) => void) {
+    this.#identity = identity;
+    this.#onLasting = onLasting;
+  }
+
+  get connections(): Iterable<MeshConnection> {
+    return this.#open.keys();
+  }
+
+  add(connection: MeshConnection): void {
+    const { socket, own, peer } = connection;
+    if (socket.destroyed) return;
+    const endMs = Math.min(own.expiresAtMs, peer?.identity.expiresAtMs ?? 0);
+    const replaceAtMs = endMs - Math.min(EXPIRY_MARGIN_MS, (endMs - Date.now()) / 4);
+    this.#open.set(connection, { replaceAtMs, isReplaced: false, cutAtMs: Infinity });
+    this.#stop ??= this.#start();
+    socket.once("close", () => {
+      this.#open.delete(connection);
+      if (this.#open.size > 0) return;
+      this.#stop?.();
+      this.#stop = undefined;
+    });
+  }
+
+  #start(): () => void {
+    const timer = setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    const unsubscribe = this.#identity.onChange(() => this.#sweep());
+    return () => {
+      clearInterval(timer);
+      unsubscribe();
+    };
+  }
+
+  #sweep(): void {
+    const nowMs = Date.now();
+    const trust = this.#identity.trust();
+    const svids = this.#identity.svids();
+    const lasting: MeshConnection[] = [];
+    for (const [connection, lifetime] of this.#open) {
+      if (lifetime.isReplaced) lasting.push(connection);
+      const { socket, own, peer } = connection;
+      const why = peer === undefined ? "it is not trusted" : peer.whyDistrusted(trust, nowMs);
+      // Replace connections as soon as our certificate is renewed, because its old root may be removed next.
+      const isDue = why !== undefined || nowMs >= lifetime.replaceAtMs || !svids.includes(own);
+      if (isDue && !lifetime.isReplaced) {
+        lifetime.isReplaced = true;
+        connection.replace();
+      }
+      lifetime.cutAtMs =
+        why === undefined ? Infinity : Math.min(lifetime.cutAtMs, nowMs + CUT_AFTER_MS);
+      // Code that took over an upgraded socket may have no error listener.
+      if (nowMs >= lifetime.cutAtMs) socket.on("error", () => undefined).destroy(new Error(why));
+    }
+    this.#onLasting?.(lasting);
+  }
+}

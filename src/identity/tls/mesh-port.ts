@@ -1,0 +1,146 @@
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
+import { serviceId } from "../../shared/core/spiffe-id.ts";
+import { takeClientChain } from "../../shared/listener/client-chain.ts";
+import type { ServerCertificates } from "../../shared/tls/certificates.ts";
+import type { Caller, MeshIdentity, Svid } from "../mesh-identity.ts";
+import { ConnectionLifetimes } from "./connection-lifetimes.ts";
+import { identityIn } from "./peer-identity.ts";
+import { answerRenewal, channelBindingOf, isRenewal } from "./renewal-protocol.ts";
+import { VerifiedPeer } from "./verified-peer.ts";
+
+/** The delay before a rejected anonymous caller must reconnect, which limits the rate of its handshakes. */
+const RECONNECT_AFTER_MS = 1_000;
+
+/** The server side of mutual TLS for one service: provides its certificate and identifies its callers. */
+export class MeshPort {
+  readonly certificates: ServerCertificates;
+  readonly #identity: MeshIdentity;
+  readonly #lifetimes: ConnectionLifetimes;
+  readonly #service: ServiceKey | undefined;
+  #own: Svid;
+
+  /**
+   * @param service omitted for the program's own ports, which present its first identity
+   * @throws MeshError PERMISSION_DENIED when the program did not join for that service
+   */
+  constructor(identity: MeshIdentity, service?: ServiceKey) {
+    this.#identity = identity;
+    this.#service = service;
+    this.#lifetimes = new ConnectionLifetimes(identity);
+    const own = this.#current();
+    if (own === undefined && service !== undefined) throw notJoinedFor(identity, service);
+    this.#own = own ?? identity.svids()[0];
+    this.certificates = {
+      current: () => {
+        this.#own = this.#current() ?? this.#own;
+        return { ...this.#own, clientCa: identity.trust().roots };
+      },
+      onChange: (listener) => identity.onChange(listener),
+    };
+  }
+
+  /**
+   * Identifies the caller of a connection. Call it once per connection, after the handshake.
+   * @param replace makes the caller use another connection for new requests
+   */
+  identifyCaller(socket: Socket | TLSSocket, replace: () => void): Caller {
+    if (!("encrypted" in socket)) return new AnonymousCaller(replace);
+    socket.disableRenegotiation();
+    const leaf = takeClientChain(socket);
+    if (leaf === undefined) return new AnonymousCaller(replace);
+    const peer = socket.authorized ? VerifiedPeer.of(leaf) : undefined;
+    if (peer !== undefined) {
+      const connection = { socket, own: this.#own, peer, replace };
+      this.#lifetimes.add(connection);
+      return new VerifiedCaller(connection, this.#identity);
+    }
+    this.#lifetimes.add({ socket, own: this.#own, peer, replace });
+    const fault = socket.authorized ? "it names no identity" : String(socket.authorizationError);
+    const name = identityIn(leaf)?.id;
+    const remedy =
+      fault === "CERT_HAS_EXPIRED"
+        ? "its agent renews it once it reaches the control plane"
+        : "join this cluster with a token of it";
+    const whose = name === undefined ? "its certificate" : `its certificate for ${name}`;
+    return { id: "", distrust: `${whose} is not valid in this mesh (${fault}); ${remedy}` };
+  }
+
+  /** Handles a renewal connection. Call it before `identifyCaller`. @returns `false` for any other connection */
+  tryHandleRenewal(socket: Socket): boolean {
+    if (!isRenewal(socket)) return false;
+    socket.disableRenegotiation();
+    const leaf = takeClientChain(socket);
+    const peer = leaf && socket.authorized ? VerifiedPeer.of(leaf) : undefined;
+    if (peer === undefined) socket.destroy();
+    else void answerRenewal(socket, (bindings) => this.#renew(peer, bindings));
+    return true;
+  }
+
+  #renew(peer: VerifiedPeer, bindings: ReadonlySet<string>): string[] {
+    if (peer.whyDistrusted(this.#identity.trust(), Date.now()) !== undefined) return [];
+    const renewed: string[] = [];
+    for (const connection of this.#lifetimes.connections) {
+      const binding = peer.hasSameHolderAs(connection.peer)
+        ? channelBindingOf(connection.socket)
+        : undefined;
+      if (binding === undefined || !bindings.has(binding)) continue;
+      connection.peer = peer;
+      renewed.push(binding);
+    }
+    return renewed;
+  }
+
+  #current(): Svid | undefined {
+    if (this.#service === undefined) return this.#identity.svids()[0];
+    const wanted = serviceId(this.#identity.trust().trustDomain, this.#service);
+    return this.#identity.svids().find(({ id }) => id === wanted);
+  }
+}
+
+/**
+ * A caller without a certificate, which must reconnect after a rejection. gRPC clients keep their connection after they
+ * get a certificate or enable TLS, and Go clients only present a certificate whose root the server names.
+ */
+class AnonymousCaller implements Caller {
+  readonly id = "";
+  readonly distrust = undefined;
+  readonly #replace: () => void;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(replace: () => void) {
+    this.#replace = replace;
+  }
+
+  refused(): void {
+    this.#timer ??= setTimeout(this.#replace, RECONNECT_AFTER_MS).unref();
+  }
+}
+
+class VerifiedCaller implements Caller {
+  readonly id: string;
+  /** The connection's `peer` changes when its certificate is renewed. */
+  readonly #connection: { readonly peer: VerifiedPeer };
+  readonly #identity: MeshIdentity;
+
+  constructor(connection: { readonly peer: VerifiedPeer }, identity: MeshIdentity) {
+    this.id = connection.peer.identity.id;
+    this.#connection = connection;
+    this.#identity = identity;
+  }
+
+  get distrust(): string | undefined {
+    return this.#connection.peer.whyDistrusted(this.#identity.trust(), Date.now());
+  }
+}
+
+function notJoinedFor(identity: MeshIdentity, key: ServiceKey): MeshError {
+  const ids = identity.svids().map(({ id }) => id);
+  const { namespace, service } = splitServiceKey(key);
+  return new MeshError(
+    "PERMISSION_DENIED",
+    `there is no certificate for ${key}, only for ${ids.join(", ")}: join with a token for it (weir token create --service ${namespace}/${service})`,
+  );
+}

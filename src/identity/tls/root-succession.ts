@@ -1,0 +1,30 @@
+import type { RootLink } from "../../shared/core/trust.ts";
+import { digestOf, isSignedBy } from "./keys.ts";
+
+export const SUCCESSION_SIGNATURE_PURPOSE = "succession";
+
+export function pinOf({ cert, anchor }: Pick<RootLink, "cert" | "anchor">): string {
+  return digestOf(cert + anchor);
+}
+
+/**
+ * Returns the pinned root and its successors. Ignores expiry, so that a member can catch up after any rotation.
+ * @returns `undefined` if no root has that pin, or a successor is not signed by its predecessor
+ */
+export function rootsSince<Link extends RootLink>(
+  roots: readonly Link[],
+  pin: string,
+): readonly Link[] | undefined {
+  const at = roots.findIndex((root) => pinOf(root) === pin);
+  if (at < 0) return undefined;
+  const since = roots.slice(at);
+  const isSigned = (root: Link, i: number): boolean =>
+    i === 0 ||
+    isSignedBy(
+      since[i - 1]?.cert ?? "",
+      SUCCESSION_SIGNATURE_PURPOSE,
+      pinOf(root),
+      root.succession,
+    );
+  return since.every(isSigned) ? since : undefined;
+}

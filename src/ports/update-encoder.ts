@@ -1,9 +1,0 @@
-import type { Update } from "../core/discovery/update.ts";
-import type { Endpoint } from "../core/model/endpoint.ts";
-
-/** Encodes an update as one stream message, shared by all watchers. */
-export interface UpdateEncoder {
-  encode(update: Update): Uint8Array;
-  /** Encoded size of one endpoint in bytes, to split snapshots into chunks. */
-  sizeOf(endpoint: Endpoint): number;
-}

@@ -1,0 +1,312 @@
+import type { Socket } from "node:net";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { closeIfInReserve } from "../../shared/process/open-files.ts";
+import { systemClock } from "../../shared/timing/system-clock.ts";
+import type { MuxStream } from "../mux/mux-stream.ts";
+import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
+import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
+import { resetSocket } from "./reset-socket.ts";
+import { isFull, writeBorrowedBytes } from "./socket-writer.ts";
+import { isPortConflict, SourcePorts } from "./source-ports.ts";
+import { WriteBatch } from "./write-batch.ts";
+
+/** The current user of an endpoint connection, which receives the connection's events. */
+export interface ConnectionUser {
+  /** @param bytes valid only during the call. @returns `false` to pause until `resume`. */
+  received(bytes: Buffer): boolean;
+  /** The endpoint will send nothing more. */
+  endpointEnded(): void;
+  /** All written bytes were sent, and more can be written. */
+  drained(): void;
+  /** The connection is closed. @param error `undefined` for an orderly close. */
+  closed(error: Error | undefined): void;
+}
+
+/** An error showing that the endpoint did not start to process the request. */
+export class RequestNotStartedError extends Error {
+  readonly end: "refused" | "too-large";
+
+  constructor(message: string, end: RequestNotStartedError["end"]) {
+    super(message);
+    this.end = end;
+  }
+}
+
+/** A connection that carries HTTP/1.1 requests to an endpoint, one at a time. */
+export interface RequestCarrier {
+  user: ConnectionUser | undefined;
+  /** Number of finished requests. */
+  readonly answeredCount: number;
+  /** @param body valid only during the call. @returns `false` when the user should wait for `drained`. */
+  write(head: string, body: Buffer): boolean;
+  /** Closes the sending side. The endpoint can still respond. */
+  end(): void;
+  resume(): void;
+  /** Reports a response timeout, which may mean that the endpoint's machine is down. */
+  doubt(): void;
+  /** The endpoint switched to another protocol, so the connection belongs to one client until it closes. */
+  upgraded?(): void;
+  /** A response without a length has begun, which may be a stream that lasts for hours. */
+  streamBegan?(isEventStream: boolean): void;
+  /** Closes the connection at once, without further events for its user. */
+  destroy(): void;
+}
+
+/** The pool that a connection belongs to. */
+export interface ConnectionOwner {
+  /** Incremented by the pool's connections at each read, which shows whether the endpoint is alive. */
+  readCount?: number;
+  /**
+   * The number of connections that the pool has opened. If it grows during a connect timeout, the accept queue was
+   * full.
+   */
+  readonly openedCount?: number;
+  connected(connection: EndpointConnection): void;
+  upgraded?(connection: EndpointConnection): void;
+  closed(connection: EndpointConnection, error: Error | undefined): void;
+}
+
+/** Multiplies the connect timeout for a handshake, which costs each side 1 to 2 ms and may wait for the CPU. */
+const HANDSHAKE_FACTOR = 4;
+
+/**
+ * A response without a length (except SSE) counts as a stream after this time, so the pool limit still protects a slow
+ * server.
+ */
+const STREAM_AFTER_MS = 5_000;
+
+const BATCH = new WriteBatch();
+
+/** Ports belong to the machine, so all pools share them. */
+const SOURCE_PORTS = new SourcePorts();
+
+const NOTHING = Buffer.alloc(0);
+
+/** How a connection is opened. */
+interface ConnectionWay {
+  /** Needed for targets with TLS. */
+  readonly tls?: PoolTls | undefined;
+  /** Whether the connection tunnels one client's TCP connection. */
+  readonly isTunnel?: boolean;
+  /** A stream of a multiplexed connection, to use instead of a new socket. */
+  readonly stream?: MuxStream | undefined;
+}
+
+function readFrom(stream: MuxStream, received: (bytes: Buffer) => boolean): Socket {
+  stream.onBytes = received;
+  return stream.on(
+    "data",
+    (bytes: Buffer) => received(bytes) || stream.pause(),
+  ) as unknown as Socket;
+}
+
+/** A connection to one process of an endpoint, for any protocol. */
+export class EndpointConnection implements RequestCarrier {
+  user: ConnectionUser | undefined;
+  answeredCount = 0;
+  /** Number of the pool's sweeps since the connection became idle. */
+  idleSweeps = 0;
+  /** The number of idle sweeps after which the pool closes the connection, before the endpoint would. */
+  maxIdleSweeps = 0;
+  isConnected = false;
+  /** Whether opening this connection timed out although the endpoint has accepted or responded on other connections. */
+  timedOutWhileBusy = false;
+  /** Whether the endpoint closed the connection. */
+  isEnded = false;
+  /** Whether the connection was upgraded to another protocol, such as WebSocket. */
+  isUpgraded = false;
+  /** The `performance.now()` time from which the current response counts as a stream. */
+  streamSinceMs: number | undefined;
+  /** For protocols that write frames directly. */
+  socket: Socket & { readonly isDeaf?: boolean };
+  /** Releases the connection's permit under a limit that several processes share. Called on close. */
+  releasePermit: (() => void) | undefined;
+  readonly #owner: ConnectionOwner;
+  #cancelTimeout: () => void = () => undefined;
+  #error: Error | undefined;
+  /** True until the connection has opened or was destroyed. */
+  #wantsSocket = true;
+  /** True for a multiplexed stream, which needs no write batching because its connection already batches. */
+  readonly #isShared: boolean;
+  /** A request head that waits in the write batch. It must be sent before any other bytes. */
+  #deferredHead = "";
+
+  constructor(
+    target: AttemptTarget,
+    connectTimeoutMs: number,
+    owner: ConnectionOwner,
+    way: ConnectionWay = {},
+  ) {
+    this.#owner = owner;
+    this.#isShared = way.stream !== undefined;
+    const { sourceAddress } = target;
+    const localPort = sourceAddress === undefined ? 0 : SOURCE_PORTS.take(sourceAddress);
+    this.socket = this.#open(target, connectTimeoutMs, way, localPort);
+  }
+
+  #open(
+    target: AttemptTarget,
+    connectTimeoutMs: number,
+    way: ConnectionWay,
+    localPort: number,
+  ): Socket {
+    const { tls, isTunnel = false, stream } = way;
+    const received = (bytes: Buffer): boolean => this.#received(bytes);
+    this.socket = stream
+      ? readFrom(stream, received)
+      : openEndpointSocket(target, { tls, isTunnel, localPort, received });
+    if (target.sourceAddress !== undefined) SOURCE_PORTS.follow(target.sourceAddress, this.socket);
+    // A stream gets a longer timeout, because the remote agent accepts it rather than the kernel.
+    this.#cancelTimeout = this.startOpenTimeout(
+      connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
+      "no connection",
+    );
+    this.socket.on("connect", () => {
+      this.#cancelTimeout();
+      if (closeIfInReserve(this.socket, "dialled")) return;
+      if (target.tls === undefined || stream !== undefined) this.#connected();
+      else
+        this.#cancelTimeout = this.startOpenTimeout(
+          connectTimeoutMs * HANDSHAKE_FACTOR,
+          "no TLS handshake",
+        );
+    });
+    this.socket.on("secureConnect", () => {
+      if (!hasTunnelStatus(this.socket)) this.#connected();
+    });
+    this.socket.on("end", () => this.#ended());
+    this.socket.on("drain", () => this.user?.drained());
+    this.socket.on("error", (error) => {
+      this.isEnded = true;
+      this.#error = error;
+    });
+    this.socket.on("close", () => {
+      this.#cancelTimeout();
+      if (localPort !== 0 && this.#wantsSocket && isPortConflict(this.#error)) {
+        [this.#error, this.isEnded] = [undefined, false];
+        this.#open(target, connectTimeoutMs, way, 0);
+        return;
+      }
+      this.releasePermit?.();
+      this.#owner.closed(this, this.#error);
+      this.user?.closed(this.#error);
+    });
+    return this.socket;
+  }
+
+  /** Whether the connection can carry a request, as far as this side knows. */
+  get isUsable(): boolean {
+    const { destroyed, readableEnded, isDeaf } = this.socket;
+    return !destroyed && !readableEnded && !isDeaf;
+  }
+
+  write(head: string, body: Buffer): boolean {
+    // Discard writes after a write failure, because the endpoint may still send a response.
+    if (this.socket.isDeaf) return true;
+    this.flush();
+    // The body's buffer is only valid during this call, so the write cannot be deferred.
+    if (body.length > 0 || this.#isShared) writeBorrowedBytes(this.socket, head, body);
+    else {
+      this.#deferredHead = head;
+      BATCH.add(this);
+    }
+    return !isFull(this.socket);
+  }
+
+  flush(): void {
+    const head = this.#deferredHead;
+    if (head === "") return;
+    this.#deferredHead = "";
+    if (!this.socket.destroyed) writeBorrowedBytes(this.socket, head, NOTHING);
+  }
+
+  end(): void {
+    this.flush();
+    this.socket.end();
+  }
+
+  resume(): void {
+    this.socket.resume();
+  }
+
+  /** Does nothing, because no other request uses this connection, and it is closed after the timeout. */
+  doubt(): void {}
+
+  streamBegan(isEventStream: boolean): void {
+    this.streamSinceMs = performance.now() + (isEventStream ? 0 : STREAM_AFTER_MS);
+  }
+
+  upgraded(): void {
+    this.isUpgraded = true;
+    this.#owner.upgraded?.(this);
+  }
+
+  /** Closes the connection at once. Its user sees a failure, and passes that on to the client. */
+  breakOff(why: string): void {
+    this.socket.destroy(new Error(why));
+  }
+
+  /** Resets the connection, so that the endpoint sees a failure. No further events for its user. */
+  reset(): void {
+    this.user = undefined;
+    resetSocket(this.socket);
+  }
+
+  /** @param why reported to the owner if the connection was never used. */
+  destroy(why?: string): void {
+    this.flush();
+    this.#wantsSocket = false;
+    this.user = undefined;
+    this.socket.destroy(why === undefined ? undefined : new Error(why));
+  }
+
+  /** Limits one step of opening the connection. Returns a function that cancels the timeout. */
+  startOpenTimeout(timeoutMs: number, problem: string): () => void {
+    const { readCount, openedCount } = this.#owner;
+    return peerTimeout(systemClock, timeoutMs, () => {
+      // If TCP is connected and the endpoint has responded before, it may only be slow. Waiting requests have their own
+      // timeouts.
+      const awaitsKnownProcess = !this.socket.connecting && Boolean(readCount);
+      const hasMoved =
+        this.#owner.readCount !== readCount || this.#owner.openedCount !== openedCount;
+      this.timedOutWhileBusy = awaitsKnownProcess || hasMoved;
+      this.destroy(`${problem} within ${timeoutMs} ms`);
+    });
+  }
+
+  #connected(): void {
+    this.#cancelTimeout();
+    this.#wantsSocket = false;
+    this.isConnected = true;
+    this.#owner.connected(this);
+  }
+
+  #statusReceived(bytes: Buffer): boolean {
+    const rest = readTunnelStatus(bytes);
+    if (rest instanceof Error) {
+      this.socket.destroy(rest);
+      return true;
+    }
+    this.#connected();
+    return rest.length === 0 || this.#received(rest);
+  }
+
+  #received(bytes: Buffer): boolean {
+    if (!this.isConnected && hasTunnelStatus(this.socket)) return this.#statusReceived(bytes);
+    // Unexpected bytes belong to no request.
+    if (this.user === undefined) {
+      this.socket.destroy();
+      return true;
+    }
+    const owner = this.#owner;
+    if (owner.readCount !== undefined) owner.readCount++;
+    return this.user.received(bytes);
+  }
+
+  #ended(): void {
+    this.isEnded = true;
+    if (this.user === undefined) this.socket.destroy();
+    else this.user.endpointEnded();
+  }
+}

@@ -1,0 +1,101 @@
+import { connect, isIP, Socket } from "node:net";
+import type { TlsDialer } from "../../identity/tls/endpoint-tls.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { invariant } from "../../shared/core/invariant.ts";
+import { dialOptions } from "../../shared/listener/dial.ts";
+import { MUX_PROTOCOL } from "../mux/frames.ts";
+import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
+import { RecordGatherer } from "./record-gatherer.ts";
+import { SharedBuffer } from "./shared-buffer.ts";
+import { READ_BYTES, readTunnel } from "./socket-reader.ts";
+
+/** The delay before TCP keep-alive probes, which detect dead machines while a stream is silent for hours. */
+export const KEEP_ALIVE_DELAY_MS = 30_000;
+
+/** Shared by all connections, because bytes are forwarded before the next read. */
+const READ_BUFFER = new SharedBuffer(READ_BYTES);
+
+/** What a pool needs for TLS. */
+export interface PoolTls {
+  readonly dialer: TlsDialer;
+  /** Retires an endpoint's connections, so that new requests open new connections. */
+  retire(key: string): void;
+}
+
+interface SocketOptions {
+  readonly tls: PoolTls | undefined;
+  /** Whether the socket tunnels one client's TCP connection. */
+  readonly isTunnel: boolean;
+  /** For a target with a source address; 0 lets the system choose. */
+  readonly localPort: number;
+  /** @param bytes may be overwritten after the call. @returns `false` to pause */
+  readonly received: (bytes: Buffer) => boolean;
+}
+
+/** Starts to connect. With TLS, `secureConnect` follows `connect` once the endpoint is verified. */
+export function openEndpointSocket(
+  { address, port, protocol, key, tls, sourceAddress }: AttemptTarget,
+  { tls: pool, isTunnel, localPort, received }: SocketOptions,
+): Socket {
+  const options = {
+    ...dialOptions(address, port),
+    ...(sourceAddress !== undefined && {
+      localAddress: sourceAddress,
+      localPort,
+      family: isIP(sourceAddress),
+    }),
+    keepAlive: true,
+    keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
+    allowHalfOpen: true,
+  };
+  const callback = (length: number): boolean => received(READ_BUFFER.first(length));
+  const reading = { ...options, onread: { buffer: READ_BUFFER.whole, callback } };
+  if (tls === undefined) return new EndpointSocket(reading).connect(options);
+  invariant(pool !== undefined, "a pool for a target with TLS can dial it");
+  const dial = { tls, address, replace: () => pool.retire(key) };
+  const isOpaque = tls.kind === "mesh" && tls.isTcp;
+  if (!isTunnel) {
+    const version = protocol === "http2" || protocol === "grpc" ? "h2" : "http/1.1";
+    const offered = tls.kind === "mesh" && version !== "h2" ? [MUX_PROTOCOL, version] : [version];
+    const protocols = isOpaque ? [] : offered;
+    const records = new RecordGatherer(received, () => socket.pause());
+    const gather = (length: number): boolean => records.add(READ_BUFFER.first(length));
+    const onread = { buffer: READ_BUFFER.whole, callback: gather };
+    const socket: Socket = pool.dialer.connect({
+      ...dial,
+      protocols,
+      options: { ...reading, onread },
+    });
+    for (const event of ["end", "error", "close"]) socket.on(event, () => records.flush());
+    // Node's TLS sockets ignore these two options.
+    return socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+  }
+  // TLS runs over a separate TCP socket, which `resetSocket` needs for a reset.
+  const protocols = isOpaque ? [TUNNEL_STATUS_PROTOCOL] : [];
+  const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: connect(options) } });
+  readTunnel(socket, received);
+  return socket;
+}
+
+/** How long to wait for a response after a write error. Short, because any response has already arrived. */
+const ANSWER_MS = 1_000;
+
+/**
+ * A socket that keeps reading after a write has failed. An endpoint that refuses an upload responds and closes,
+ * and later writes fail. Node would then discard the response with the socket.
+ */
+export class EndpointSocket extends Socket {
+  /** Writing has failed: the endpoint no longer reads. */
+  isDeaf = false;
+
+  override destroy(error?: Error): this {
+    if (this.isDeaf || !isWriteError(error)) return super.destroy(error);
+    this.isDeaf = true;
+    setTimeout(() => super.destroy(error), ANSWER_MS).unref();
+    return this;
+  }
+}
+
+function isWriteError(error: Error | undefined): boolean {
+  return error !== undefined && "syscall" in error && error.syscall === "write";
+}

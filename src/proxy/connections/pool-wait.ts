@@ -1,0 +1,36 @@
+/** Decides what an attempt does after it has waited one connect timeout for a pooled connection. */
+import type { AttemptLimits, AttemptListener } from "../exchange.ts";
+
+/** The view of a pool that a waiting attempt needs. */
+export interface WaitedPool {
+  /** Why the pool allows fewer requests than its settings do. */
+  readonly whyLimited?: string | undefined;
+  /** Grows with each connection that has opened. */
+  readonly openedCount: number;
+  /** Whether a limit makes requests wait. */
+  isFull(limits: AttemptLimits): boolean;
+}
+
+/**
+ * Decides whether an attempt keeps waiting for a connection. It may only while the pool is full or making progress.
+ * @param openedBefore the pool's `openedCount` when this wait began
+ * @param hasTime whether the attempt's own timeout is still running
+ */
+export function decideAfterPoolWait(
+  pool: WaitedPool,
+  limits: AttemptLimits,
+  listener: AttemptListener,
+  openedBefore: number,
+  hasTime: boolean,
+): "wait" | "pool-full" | "connect-failed" {
+  if (!pool.isFull(limits) && pool.openedCount === openedBefore) return "connect-failed";
+  return hasTime && listener.keepsWaiting?.() !== false ? "wait" : "pool-full";
+}
+
+/** The detail of an attempt that ends as `pool-full`. */
+export function explainPoolFull(pool: WaitedPool, limits: AttemptLimits): string {
+  if (pool.whyLimited !== undefined) return pool.whyLimited;
+  return pool.isFull(limits)
+    ? `all ${limits.maxConnectionsPerEndpoint} connections to it are in use (pool.maxConnectionsPerEndpoint)`
+    : "it accepts connections more slowly than requests arrive";
+}

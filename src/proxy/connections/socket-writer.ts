@@ -1,0 +1,127 @@
+import { writeSync, writevSync } from "node:fs";
+import type { Socket } from "node:net";
+import { writeLatin1 } from "../http1-parser/latin1.ts";
+import { BlockPool, sharedBlockPool } from "../relay/block-pool.ts";
+import { SharedBuffer } from "./shared-buffer.ts";
+
+/** The size up to which head and body are joined before writing. Equals Node's own stack buffer. */
+const MAX_TEXT_BYTES = 16 * 1024;
+
+/** Fits the bytes of one read, with a head before them. */
+const BUFFER_BYTES = 128 * 1024;
+
+const JOINED = new SharedBuffer(2 * MAX_TEXT_BYTES);
+
+/** Caches `fd`, which is a native getter. A connected handle keeps its descriptor, and a socket drops its handle when it closes it. */
+const DESCRIPTOR = Symbol("descriptor");
+
+interface Handle {
+  readonly fd?: number;
+  [DESCRIPTOR]?: number;
+}
+
+/** Block pools by ascending size. `spare` is reused once the kernel has copied its bytes, usually at once. */
+const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
+  { pool: sharedBlockPool },
+  { pool: new BlockPool(BUFFER_BYTES) },
+];
+
+/**
+ * Writes a head and borrowed bytes with one system call.
+ *
+ * @param head one character per byte; may be empty.
+ * @param part is copied if it cannot be sent at once.
+ * @param from skips the start of `part`. Creating a view instead costs more than copying a typical message.
+ */
+export function writeBorrowedBytes(socket: Socket, head: string, part: Buffer, from = 0): void {
+  const sent = sendNow(socket, head, part, from);
+  if (sent === 0) writeCopy(socket, head, from === 0 ? part : part.subarray(from));
+  else if (sent < head.length + part.length - from)
+    writeCopy(socket, head.slice(sent), part.subarray(from + Math.max(0, sent - head.length)));
+}
+
+/** Writes bytes. @returns whether they may be overwritten at once, because the kernel or TLS has copied them. */
+export function writeOut(socket: Socket, bytes: Buffer): boolean {
+  const sent = sendNow(socket, "", bytes, 0);
+  return sent === bytes.length || writeToStream(socket, sent === 0 ? bytes : bytes.subarray(sent));
+}
+
+/**
+ * Whether to wait for `drain` before writing more. The result of `write` is unsuitable: it is `false` for every large
+ * write, even if the kernel accepted all of it.
+ */
+export function isFull(socket: Socket): boolean {
+  const { writableLength } = socket;
+  if (writableLength === 0) return false;
+  const { writableHighWaterMark } = socket;
+  if (writableLength < writableHighWaterMark) return false;
+  // A TLS socket counts its last write in `writableLength` until the next event loop turn.
+  return !("encrypted" in socket) || writableLength >= writableHighWaterMark + BUFFER_BYTES;
+}
+
+/**
+ * Writes directly to the descriptor, because the stream allocates a native object and a tick for each write.
+ * @returns the number of bytes written; 0 after an error, which the fallback write then reports.
+ */
+function sendNow(socket: Socket, head: string, part: Buffer, from: number): number {
+  const file = idleDescriptor(socket);
+  if (file < 0) return 0;
+  try {
+    if (head === "") return writeSync(file, part, from, part.length - from);
+    if (head.length > MAX_TEXT_BYTES || part.length > MAX_TEXT_BYTES)
+      return writevSync(file, [Buffer.from(head, "latin1"), part.subarray(from)]);
+    return writeSync(file, JOINED.whole, from, join(head, part, from));
+  } catch {
+    return 0;
+  }
+}
+
+/** Copies all of `part`, and then writes the head over the skipped bytes. @returns the length, from offset `from` of `JOINED`. */
+function join(head: string, part: Buffer, from: number): number {
+  if (part.length > 0) JOINED.whole.set(part, head.length);
+  writeLatin1(JOINED.whole, head, from);
+  return head.length + part.length - from;
+}
+
+/** Returns the descriptor of an open plaintext socket with nothing queued; otherwise -1, as always on Windows. */
+function idleDescriptor(socket: Socket & { readonly _handle?: Handle | null }): number {
+  const isIdle = socket.writableLength === 0 && socket.writable && !socket.connecting;
+  // Only the stream's own writes restart its timeout.
+  const handle = isIdle && !socket.timeout && !("encrypted" in socket) ? socket._handle : null;
+  if (!handle) return -1;
+  handle[DESCRIPTOR] ??= handle.fd ?? -1;
+  return handle[DESCRIPTOR];
+}
+
+function writeCopy(socket: Socket, head: string, part: Buffer): void {
+  if (part.length <= MAX_TEXT_BYTES) {
+    if (head.length <= MAX_TEXT_BYTES && encryptsNow(socket))
+      socket.write(JOINED.first(join(head, part, 0)));
+    else socket.write(part.length === 0 ? head : head + part.toString("latin1"), "latin1");
+    return;
+  }
+  const size = head.length + part.length;
+  const source = SOURCES.find(({ pool }) => size <= pool.blockBytes);
+  const block = source?.spare ?? source?.pool.take() ?? Buffer.allocUnsafeSlow(size);
+  block.write(head, "latin1");
+  part.copy(block, head.length);
+  let isFree = true;
+  isFree = writeToStream(
+    socket,
+    block.subarray(0, size),
+    () => isFree || source?.pool.release(block),
+  );
+  if (source !== undefined) source.spare = isFree ? block : undefined;
+}
+
+function writeToStream(socket: Socket, bytes: Buffer, written?: () => void): boolean {
+  const isEncryptedNow = encryptsNow(socket);
+  socket.write(bytes, written);
+  return isEncryptedNow || socket.writableLength === 0;
+}
+
+/** Whether TLS would encrypt a write synchronously. Node still reports completion only in the next turn. */
+function encryptsNow(socket: Socket): boolean {
+  const isIdle = socket.writableLength === 0 && socket.writableCorked === 0;
+  return "encrypted" in socket && isIdle && !socket.connecting;
+}

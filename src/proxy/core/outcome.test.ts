@@ -1,0 +1,81 @@
+import { expect, test } from "vitest";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { grpcCodeOfPlainHttpResponse } from "./grpc-status.ts";
+import { type AttemptEnd, outcomeOfAttempt, outcomeOfCall } from "./outcome.ts";
+
+test.each([
+  ["responded", 200, "success"],
+  ["responded", 101, "success"],
+  ["responded", 404, "client_error"],
+  ["responded", 429, "client_error"],
+  ["responded", 499, "cancelled"],
+  ["responded", 500, "failure"],
+  ["responded", 503, "failure"],
+  ["connect-failed", 0, "failure"],
+  ["pool-full", 0, "failure"],
+  ["refused", 0, "failure"],
+  ["reset", 0, "failure"],
+  ["timed-out", 0, "failure"],
+  ["protocol-error", 0, "failure"],
+  ["truncated", 200, "failure"],
+  ["client-gone", 0, "cancelled"],
+  ["client-gone", 200, "cancelled"],
+  ["client-slow", 0, "cancelled"],
+  ["client-invalid", 0, "cancelled"],
+] satisfies [AttemptEnd, number, AttemptOutcome][])(
+  "an attempt that ends as %s with status %i has the outcome %s",
+  (end, status, outcome) => {
+    expect(outcomeOfAttempt(end, status, Number.POSITIVE_INFINITY, 60_000)).toBe(outcome);
+  },
+);
+
+test.each([
+  { timeoutMs: 100, elapsedMs: 99, outcome: "failure" },
+  { timeoutMs: 100, elapsedMs: 90, outcome: "cancelled" },
+  { timeoutMs: 10_000, elapsedMs: 9_950, outcome: "failure" },
+  { timeoutMs: 10_000, elapsedMs: 9_800, outcome: "cancelled" },
+  { timeoutMs: 10_000, elapsedMs: 12_000, outcome: "failure" },
+] as const)(
+  "a client with a $timeoutMs ms timeout that disconnects after $elapsedMs ms counts as $outcome",
+  ({ timeoutMs, elapsedMs, outcome }) => {
+    expect(outcomeOfAttempt("client-gone", 0, timeoutMs, elapsedMs)).toBe(outcome);
+  },
+);
+
+test.each([
+  ["OK", 0, "success"],
+  ["CANCELLED", 1, "cancelled"],
+  ["UNKNOWN", 2, "failure"],
+  ["INVALID_ARGUMENT", 3, "client_error"],
+  ["DEADLINE_EXCEEDED", 4, "failure"],
+  ["NOT_FOUND", 5, "client_error"],
+  ["ALREADY_EXISTS", 6, "client_error"],
+  ["PERMISSION_DENIED", 7, "client_error"],
+  ["RESOURCE_EXHAUSTED", 8, "client_error"],
+  ["FAILED_PRECONDITION", 9, "client_error"],
+  ["ABORTED", 10, "client_error"],
+  ["OUT_OF_RANGE", 11, "client_error"],
+  ["UNIMPLEMENTED", 12, "failure"],
+  ["INTERNAL", 13, "failure"],
+  ["UNAVAILABLE", 14, "failure"],
+  ["DATA_LOSS", 15, "failure"],
+  ["UNAUTHENTICATED", 16, "client_error"],
+  ["an undefined code", 99, "failure"],
+] as const)("a call that ends with %s (%i) is a %s", (_name, code, outcome) => {
+  expect(outcomeOfCall(code)).toBe(outcome);
+});
+
+test.each([
+  [200, "failure"],
+  [400, "failure"],
+  [401, "client_error"],
+  [403, "client_error"],
+  [404, "failure"],
+  [429, "failure"],
+  [503, "failure"],
+] as const)(
+  "a call that is answered with HTTP %i and no grpc-status is a %s",
+  (status, outcome) => {
+    expect(outcomeOfCall(grpcCodeOfPlainHttpResponse(status))).toBe(outcome);
+  },
+);

@@ -1,0 +1,111 @@
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import {
+  ABANDONED,
+  type RequestResult,
+  SUCCESS,
+  TIMED_OUT,
+} from "../../shared/core/request-outcome.ts";
+import {
+  CLIENT_CLOSED_REQUEST,
+  GRPC_DEADLINE_EXCEEDED,
+  grpcStatusName,
+  httpStatusOf,
+} from "./grpc-status.ts";
+
+/**
+ * How an attempt ended:
+ * - `responded`: the whole response was relayed.
+ * - `connect-failed`: nothing was sent; any request may be retried.
+ * - `pool-full`: the same, because all connections allowed for the endpoint are in use.
+ * - `no-socket`: the same, because this process has no file descriptor left, or its machine no local port. The endpoint is not at fault.
+ * - `refused`: the endpoint reported that it did not process the request; any request may be retried.
+ * - `reset`: the connection broke before a response was relayed; idempotent requests may be retried.
+ * - `timed-out`: the endpoint took longer than allowed; no response was relayed.
+ * - `protocol-error`: the endpoint's response is not valid HTTP; no response was relayed.
+ * - `truncated`: the connection broke while the response was relayed; the client received a part of it.
+ * - `client-gone`: the client disconnected.
+ * - `client-slow`: the client did not send its body in time.
+ * - `client-invalid`: the client's body does not match the request's headers.
+ * - `body-too-large`: the client's body exceeds the limit of a rule.
+ * - `too-large`: nothing was sent, because the request's headers exceed the limit that the endpoint announced.
+ */
+export type AttemptEnd =
+  | "responded"
+  | "connect-failed"
+  | "pool-full"
+  | "no-socket"
+  | "refused"
+  | "reset"
+  | "timed-out"
+  | "protocol-error"
+  | "truncated"
+  | "client-gone"
+  | "client-slow"
+  | "client-invalid"
+  | "body-too-large"
+  | "too-large";
+
+/** @param status the status of a complete HTTP response; 0 for a TCP connection */
+export function outcomeOfStatus(status: number): AttemptOutcome {
+  if (status === CLIENT_CLOSED_REQUEST) return "cancelled";
+  if (status >= 500) return "failure";
+  return status >= 400 ? "client_error" : "success";
+}
+
+/** @param code the status of a gRPC call, set by its server or its client. */
+export function outcomeOfCall(code: number): AttemptOutcome {
+  return outcomeOfStatus(httpStatusOf(code));
+}
+
+/** @param status 0 for a TCP connection */
+export function resultOfStatus(status: number): RequestResult {
+  if (status < 400) return SUCCESS;
+  if (status === CLIENT_CLOSED_REQUEST) return ABANDONED;
+  return { outcome: status < 500 ? "client_error" : "server_error", cause: String(status) };
+}
+
+export function resultOfCall(code: number): RequestResult {
+  // The caller, the agents and the server all enforce the deadline, and any of them may report it first.
+  if (code === GRPC_DEADLINE_EXCEEDED) return TIMED_OUT;
+  const result = resultOfStatus(httpStatusOf(code));
+  return result.cause === "" ? result : { outcome: result.outcome, cause: grpcStatusName(code) };
+}
+
+/**
+ * @param status of the response; 0 without one.
+ * @param timeoutMs the client's own timeout, counted from its request; Infinity without one.
+ * @param elapsedMs time since the request arrived.
+ */
+export function outcomeOfAttempt(
+  end: AttemptEnd,
+  status: number,
+  timeoutMs: number,
+  elapsedMs: number,
+): AttemptOutcome {
+  switch (end) {
+    case "responded":
+      return outcomeOfStatus(status);
+    case "client-gone":
+      // gRPC clients cancel at their deadline instead of waiting for the agent to report it.
+      return isDeadlineOver(timeoutMs, elapsedMs) ? "failure" : "cancelled";
+    case "no-socket":
+    case "client-slow":
+    case "client-invalid":
+    case "body-too-large":
+    case "too-large":
+      return "cancelled";
+    default:
+      return "failure";
+  }
+}
+
+/** The client's timer may fire this much earlier than the agent's, because of network latency. */
+const DEADLINE_JITTER_MS = 5;
+
+/** gRPC's C core (Python, C++) sends a timeout of up to 1 % more than it waits. Source: its timeout_encoding.cc. */
+const DEADLINE_ROUNDING = 0.01;
+
+/** Whether a call that is cancelled after `elapsedMs` was cancelled because of its deadline. */
+export function isDeadlineOver(timeoutMs: number, elapsedMs: number): boolean {
+  return elapsedMs >= Math.min(timeoutMs - DEADLINE_JITTER_MS, timeoutMs * (1 - DEADLINE_ROUNDING));
+}

@@ -1,0 +1,87 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { endpoint, snapshot } from "../../test/support/client/endpoint-updates.ts";
+import {
+  FakeAttachSource,
+  FakeLog,
+  FakeWatchSource,
+} from "../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
+import { dataPlaneConfig } from "../../test/support/mesh/data-plane-config.ts";
+import type { AgentKnownState, SavedAgentKnownState } from "../client/last-known-good.ts";
+import { NO_LOCALITY } from "../shared/core/instance.ts";
+import { SAVE_RETRY_MS } from "../shared/timing/retried-save.ts";
+import { DataPlane } from "./data-plane.ts";
+import { localInstances } from "./local-instances.ts";
+import { instanceSchema } from "./settings-schema.ts";
+
+const EARLIER = { replicaId: "r1", epoch: 1, sequence: 10 };
+const LATER = { replicaId: "r2", epoch: 1, sequence: 20 };
+
+/** Starts a data plane that watches `orders` and saves its state to a fake disk. */
+function started(disk: { saved: SavedAgentKnownState | undefined }) {
+  const clock = new FakeClock();
+  const watchSource = new FakeWatchSource();
+  const log = new FakeLog();
+  const plane = new DataPlane(
+    {
+      id: () => "agent-1",
+      config: dataPlaneConfig(["one:1"], ["orders"]),
+      routes: [],
+    },
+    {
+      softwareVersion: "1",
+      clock,
+      random: () => 0,
+      log,
+      newId: () => "p1",
+      watchSource,
+      attachSource: new FakeAttachSource(),
+      prober: { probe: async () => ({ ok: true, detail: "" }) },
+      lastKnownGood: {
+        load: () => disk.saved,
+        save: async (known: AgentKnownState) => {
+          disk.saved = { ...known, savedAtWallMs: 0 };
+        },
+      },
+      retirePool: () => undefined,
+      cutPool: () => undefined,
+    },
+  );
+  plane.start();
+  return { clock, watchSource, plane, log };
+}
+
+test("the positions that an agent has seen are saved with its endpoints, and sent to the next server", async () => {
+  const disk: { saved: SavedAgentKnownState | undefined } = { saved: undefined };
+  const { clock, watchSource } = started(disk);
+  expect(watchSource.hellos).toMatchObject([{ seen: [] }]);
+  watchSource.last.welcome();
+  const positions = [EARLIER, LATER];
+  watchSource.last.listener.update({ ...snapshot([endpoint("a")], { version: 1 }), positions });
+  clock.advance(SAVE_RETRY_MS);
+  await nextTurn();
+  expect(disk.saved).toMatchObject({ positions });
+  expect(started(disk).watchSource.hellos).toMatchObject([{ seen: positions }]);
+});
+
+test("a unix socket endpoint is skipped with one warning until this process registers an instance on it", () => {
+  const { watchSource, plane, log } = started({ saved: undefined });
+  watchSource.last.welcome();
+  const address = { kind: "unix", value: "/run/orders.sock" } as const;
+  for (const version of [1, 2]) {
+    const content = { ...endpoint("a", { weight: version }), address };
+    watchSource.last.listener.update(snapshot([content], { version }));
+  }
+  const service = plane.table.lookup("default", "orders");
+  expect(service?.candidates).toEqual([]);
+  expect(log.linesWith("unixSockets")).toHaveLength(1);
+  const settings = instanceSchema.parse({
+    service: "orders",
+    id: "a",
+    address: "/run/orders.sock",
+  });
+  const [local] = localInstances([settings], "default", NO_LOCALITY).instances;
+  if (local !== undefined) plane.add(local);
+  expect(service?.candidates).toHaveLength(1);
+});

@@ -1,0 +1,451 @@
+import type { LeaseName } from "../client/attach-source.ts";
+import type { StreamDependencies } from "../client/client-dependencies.ts";
+import type { ConnectionState } from "../client/connection-loop.ts";
+import { ControlPlaneClient } from "../client/control-plane-client.ts";
+import type { EndpointWatch } from "../client/endpoint-watch.ts";
+import { HealthMonitor, type ProbePlan } from "../client/health-monitor.ts";
+import { InstanceLocator } from "../client/instance-locator.ts";
+import type { LastKnownGood } from "../client/last-known-good.ts";
+import type { LocalInstance } from "../client/local-instance.ts";
+import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
+import type { RegistrationView } from "../client/local-registration.ts";
+import { machineAddress } from "../client/own-address.ts";
+import type { RegistrationClient } from "../client/registration-client.ts";
+import { endpointSaver } from "../client/state-saver.ts";
+import type { AgentHello } from "../client/watch-source.ts";
+import type { MeshIdentity } from "../identity/mesh-identity.ts";
+import { routeTable } from "../routing/core/match.ts";
+import type { Address, Health } from "../shared/core/instance.ts";
+import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
+import {
+  HEALTHY_PROBE_STATE,
+  type ProbeState,
+  UNPROVEN_PROBE_STATE,
+} from "../shared/core/probe-state.ts";
+import { parseSpiffeId } from "../shared/core/spiffe-id.ts";
+import { VersionVector } from "../shared/core/version-vector.ts";
+import type { LocalNetwork } from "../shared/network/local-network-types.ts";
+import type { Prober, TunnelProber } from "../shared/probe/prober.ts";
+import { repeat } from "../shared/timing/repeat.ts";
+import type { RetriedSave } from "../shared/timing/retried-save.ts";
+import type { DataPlaneOptions } from "./data-plane-options.ts";
+import type { FilterDependencies } from "./filters/filter-dependencies.ts";
+import { SharedLimits } from "./limits/shared-limits.ts";
+import { MeshSecurity } from "./mesh-security.ts";
+import { TrustedProxies } from "./request/client-address.ts";
+import { OutsideHosts } from "./request/outside-hosts.ts";
+import { RequestPath, SERVICE_WAIT_MS } from "./request/request-path.ts";
+import { Sessions, type Signer } from "./request/sessions.ts";
+import { serviceLookupsFor, UndeclaredNames } from "./request/undeclared-names.ts";
+import { settingsFor } from "./settings.ts";
+import { AccessLog } from "./telemetry/access-log.ts";
+import { TrafficReporter, withoutOperations } from "./telemetry/traffic-reporter.ts";
+import { directUplink, type OpenUplink, type Uplink } from "./uplink.ts";
+import { AllowedSockets } from "./upstream/allowed-sockets.ts";
+import { poolKey } from "./upstream/attempt-target.ts";
+import { Ejections } from "./upstream/ejections.ts";
+import { type CutPool, LongConnections } from "./upstream/long-connections.ts";
+import { ServiceTable } from "./upstream/service-table.ts";
+import { SessionDrains } from "./upstream/session-drains.ts";
+
+/** The interval between traffic reports to the control plane. */
+const TRAFFIC_MS = 1_000;
+
+/** The data plane's external dependencies. */
+export interface DataPlaneDependencies extends StreamDependencies {
+  /** Finds the machine's addresses. Without it, unspecified addresses default to 127.0.0.1. */
+  readonly network?: LocalNetwork;
+  /** Default: the process has not joined the mesh, and uses no mutual TLS. */
+  readonly identity?: MeshIdentity | undefined;
+  /** Opens the link to the control plane. Default: this process opens its own Watch stream. */
+  readonly openUplink?: OpenUplink | undefined;
+  /** Returns the calling service, for cases in which another process registers the instances. */
+  readonly source?: (() => string) | undefined;
+  readonly prober: Prober;
+  readonly tunnelProber?: TunnelProber;
+  readonly lastKnownGood: LastKnownGood;
+  /** Signs session tokens. Default: sessions are disabled. */
+  readonly signer?: Signer;
+  /** Default: no filters are applied, and guarded rules fail. */
+  readonly filters?: FilterDependencies;
+  /** Closes the connections to one process of an endpoint; `key` comes from `poolKey`. */
+  readonly retirePool: (key: string) => void;
+  readonly cutPool: CutPool;
+}
+
+type Hello = Omit<AgentHello, "softwareVersion">;
+
+const NOT_STARTED = { isConnected: false, address: "", replicaId: "", problem: "not started" };
+
+/**
+ * The core that the agent and the library share: it watches services, registers and probes local instances, and routes
+ * requests. It does not own the sockets that carry requests.
+ */
+export class DataPlane {
+  readonly table: ServiceTable;
+  readonly path: RequestPath;
+  /** `undefined` without an identity. */
+  readonly security: MeshSecurity | undefined;
+  #options: DataPlaneOptions;
+  /** The keys of the services that the `subscribe` setting lists. */
+  #configured: ReadonlySet<ServiceKey> = new Set();
+  /** Label updates that override the labels with which the instances were added. */
+  readonly #labels = new Map<string, InstanceLabels>();
+  readonly #probes = new Map<string, ProbePlan>();
+  /** The local instances, with their resolved addresses. */
+  readonly #located = new Map<string, LocalInstance>();
+  #announced: { readonly hello: Hello; readonly watch: EndpointWatch } | undefined;
+  readonly #deps: DataPlaneDependencies;
+  readonly #saver: RetriedSave;
+  readonly #monitor: HealthMonitor;
+  readonly #locator: InstanceLocator | undefined;
+  readonly #ejections: Ejections;
+  readonly #client: ControlPlaneClient;
+  readonly #sockets: AllowedSockets;
+  readonly #sessionDrains: SessionDrains | undefined;
+  readonly #longConnections: LongConnections;
+  readonly #seen = new VersionVector();
+  #watch: Uplink | undefined;
+  #registrations: RegistrationClient | undefined;
+  readonly #traffic = new TrafficReporter();
+  #cancelTraffic: () => void = () => undefined;
+
+  /** The cached result of `caller`, which rules may need for every request. */
+  #caller: string | undefined;
+
+  /** Returns this process's own service as a caller, `NAMESPACE/SERVICE`; `""` if it is unknown. */
+  readonly caller = (): string => {
+    const id = this.#caller === undefined ? this.#deps.identity?.svids()[0].id : undefined;
+    const own = id === undefined ? undefined : parseSpiffeId(id);
+    this.#caller ??= own?.role === "service" ? own.name : this.#source();
+    return this.#caller;
+  };
+
+  constructor(options: DataPlaneOptions, deps: DataPlaneDependencies) {
+    const { clock, random, log, prober, lastKnownGood } = deps;
+    const { config, routes, routeHosts, trustForwardedFor = [], passesOutside } = options;
+    const { accessLog = new AccessLog(log) } = options;
+    this.#options = options;
+    this.#deps = deps;
+    this.#client = new ControlPlaneClient(config.controlPlane, deps);
+    this.#sockets = new AllowedSockets(config.unixSockets, deps.network?.machine);
+    const locating = { controlPlanes: config.controlPlane, prober, clock, log };
+    this.#locator = deps.network && new InstanceLocator({ ...locating, network: deps.network });
+    this.#sessionDrains = deps.signer && new SessionDrains(clock);
+    this.#longConnections = new LongConnections(deps);
+    this.table = this.#newTable();
+    const { identity, network } = deps;
+    this.security = identity && new MeshSecurity(this.table, { clock, log, identity, network });
+    const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
+    this.#saver = endpointSaver({ store: lastKnownGood, clock, log, content });
+    this.#subscribe();
+    this.#restore();
+    this.#ejections = new Ejections(deps);
+    this.path = new RequestPath({
+      clock,
+      random,
+      table: this.table,
+      routes: routeTable(config.namespace, routes, routeHosts, options.upstreams),
+      caller: this.caller,
+      log,
+      accessLog,
+      ejections: this.#ejections,
+      trustedProxies: new TrustedProxies(trustForwardedFor),
+      outside: passesOutside ? new OutsideHosts() : undefined,
+      undeclared: passesOutside ? undeclaredNames(this.table, options, deps) : undefined,
+      sessions: deps.signer && new Sessions(deps.signer),
+      tracing: options.tracing,
+      filters: deps.filters && { deps: deps.filters, log, newId: deps.newId },
+    });
+    if (network !== undefined) this.#findMachineAddress(network);
+    this.#monitor = new HealthMonitor({
+      clock,
+      random,
+      prober,
+      onChange: (key, health, detail) => this.#registrations?.healthChanged(key, health, detail),
+    });
+  }
+
+  get connection(): ConnectionState {
+    return this.#watch?.state ?? NOT_STARTED;
+  }
+
+  /** Monotonic time of the last message from a control plane; `undefined` before the first. */
+  get lastHeardAtMs(): number | undefined {
+    return this.#watch?.lastHeardAtMs;
+  }
+
+  readonly limitsOf = (service: ServiceKey) => this.table.entry(service)?.upstream.limits;
+
+  /** The local instances and the state of their registrations. */
+  instances(): RegistrationView[] {
+    return this.#registrations?.views() ?? [];
+  }
+
+  /** The addresses of all known replicas. */
+  get replicas(): readonly string[] {
+    return this.#client.addresses;
+  }
+
+  replacedLease(key: string): LeaseName | undefined {
+    return this.#registrations?.replacedLease(key);
+  }
+
+  /** Connects to the control plane. Call it once the listeners accept requests. */
+  start(): void {
+    const { id, onConnection, onRegistration, taps } = this.#options;
+    const { clock, newId } = this.#deps;
+    const limits = new SharedLimits(this.table, clock);
+    const hello = this.#hello(newId());
+    this.#watch = (this.#deps.openUplink ?? directUplink)(
+      { table: this.table, limits },
+      (parts) => {
+        const options = { ...parts, seen: this.#seen, onConnection, onTap: taps?.answer };
+        this.#announced = { hello, watch: this.#client.watch(hello, options) };
+        return this.#announced.watch;
+      },
+    );
+    this.#registrations = this.#client.registrations({
+      clientId: id(),
+      onChange: (instance) => {
+        this.#caller = undefined;
+        onRegistration?.(instance);
+      },
+    });
+    this.security?.start();
+    this.#watch.start();
+    this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
+      // Drain the counts even while disconnected: later, they could not be matched with the callers' reports.
+      const served = this.#options.takeServed?.() ?? [];
+      const callers = this.security?.secondPassed() ?? [];
+      const sent = () =>
+        this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#source());
+      this.#watch?.reportTraffic(() => {
+        const all = [...sent(), ...served, ...callers];
+        return this.#options.config.operations ? all : all.map(withoutOperations);
+      });
+      this.#watch?.reportDemand(() => limits.takeDemand());
+      this.table.forgetUnused();
+      this.table.applyHeld();
+      this.#caller = undefined;
+    });
+  }
+
+  /**
+   * Keeps an instance registered. An instance with a probe is registered after the first probe result.
+   * @param onLocated receives the instance with its resolved address, and again whenever that address changes
+   */
+  add(given: LocalInstance, onLocated?: (local: LocalInstance) => void): void {
+    const register = (local: LocalInstance): void => {
+      onLocated?.(local);
+      this.#located.set(local.key, local);
+      this.allowSocket(local.instance.address);
+      this.#registrations?.add(withLabelsOf(local, this.#labels.get(local.key) ?? local));
+      this.#startProbe(local, UNPROVEN_PROBE_STATE);
+    };
+    this.#forgetInstance(given.key);
+    if (this.#locator === undefined) register(given);
+    else this.#locator.add(given, register);
+  }
+
+  /** Allows requests to the Unix socket of a local instance. Other addresses are always allowed. */
+  allowSocket(address: Address): void {
+    if (this.#sockets.add(address)) this.table.socketsChanged();
+  }
+
+  /** Replaces an instance's existing health check. The registration is kept, and so is an operator's drain. */
+  changeProbe(key: string, probe: ProbePlan): void {
+    this.#probes.set(key, probe);
+    const local = this.#located.get(key);
+    if (local !== undefined)
+      this.#startProbe(
+        local,
+        this.#monitor.healthOf(key) === "healthy" ? HEALTHY_PROBE_STATE : UNPROVEN_PROBE_STATE,
+      );
+  }
+
+  /** Notifies the control plane if the agent's admin ports or the services of its inbound listeners have changed. */
+  announceChanges(): void {
+    if (this.#announced === undefined) return;
+    const { hello: former, watch } = this.#announced;
+    const hello = this.#hello(former.runId ?? "");
+    if (JSON.stringify(hello) === JSON.stringify(former)) return;
+    this.#announced = { hello, watch };
+    watch.changeHello(hello);
+  }
+
+  relabel(key: string, labels: InstanceLabels): void {
+    this.#labels.set(key, labels);
+    this.#registrations?.relabel(key, labels);
+  }
+
+  /** Applies new routes, subscriptions and service settings to subsequent requests. */
+  reconfigure(
+    changes: Required<
+      Pick<DataPlaneOptions, "config" | "routes" | "routeHosts" | "trustForwardedFor" | "upstreams">
+    >,
+  ): void {
+    const { config, routes, routeHosts, trustForwardedFor, upstreams } = changes;
+    this.#options = { ...this.#options, ...changes };
+    this.path.reconfigure(
+      routeTable(config.namespace, routes, routeHosts, upstreams),
+      new TrustedProxies(trustForwardedFor),
+    );
+    this.table.settingsChanged();
+    this.#subscribe();
+  }
+
+  /** Sets the health of an instance that reports its own health instead of being probed. */
+  setHealth(key: string, health: Health, detail: string): void {
+    this.#registrations?.healthChanged(key, health, detail);
+  }
+
+  /** Deregisters one instance. Resolves when a server has confirmed it, or after 2 s. */
+  async remove(key: string): Promise<void> {
+    this.#forgetInstance(key);
+    this.#locator?.remove(key);
+    this.security?.forget(key);
+    this.#monitor.remove(key);
+    await this.#registrations?.remove(key);
+  }
+
+  /** Deregisters all local instances. Requests are still served. */
+  async deregister(): Promise<void> {
+    this.#locator?.stop();
+    this.#monitor.stop();
+    await this.#registrations?.stop();
+  }
+
+  /** Leaves the control plane and saves the known endpoints. Stop accepting requests first. */
+  async stop(): Promise<void> {
+    this.#cancelTraffic();
+    this.security?.stop();
+    await this.#watch?.stop();
+    this.#ejections.stop();
+    this.#sessionDrains?.stop();
+    this.#longConnections.stop();
+    await this.#saver.stop();
+  }
+
+  /** Returns the reasons why the data plane is not ready. Empty once all configured services are loaded. */
+  whyNotReady(): string[] {
+    if (this.#watch === undefined) return ["the listener is not open yet"];
+    const { subscribe, subscribeAll } = this.#options.config;
+    const { isConnected, address, problem } = this.#watch.state;
+    const server = isConnected ? `${address} has not answered` : `no control plane: ${problem}`;
+    const missing = subscribe
+      .map(({ namespace, service }) => serviceKey(namespace, service))
+      .filter((key) => this.table.entry(key)?.origin === "waiting")
+      .map((key) => `nothing is known of ${key} yet (${server})`);
+    const knowsNothing = subscribeAll && !isConnected && this.table.size === 0;
+    return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
+  }
+
+  #findMachineAddress(network: LocalNetwork): void {
+    const { keys } = this.path;
+    // Requests may arrive while the name of the control plane is being resolved.
+    keys.machineAddress = network.firstAddress?.() ?? keys.machineAddress;
+    void machineAddress(this.#options.config.controlPlane, network).then((address) => {
+      keys.machineAddress = address;
+    });
+  }
+
+  #hello(runId: string): Hello {
+    const { config, id, metrics, taps, gatewayRoute = "" } = this.#options;
+    return {
+      agentId: id(),
+      runId,
+      isDataPlane: true,
+      locality: config.locality,
+      ...metrics?.(),
+      gatewayRoute,
+      taps: taps && { served: taps.served() },
+    };
+  }
+
+  #startProbe({ key, probe }: LocalInstance, state: ProbeState): void {
+    const changed = this.#probes.get(key);
+    if (probe === undefined) this.#monitor.remove(key);
+    else if (changed === undefined) this.#monitor.add(key, probe, state);
+    else {
+      // Keep the host at which the application was located.
+      const target = { ...changed.target, host: probe.target.host };
+      this.#monitor.add(key, { ...probe, ...changed, target }, state);
+    }
+  }
+
+  #forgetInstance(key: string): void {
+    this.#labels.delete(key);
+    this.#probes.delete(key);
+    this.#located.delete(key);
+  }
+
+  /** Returns the name under which a gateway reports traffic: its Route's name, unless a service has that name. */
+  #gateway(): string | undefined {
+    const { gatewayRoute: key } = this.#options;
+    return key && this.table.entry(key)?.set.endpoints().length === 0 ? key : undefined;
+  }
+
+  /** Returns the calling service if all local instances belong to one service, otherwise `""`. */
+  #source(): string {
+    if (this.#deps.source !== undefined) return this.#deps.source();
+    const services = new Set(this.instances().map(({ key }) => key.slice(0, key.lastIndexOf("/"))));
+    const [first = ""] = services;
+    return services.size === 1 ? first : "";
+  }
+
+  #subscribe(): void {
+    const { subscribe } = this.#options.config;
+    this.#configured = new Set(subscribe.map((of) => serviceKey(of.namespace, of.service)));
+    for (const { namespace, service } of subscribe) this.table.subscribe(namespace, service);
+  }
+
+  #newTable(): ServiceTable {
+    const { config } = this.#options;
+    const { clock, log, random, retirePool } = this.#deps;
+    let seed: number | undefined;
+    return new ServiceTable({
+      clock,
+      log,
+      wantsAll: config.subscribeAll,
+      settingsOf: (key) => {
+        const current = this.#options.config;
+        if (current.pool.maxEndpoints !== undefined) seed ??= random() * 2 ** 32;
+        return settingsFor(current, key, seed);
+      },
+      sockets: this.#sockets,
+      modeOf: () => this.#deps.identity?.trust().mode,
+      sessionDrains: this.#sessionDrains,
+      longConnections: this.#longConnections,
+      isPolicyFixed: (key) => this.#options.config.services.get(key)?.policy !== undefined,
+      isConfigured: (key) => this.#configured.has(key),
+      onSubscribe: (namespace, service) => this.#watch?.subscribe(namespace, service),
+      onForget: (namespace, service) => this.#watch?.unsubscribe(namespace, service),
+      onIdle: (key, endpoint) => {
+        this.#watch?.becameIdle(key, endpoint);
+        retirePool(poolKey(key, endpoint.id, endpoint.registrationId));
+      },
+      onChange: () => this.#saver.saveLater(),
+    });
+  }
+
+  #restore(): void {
+    const { lastKnownGood, clock, log } = this.#deps;
+    const saved = lastKnownGood.load();
+    if (saved === undefined) return;
+    const ageMs = clock.wallMs() - saved.savedAtWallMs;
+    this.table.restore(saved.services, clock.nowMs() - ageMs);
+    this.#seen.merge(saved.positions);
+    const fields = { services: saved.services.length, ageSeconds: Math.round(ageMs / 1_000) };
+    log.info(fields, "serving the endpoints saved by an earlier run until a control plane answers");
+  }
+}
+
+function undeclaredNames(
+  table: ServiceTable,
+  { config: { namespace }, isInPod = false }: DataPlaneOptions,
+  { clock, log, nameResolver: resolver }: DataPlaneDependencies,
+): UndeclaredNames | undefined {
+  const services = serviceLookupsFor(table, SERVICE_WAIT_MS);
+  return resolver && new UndeclaredNames({ ...services, clock, log, resolver, namespace, isInPod });
+}

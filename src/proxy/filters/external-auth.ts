@@ -1,0 +1,111 @@
+import { CACHE_CONTROL_PRIVATE, CDN_HEADERS } from "../../routing/core/cache-protection.ts";
+import { spellingsOf } from "../../routing/core/guarded-route.ts";
+import {
+  buildHeaderChanges,
+  type HeaderList,
+  withDefaults,
+} from "../../routing/core/message-changes.ts";
+import { withoutQuery } from "../../routing/core/request-target.ts";
+import type { FilterUse } from "../../routing/core/service-rules.ts";
+import { serviceNamed } from "../../routing/core/split.ts";
+import { SPEC_READERS } from "../../routing/schema/route-schema.ts";
+import { splitServiceKey } from "../../shared/core/names.ts";
+import { normalPath } from "../../shared/core/normal-path.ts";
+import { TokenBucket } from "../../shared/core/token-bucket.ts";
+import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
+import { PUBLIC_HEADER } from "../core/public-request.ts";
+import type { OwnResponse } from "../exchange.ts";
+import { FILTER_UNAVAILABLE_RESPONSE, type FilterContext, type FilterFactory } from "./filter.ts";
+import type { CallResponse } from "./filter-dependencies.ts";
+
+/** The default timeout leaves the auth service time to renew a session at its identity provider. */
+const DEFAULT_TIMEOUT = "5s";
+
+/** The size limit for the auth service's response, enough for a login page. */
+const MAX_BODY_BYTES = 256 * 1_024;
+
+/** Headers that the auth service always receives. `accept` lets it distinguish redirectable browsers from scripts. */
+const ALWAYS_SENT = ["authorization", "cookie", "accept"];
+
+const WARNINGS_PER_SECOND = 0.1;
+
+/** The external auth filter: sends each request's headers to a mesh service, and admits the request only on 2xx. */
+export const open: FilterFactory<"externalAuth"> = (use, context) => {
+  const { spec, service: own, rule } = use;
+  const { path = "/", port, allowedHeaders = [], allowedResponseHeaders = [] } = spec;
+  const service = serviceNamed(spec.service, own);
+  const to = { ...splitServiceKey(service), port };
+  const limits = {
+    timeoutMs: SPEC_READERS.durationMs(spec.timeout ?? DEFAULT_TIMEOUT),
+    maxBodyBytes: MAX_BODY_BYTES,
+  };
+  const sent = [...new Set([...ALWAYS_SENT, ...allowedHeaders.map((name) => name.toLowerCase())])];
+  const copied = new Set(allowedResponseHeaders.map((name) => name.toLowerCase()));
+  const removed = new Set(allowedResponseHeaders.flatMap(spellingsOf));
+  const warnings = new TokenBucket();
+  return async (filterContext) => {
+    const headers = authRequestHeaders(filterContext, sent);
+    const result = await context.call(to, {
+      host: filterContext.exchange.host,
+      path,
+      headers,
+      ...limits,
+    });
+    if (typeof result === "string" || result.status >= 500) {
+      const problem = typeof result === "string" ? result : `status ${result.status}`;
+      if (warnings.take(WARNINGS_PER_SECOND, 1, context.clock.nowMs()) === 0)
+        context.log.warn(
+          { route: own, rule, service, problem },
+          "the authentication service gives no verdict, so requests are refused",
+        );
+      return FILTER_UNAVAILABLE_RESPONSE;
+    }
+    if (result.status >= 300) return refusal(result, use);
+    const cookies = result.headers.filter(([name]) => name === "set-cookie");
+    filterContext.change({
+      host: undefined,
+      request: buildHeaderChanges(
+        removed,
+        result.headers.filter(([name]) => copied.has(name)),
+      ),
+      response:
+        cookies.length === 0
+          ? undefined
+          : buildHeaderChanges(CDN_HEADERS, [...cookies, CACHE_CONTROL_PRIVATE], cookies),
+    });
+    return undefined;
+  };
+};
+
+/** Builds the auth request's headers, as oauth2-proxy and Authelia expect them. Client headers cannot override them. */
+function authRequestHeaders(
+  { exchange, clientAddress }: FilterContext,
+  sent: readonly string[],
+): HeaderList {
+  const path = withoutQuery(exchange.path);
+  const own: HeaderList = [
+    ["x-forwarded-method", exchange.method],
+    ["x-forwarded-proto", exchange.header("x-forwarded-proto") === "https" ? "https" : "http"],
+    ["x-forwarded-host", exchange.host],
+    ["x-forwarded-uri", (normalPath(path) ?? path) + exchange.path.slice(path.length)],
+    ["x-forwarded-for", clientAddress],
+    ["x-real-ip", clientAddress],
+    ["x-request-id", exchange.requestId ?? exchange.header("x-request-id")],
+    [PUBLIC_HEADER, "1"],
+  ];
+  const theirs = sent.map((name) => [name, exchange.header(name)] as const);
+  return withDefaults(own, theirs).filter(([, value]) => value !== "");
+}
+
+/** Relays the auth service's rejection to the client, for example a redirect to the login page. */
+function refusal(
+  { status, headers: given, body }: CallResponse,
+  { rule, owner }: FilterUse,
+): OwnResponse {
+  const headers = given.some(([name]) => name === "set-cookie")
+    ? [...given, CACHE_CONTROL_PRIVATE]
+    : given;
+  const grpcCode = grpcCodeOfPlainHttpResponse(status < 400 ? 401 : status);
+  const message = `${status}: the authentication service of the ${owner} ${rule} does not admit the request.`;
+  return { status, reason: "AD", message, headers, body, by: `rule:${rule}`, grpcCode };
+}

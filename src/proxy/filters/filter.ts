@@ -1,0 +1,98 @@
+import type { FilterField } from "../../routing/core/filter-spec.ts";
+import type { RouteMatch } from "../../routing/core/match.ts";
+import {
+  combineMessageChanges,
+  type HeaderList,
+  type MessageChanges,
+  withDefaults,
+} from "../../routing/core/message-changes.ts";
+import type { FilterUse } from "../../routing/core/service-rules.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
+import type { Claims } from "../core/token-claims.ts";
+import type { Exchange, OwnResponse } from "../exchange.ts";
+import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
+import type { CallResult, FilterDependencies, FilterHttpRequest } from "./filter-dependencies.ts";
+
+/** A filter's result: a response that ends the request, or `undefined` to continue. */
+export type Verdict = OwnResponse | undefined;
+
+/** Applies one filter to a request. Returns a promise only if the filter has to wait. */
+export type Filter = (filterContext: FilterContext) => Verdict | Promise<Verdict>;
+
+/** The factory that each filter module exports as `open`. It is called once per rule. */
+export type FilterFactory<Field extends FilterField> = (
+  use: FilterUse<Field>,
+  context: FilterRuntime,
+) => Filter;
+
+/** The dependencies that all filters of a process share. */
+export interface FilterRuntime {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly deps: FilterDependencies;
+  readonly newId: () => string;
+  /** Calls a mesh service through the normal request path. */
+  call(
+    to: Pick<RouteMatch, "namespace" | "service" | "port">,
+    call: FilterHttpRequest,
+  ): Promise<CallResult>;
+}
+
+/** The state of one request while it passes through the filters. */
+export class FilterContext {
+  readonly exchange: Exchange;
+  readonly trustedProxies: TrustedProxies;
+  /** The headers that the request's rules add to the response. */
+  readonly ruleHeaders: HeaderList;
+  /** The message changes that the filters have made so far. */
+  changes: MessageChanges | undefined;
+  /** The claims of the request's verified token. */
+  claims: Claims | undefined;
+
+  constructor(exchange: Exchange, trustedProxies: TrustedProxies, ruleHeaders: HeaderList = []) {
+    this.exchange = exchange;
+    this.trustedProxies = trustedProxies;
+    this.ruleHeaders = ruleHeaders;
+  }
+
+  /** The client's address. Behind trusted proxies it is the forwarded address, which may be arbitrary text. */
+  get clientAddress(): string {
+    return clientAddressOf(this.exchange, this.trustedProxies);
+  }
+
+  /** Records message changes. Added response headers also apply to errors that the mesh generates. */
+  change(changes: MessageChanges): void {
+    this.changes = combineMessageChanges(this.changes, changes);
+    const { exchange } = this;
+    if (changes.response !== undefined)
+      exchange.ownHeaders = withDefaults(changes.response.added, exchange.ownHeaders);
+  }
+}
+
+/** Builds a 401 or 403 response. @param why completes the sentence "the rule NAME …" */
+export function denial(
+  { rule, owner }: FilterUse,
+  status: 401 | 403,
+  why: string,
+  headers: HeaderList = [],
+): OwnResponse {
+  const message = `${status}: the ${owner} ${rule} ${why}.`;
+  return {
+    status,
+    reason: "AD",
+    message,
+    headers,
+    by: `rule:${rule}`,
+    grpcCode: grpcCodeOfPlainHttpResponse(status),
+  };
+}
+
+/** The response when an auth filter cannot decide. The cause is only logged, because it may reveal internal details. */
+export const FILTER_UNAVAILABLE_RESPONSE: OwnResponse = {
+  status: 503,
+  reason: "UA",
+  message: "Error 503 (UA).",
+  headers: [],
+};

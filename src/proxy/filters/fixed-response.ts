@@ -1,0 +1,22 @@
+import { withDefaults } from "../../routing/core/message-changes.ts";
+import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
+import type { FilterFactory } from "./filter.ts";
+
+/** The fixed response filter: answers the request without calling a service. */
+export const open: FilterFactory<"response"> = ({ spec, rule }) => {
+  const { status = 200, body = "", contentType = "text/plain; charset=utf-8" } = spec;
+  const type =
+    body === "" && spec.contentType === undefined ? [] : [["content-type", contentType] as const];
+  const response = {
+    status,
+    reason: "NR",
+    message: `The response has the status ${status}.`,
+    body: new TextEncoder().encode(body),
+    by: `rule:${rule}`,
+    grpcCode: grpcCodeOfPlainHttpResponse(status),
+  } as const;
+  return ({ ruleHeaders }) => ({
+    ...response,
+    headers: withDefaults(ruleHeaders, type),
+  });
+};

@@ -1,0 +1,16 @@
+import { GRPC_RESOURCE_EXHAUSTED } from "../core/grpc-status.ts";
+import type { OwnResponse } from "../exchange.ts";
+import type { FilterFactory } from "./filter.ts";
+
+/** The body size filter: rejects an oversized declared length at once, and a streamed body when it exceeds the limit. */
+export const open: FilterFactory<"maxBody"> = ({ spec: maxBytes, rule }) => {
+  const refusal: OwnResponse = {
+    status: 413,
+    reason: "BR",
+    message: `413: the rule ${rule} allows a body of ${maxBytes} bytes. Send less, or raise its maxBody.`,
+    headers: [],
+    by: `rule:${rule}`,
+    grpcCode: GRPC_RESOURCE_EXHAUSTED,
+  };
+  return ({ exchange }) => (exchange.limitBody(maxBytes) ? undefined : refusal);
+};

@@ -1,0 +1,78 @@
+import type { Socket } from "node:net";
+import {
+  connectTarget,
+  type RequestTarget,
+  requestTarget,
+} from "../../routing/core/request-target.ts";
+import { PROXY_CHALLENGE } from "../../shared/listener/credentials.ts";
+import type { Refusal } from "../http1-parser/refusal.ts";
+import type { HeadFault } from "../http1-parser/request-head.ts";
+import type { ClientTokens } from "../relay/client-tokens.ts";
+
+/** The maximum number of X-Forwarded-For entries. Each proxy adds one, so more indicate a loop. */
+const MAX_PROXIES = 32;
+
+/** The parts of a request's head that admission checks, for any version of HTTP. */
+export interface AdmittedHead {
+  readonly method: string;
+  readonly target: string;
+  /** The requested host; `""` if the request has none. */
+  readonly host: string;
+  readonly forwardedFor: string;
+  readonly proxyAuthorization: string;
+  /** The cached result of `admitRequestHead`, because heads are reused for identical requests. */
+  admitted: RequestTarget | Refusal | undefined;
+}
+
+/**
+ * Checks a request by its head alone, before its service is looked up.
+ *
+ * @param tokens clients must present one of them; `undefined` accepts all clients.
+ * @param socket the client's connection.
+ * @returns the target of the request, or why it is refused.
+ */
+export function admitRequestHead(
+  head: AdmittedHead,
+  tokens: ClientTokens | undefined,
+  socket: Socket,
+): RequestTarget | Refusal {
+  // Not cached, because tokens may change while a connection is open.
+  if (tokens !== undefined && !tokens.accepts(head.proxyAuthorization, socket)) return NO_TOKEN;
+  head.admitted ??= decide(head);
+  return head.admitted;
+}
+
+function decide(head: AdmittedHead): RequestTarget | Refusal {
+  const { forwardedFor } = head;
+  const isLoop =
+    forwardedFor !== "" && forwardedFor.split(",", MAX_PROXIES + 1).length > MAX_PROXIES;
+  if (isLoop) return LOOP;
+  const target = targetOf(head);
+  return typeof target === "string" ? badRequest({ status: 400, message: target }) : target;
+}
+
+export function badRequest({ status, message }: HeadFault): Refusal {
+  return { status, reason: "BR", message: `Bad request: ${message}.` };
+}
+
+/** `OPTIONS *` refers to the server as a whole. Source: RFC 9112, 3.2.4. */
+function targetOf({ method, target, host }: AdmittedHead): RequestTarget | string {
+  if (method === "CONNECT") return connectTarget(target);
+  if (method !== "OPTIONS" || target !== "*") return requestTarget(target, host);
+  const root = requestTarget("/", host);
+  return typeof root === "string" ? root : { ...root, path: "*" };
+}
+
+const NO_TOKEN: Refusal = {
+  status: 407,
+  reason: "BR",
+  message:
+    "This agent asks for a token that its --token-file accepts: send Proxy-Authorization: Bearer TOKEN, or set http_proxy=http://weir:TOKEN@HOST:PORT.",
+  moreFields: `proxy-authenticate: ${PROXY_CHALLENGE}\r\n`,
+};
+
+const LOOP: Refusal = {
+  status: 508,
+  reason: "BR",
+  message: `Loop: this request went through more than ${MAX_PROXIES} proxies. Check that no instance is registered with the address of an agent.`,
+};

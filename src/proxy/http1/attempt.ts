@@ -1,0 +1,356 @@
+import { readOrcaReport } from "../../balancing/core/orca-report.ts";
+import { classifyConnectError, errorText } from "../../shared/network/error-text.ts";
+import { NOT_SENT_DETAIL } from "../../shared/network/not-sent.ts";
+import type { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
+import {
+  type ConnectionUser,
+  type RequestCarrier,
+  RequestNotStartedError,
+} from "../connections/endpoint-connection.ts";
+import { decideAfterPoolWait, explainPoolFull } from "../connections/pool-wait.ts";
+import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptLimits, AttemptListener } from "../exchange.ts";
+import type { RequestHead } from "../http1-parser/request-head.ts";
+import type { ConnectionWaiter, RequestPool } from "./connection-pool.ts";
+import type { ExchangeClient } from "./exchange-client.ts";
+import { loadReportHeaderLine, withoutReport } from "./own-report.ts";
+import type { RequestUpload } from "./request-upload.ts";
+import { ResponseRelay } from "./response-relay.ts";
+
+/** How long the start of a short response is held back, so that the request can be retried if it breaks off. */
+const HOLD_MS = 20;
+
+/**
+ * An attempt's phases, which wait in turn for: a connection, the response's head, the rest of a short response, the
+ * rest of a long response, and the rest of an upload after an early response.
+ */
+type Phase = "connecting" | "asked" | "held" | "relaying" | "uploading" | "over";
+
+/** Shared by all attempts of one exchange. */
+export interface AttemptContext {
+  readonly client: ExchangeClient;
+  readonly head: RequestHead;
+  readonly upload: RequestUpload;
+  /** Whether the client has half-closed. The half-close is forwarded to the endpoint. */
+  readonly isHalfClosed: boolean;
+  /** Header lines that the agent adds to the final response. */
+  readonly addedLines: string;
+  /** Called when both the request and the response are complete. */
+  answered(): void;
+  /** The endpoint accepted an upgrade to another protocol. */
+  switched(connection: RequestCarrier, meter: ConnectionMeter): void;
+}
+
+/** One attempt to get a response from one endpoint. */
+export class Attempt implements ConnectionWaiter, ConnectionUser {
+  readonly response: ResponseRelay;
+  /** Whether a reused connection closed without a response, because the endpoint was already closing it. */
+  isStale = false;
+  readonly #context: AttemptContext;
+  readonly #pool: RequestPool;
+  readonly #limits: AttemptLimits;
+  readonly #listener: AttemptListener;
+  /** The request's head, as sent to this endpoint. */
+  readonly #headText: string;
+  #timeoutMs: number;
+  #phase: Phase = "connecting";
+  #connection: RequestCarrier | undefined;
+  #isReused = false;
+  /** When waiting for a connection began. */
+  #waitsSinceMs = 0;
+  #openedBefore = 0;
+
+  constructor(
+    context: AttemptContext,
+    pool: RequestPool,
+    limits: AttemptLimits,
+    headText: string,
+    timeoutMs: number,
+    listener: AttemptListener,
+  ) {
+    const { head, client } = context;
+    const ownReport = head.asksForReport ? listener.ownReport : undefined;
+    const request = ownReport === undefined ? head : withoutReport(head);
+    const addedLines = (status: number) =>
+      context.addedLines + (ownReport ? loadReportHeaderLine(ownReport(status)) : "");
+    this.response = new ResponseRelay(request, client, pool.heads, addedLines);
+    this.response.listener = listener;
+    this.#context = context;
+    this.#pool = pool;
+    this.#limits = limits;
+    this.#headText = headText;
+    this.#timeoutMs = timeoutMs;
+    this.#listener = listener;
+  }
+
+  start(): void {
+    const connection = this.#pool.take(this, this.#limits);
+    if (connection === undefined) this.#awaitConnection();
+    else this.#ask(connection);
+  }
+
+  #awaitConnection(): void {
+    this.#waitsSinceMs = performance.now();
+    this.#openedBefore = this.#pool.openedCount;
+    this.#enter("connecting", Math.min(this.#timeoutMs, this.#limits.connectTimeoutMs));
+  }
+
+  connected(connection: RequestCarrier): void {
+    const elapsedMs = performance.now() - this.#waitsSinceMs;
+    const usedMs = Math.min(elapsedMs, this.#context.client.timer.begunMs);
+    this.#timeoutMs = Math.max(1, this.#timeoutMs - usedMs);
+    this.#ask(connection);
+  }
+
+  connectFailed(error: Error): void {
+    this.fail(classifyConnectError(error), errorText(error));
+  }
+
+  foundNoRoom(): void {
+    this.fail("pool-full", explainPoolFull(this.#pool, this.#limits));
+  }
+
+  received(bytes: Buffer): boolean {
+    const { client, upload } = this.#context;
+    if (this.#phase === "uploading") {
+      // The response is complete, so further bytes from the endpoint are unexpected.
+      this.#finish();
+      return true;
+    }
+    this.response.isRequestOpen = !upload.isComplete;
+    const { status } = this.response;
+    this.response.received(bytes);
+    if (status === 0 && this.response.loadReport !== "") this.#readReport();
+    this.#follow();
+    return this.#phase === "over" || !client.isBlocked;
+  }
+
+  endpointEnded(): void {
+    this.response.ended();
+    if (this.response.state === "complete" && this.#phase === "relaying") {
+      this.#finish();
+      return;
+    }
+    this.#connection?.destroy();
+    this.closed(undefined);
+  }
+
+  drained(): void {
+    this.#context.upload.isHeldBack = false;
+    this.#context.client.resume();
+  }
+
+  closed(error: Error | undefined): void {
+    const { isHalfClosed } = this.#context;
+    if (this.#phase === "uploading") this.#finish();
+    else if (isHalfClosed) this.fail("client-gone", "the client closed the connection");
+    else {
+      this.isStale = this.#isReused && !this.response.isHeard;
+      const end = error instanceof RequestNotStartedError ? error.end : "reset";
+      this.fail(end, error === undefined ? "it closed the connection" : errorText(error));
+    }
+  }
+
+  /** The client has sent more of its body. */
+  uploaded(): void {
+    const { upload, client } = this.#context;
+    if (this.#phase === "relaying") client.timer.start(this.#limits.idleTimeoutMs);
+    if (!upload.isComplete) return;
+    // The timeout starts when the request is complete.
+    if (this.#phase === "asked") client.timer.start(this.#timeoutMs);
+    if (this.#phase === "uploading") this.#finish();
+  }
+
+  clientDrained(): void {
+    this.#connection?.resume();
+  }
+
+  clientEnded(): void {
+    if (this.#phase === "asked") this.#listener.clientEnded?.();
+  }
+
+  /** Forwards the client's half-close to the endpoint. */
+  endRequest(): void {
+    this.#connection?.end();
+  }
+
+  clientClosed(): void {
+    if (this.#phase === "uploading") this.#finish();
+    else this.#end("client-gone", 0, "the client closed the connection");
+  }
+
+  /** The timeout of the current phase has passed. */
+  timePassed(): void {
+    const { upload, client } = this.#context;
+    switch (this.#phase) {
+      case "connecting":
+        this.#connectOverdue();
+        return;
+      case "asked":
+        this.#headOverdue();
+        return;
+      case "held":
+        this.response.flush();
+        this.#follow();
+        return;
+      case "uploading":
+        if (upload.pace.isMoving(this.#timeoutMs)) client.timer.start(this.#timeoutMs);
+        else this.#finish();
+        return;
+      case "relaying":
+        this.#stalled();
+        return;
+      case "over":
+    }
+  }
+
+  /** Fails the attempt. If the client has received part of the response, its connection is aborted. */
+  fail(end: AttemptEnd, detail: string): void {
+    const { isRelayed, isUndelimited, status } = this.response;
+    // The client must not mistake the partial response for a complete one.
+    if (isRelayed) this.#context.client.cut(isUndelimited);
+    const isTruncated = isRelayed && end !== "client-gone";
+    this.#end(isTruncated ? "truncated" : end, isRelayed ? status : 0, detail);
+    // The client has closed its sending side, and gets no response.
+    if (end === "client-gone") this.#context.client.close();
+  }
+
+  #ask(connection: RequestCarrier): void {
+    const { upload, client, isHalfClosed } = this.#context;
+    connection.user = this;
+    this.#connection = connection;
+    this.#isReused = connection.answeredCount > 0;
+    this.#enter("asked", this.#timeoutMs);
+    upload.sendTo(connection, this.#headText);
+    // Resume the client, which may have been paused during a long body.
+    if (!upload.isComplete && !upload.isHeldBack) client.resume();
+    if (isHalfClosed) connection.end();
+  }
+
+  #readReport(): void {
+    const report = readOrcaReport(this.response.loadReport);
+    if (report !== undefined) this.#listener.reported(report);
+  }
+
+  /** Advances the attempt according to the response's state. */
+  #follow(): void {
+    const { state, fault } = this.response;
+    const { upload, head, client } = this.#context;
+    switch (state) {
+      case "awaited":
+        return;
+      case "held":
+        if (this.#phase === "asked") this.#enter("held", HOLD_MS);
+        return;
+      case "relaying":
+        this.#listener.headReceived?.();
+        if (this.#phase !== "relaying" && !this.response.hasLength)
+          this.#connection?.streamBegan?.(this.response.isEventStream);
+        upload.forget();
+        this.#enter("relaying", this.#limits.idleTimeoutMs);
+        return;
+      case "complete":
+        // The rest of the body is useless to an HTTP/2 stream whose response is complete.
+        if (upload.isComplete || client.isGone || (head.expectsContinue && !upload.isBegun)) {
+          this.#finish();
+        } else this.#enter("uploading", this.#timeoutMs);
+        return;
+      case "switched":
+        this.#listener.headReceived?.();
+        this.#switch();
+        return;
+      case "not-sent":
+        this.fail("connect-failed", NOT_SENT_DETAIL);
+        return;
+      case "dropped":
+        this.fail("refused", "a rule retries its status");
+        return;
+      case "invalid":
+        this.fail("protocol-error", fault);
+        return;
+      case "broken":
+        this.fail("truncated", fault);
+    }
+  }
+
+  /** Idle timeout: either the client does not read, or the endpoint does not send. */
+  #stalled(): void {
+    const { client } = this.#context;
+    const { isUndelimited, status } = this.response;
+    const end = client.isBlocked ? "client-gone" : "truncated";
+    client.cut(isUndelimited);
+    this.#end(end, status, `nothing moved for ${this.#limits.idleTimeoutMs} ms`);
+  }
+
+  #connectOverdue(): void {
+    const limits = this.#limits;
+    this.#timeoutMs -= limits.connectTimeoutMs;
+    const hasTime = this.#timeoutMs > 0;
+    const next = decideAfterPoolWait(
+      this.#pool,
+      limits,
+      this.#listener,
+      this.#openedBefore,
+      hasTime,
+    );
+    if (next === "wait") this.#awaitConnection();
+    else if (next === "pool-full") this.foundNoRoom();
+    else this.fail(next, `no connection within ${limits.connectTimeoutMs} ms`);
+  }
+
+  /** Handles the response timeout, which is extended while the client is still sending its body. */
+  #headOverdue(): void {
+    const { upload, client, head } = this.#context;
+    if (!upload.isComplete && upload.pace.isMoving(this.#timeoutMs)) {
+      client.timer.start(this.#timeoutMs);
+      return;
+    }
+    const waitsForEndpoint = upload.isHeldBack || (head.expectsContinue && !upload.isBegun);
+    if (upload.isComplete || waitsForEndpoint) this.fail("timed-out", "no response in time");
+    else this.fail("client-slow", "the request's body did not arrive in time");
+  }
+
+  #finish(): void {
+    const { upload, isHalfClosed } = this.#context;
+    const { keepsConnection, keepAliveSeconds, status } = this.response;
+    const connection = this.#connection;
+    if (keepsConnection && upload.isComplete && !isHalfClosed && connection !== undefined) {
+      this.#connection = undefined;
+      this.#pool.release(connection, keepAliveSeconds);
+    }
+    this.#end("responded", status, "");
+    this.#context.answered();
+  }
+
+  /** Hands the connection over to the new protocol. The attempt lasts until `switchEnded`. */
+  #switch(): void {
+    const connection = this.#connection;
+    this.#connection = undefined;
+    const { meter } = this.response;
+    if (connection === undefined || meter === undefined) return;
+    this.#listener.connectionOpened?.(meter);
+    this.#context.switched(connection, meter);
+  }
+
+  switchEnded(): void {
+    this.#end("responded", this.response.status, "");
+  }
+
+  /** Ends the attempt. Later events have no effect. */
+  #end(end: AttemptEnd, status: number, detail: string): void {
+    if (this.#phase === "over") return;
+    if (this.#phase === "connecting") this.#pool.forget(this);
+    this.#phase = "over";
+    if (end === "timed-out") this.#connection?.doubt();
+    this.#connection?.destroy();
+    this.#connection = undefined;
+    this.#context.client.timer.stop();
+    this.#context.upload.detach();
+    this.#listener.attemptEnded(end, status, detail);
+  }
+
+  #enter(phase: Phase, timeoutMs: number): void {
+    this.#phase = phase;
+    this.#context.client.timer.start(timeoutMs);
+  }
+}

@@ -1,0 +1,333 @@
+import type { Socket } from "node:net";
+import type { Caller } from "../../identity/mesh-identity.ts";
+import { resetSocket } from "../connections/reset-socket.ts";
+import { readBorrowedBytes } from "../connections/socket-reader.ts";
+import { isFull, writeBorrowedBytes } from "../connections/socket-writer.ts";
+import { addDateIfPublic, type Refusal, refusalBytes } from "../http1-parser/refusal.ts";
+import {
+  headAt,
+  MAX_HEAD_BYTES,
+  RequestHead,
+  skipLeadingEmptyLines,
+} from "../http1-parser/request-head.ts";
+import { sanitiseEdgeHead } from "../relay/forwarding-headers.ts";
+import { LazyTimer } from "../relay/lazy-timer.ts";
+import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
+import { startRequest } from "../relay/start-request.ts";
+import { admitRequestHead, badRequest } from "./admission.ts";
+import type { ExchangeClient } from "./exchange-client.ts";
+import { Http1Exchange } from "./http1-exchange.ts";
+
+/** The idle timeout announced to clients. Longer than most clients' own, so that they close first. Source: nginx. */
+const KEEP_ALIVE_SECONDS = 75;
+
+/** The real idle timeout. It exceeds the announced one, because a busy machine may delay a last-moment request. */
+export const CLIENT_IDLE_TIMEOUT_MS = (KEEP_ALIVE_SECONDS + 10) * 1_000;
+
+/**
+ * A rejected client that is still sending would lose its response if the connection closed. So its input is discarded
+ * until it is silent for this long, up to MAX_LINGER_MS. Source: nginx's lingering close.
+ */
+const LINGER_SILENCE_MS = 5_000;
+const MAX_LINGER_MS = 30_000;
+
+const KEEP_LINES = `connection: keep-alive\r\nkeep-alive: timeout=${KEEP_ALIVE_SECONDS}\r\n\r\n`;
+const CLOSE_LINES = "connection: close\r\n\r\n";
+
+/** Applies until a request's service provides its own idle timeout. Source: Envoy's default stream idle timeout. */
+const DEFAULT_IDLE_TIMEOUT_MS = 300_000;
+
+/** Larger heads are not cached, because there are many idle connections. */
+const MAX_KEPT_HEAD_BYTES = 1_024;
+
+const TOO_SLOW: Refusal = {
+  status: 408,
+  reason: "DT",
+  message: "The request did not arrive in time.",
+};
+
+/** The preface of HTTP/2 starts with a head that is invalid in HTTP/1.1. Source: RFC 9113, 3.4. */
+const HTTP2_PREFACE_HEAD = "PRI * HTTP/2.0\r\n\r\n";
+
+const NOTHING = Buffer.alloc(0);
+
+/** What a client's connection waits for. */
+type Phase = "idle" | "head" | "answer" | "closing";
+
+/** A client's HTTP/1.1 connection. Reads requests one at a time, each after the response to the previous one. */
+export class ClientConnection implements ExchangeClient, ClientRelay {
+  /** The peer's IP address; `""` on a unix socket. */
+  readonly address: string;
+  readonly scheme: "http" | "https";
+  readonly caller: Caller | undefined;
+  readonly timer = new LazyTimer(() => this.#exchange?.timePassed());
+  idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS;
+  readonly #context: RelayContext;
+  readonly #socket: Socket;
+  /** On a public port, whether the peer is a trusted proxy; `undefined` on other ports. */
+  readonly #isTrusted: boolean | undefined;
+  readonly #stopReading: () => void;
+  #phase: Phase = "idle";
+  /** Duration of the current phase, as counted by `waited`. */
+  #waitedMs = 0;
+  /** How long no bytes have been transferred between requests. `#moved` is the byte count at the last check. */
+  #silentMs = 0;
+  #moved = 0;
+  #answeredCount = 0;
+  /** Cached, because many clients repeat the same request. Heads are immutable once parsed. */
+  #lastHead: RequestHead | undefined;
+  #exchange: Http1Exchange | undefined;
+  /** An incomplete head, or pipelined requests. */
+  #unread: Buffer | undefined;
+  #isReading = false;
+  #hasEnded = false;
+  /** Whether the connection closes after the current response. */
+  #isLast = false;
+  #isDraining = false;
+
+  constructor(context: RelayContext, socket: Socket, caller?: Caller) {
+    this.caller = caller;
+    this.#context = context;
+    this.#socket = socket;
+    this.address = socket.remoteAddress ?? "";
+    this.scheme = context.scheme;
+    this.#isTrusted = context.trusts?.(this.address);
+    this.#stopReading = readBorrowedBytes(socket, this.#received);
+    socket.on("end", this.#clientEnded);
+    socket.on("drain", this.#drained);
+    socket.on("close", this.#closed);
+  }
+
+  get isGone(): boolean {
+    return this.#socket.destroyed;
+  }
+
+  /** Whether the client has not yet read what was sent. */
+  get isBlocked(): boolean {
+    return isFull(this.#socket);
+  }
+
+  get isReused(): boolean {
+    return this.#answeredCount > 0;
+  }
+
+  waited(elapsedMs: number, headTimeoutMs: number): void {
+    if (this.#exchange !== undefined || this.#isReadingAnswer(elapsedMs)) return;
+    this.#waitedMs += elapsedMs;
+    if (this.#phase === "idle" && this.#waitedMs > this.#context.maxIdleMs) this.close(false);
+    if (this.#phase === "head" && this.#waitedMs >= headTimeoutMs) this.#refuseConnection(TOO_SLOW);
+    if (this.#phase !== "closing") return;
+    if (this.#silentMs >= LINGER_SILENCE_MS || this.#waitedMs >= MAX_LINGER_MS) this.cut();
+  }
+
+  /** Makes the next response ask the client to close the connection. */
+  drain(): void {
+    this.#isDraining = true;
+  }
+
+  write(text: string, part: Buffer = NOTHING, from = 0): void {
+    writeBorrowedBytes(this.#socket, text, part, from);
+  }
+
+  connectionLines(isLast: boolean): string {
+    const isEnd = this.#hasEnded && this.#unread === undefined;
+    this.#isLast ||= isLast || isEnd || this.#isDraining || this.#context.isStopping;
+    // A public port has an idle timeout of its own.
+    if (!this.#isLast && this.#isTrusted !== undefined) return "connection: keep-alive\r\n\r\n";
+    return this.#isLast ? CLOSE_LINES : KEEP_LINES;
+  }
+
+  /** Sends an error response from the agent itself. */
+  refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void {
+    const dated = addDateIfPublic(refusal, this.#context.trusts !== undefined);
+    this.write("", refusalBytes(dated, this.connectionLines(isLast), isHead));
+  }
+
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
+  /** Called after a complete response. Reads the next request, or closes the connection after the last response. */
+  answered(): void {
+    this.#exchange = undefined;
+    this.#answeredCount += 1;
+    const isEnd = this.#hasEnded && this.#unread === undefined && !this.#isReading;
+    if (this.#isLast || isEnd) {
+      this.close(this.#unread !== undefined);
+      return;
+    }
+    this.#enter("idle");
+    this.readOn();
+  }
+
+  readOn(): void {
+    // A client that sends requests without reading the responses would fill the memory.
+    if (this.isBlocked && this.#exchange === undefined) {
+      this.pause();
+      return;
+    }
+    this.#socket.resume();
+    const unread = this.#unread;
+    if (unread === undefined || this.#isReading) return;
+    this.#unread = undefined;
+    this.#read(unread);
+  }
+
+  end(): void {
+    this.#socket.end();
+  }
+
+  /**
+   * Closes the connection after all written bytes are sent.
+   * @param isSending the client may send more, which is read and discarded because unread bytes would cause a reset.
+   */
+  close(isSending = true): void {
+    this.#enter("closing");
+    this.#exchange = undefined;
+    this.#unread = undefined;
+    this.#socket.end();
+    this.#socket.resume();
+    if (this.#hasEnded || !isSending) this.#socket.destroySoon();
+  }
+
+  cut(isUndelimited = false): void {
+    if (isUndelimited) resetSocket(this.#socket);
+    else this.#socket.destroy();
+  }
+
+  /** Whether the client is still reading the end of a long response, which suspends the idle timeout. */
+  #isReadingAnswer(elapsedMs: number): boolean {
+    const { bytesRead, writableLength } = this.#socket;
+    const moved = bytesRead - writableLength;
+    this.#silentMs = moved === this.#moved ? this.#silentMs + elapsedMs : 0;
+    this.#moved = moved;
+    if (writableLength === 0) return false;
+    if (this.#silentMs >= this.idleTimeoutMs) this.cut();
+    return true;
+  }
+
+  #enter(phase: Phase): void {
+    this.#phase = phase;
+    this.#waitedMs = 0;
+  }
+
+  readonly #received = (bytes: Buffer): void => {
+    if (this.#phase === "closing") return;
+    const unread = this.#unread;
+    this.#unread = undefined;
+    if (unread === undefined) this.#read(bytes, true);
+    else this.#read(Buffer.concat([unread, bytes]));
+  };
+
+  /** Parses requests and forwards their bodies, and buffers the bytes that cannot be handled yet. */
+  #read(bytes: Buffer, isBorrowed = false): void {
+    this.#isReading = true;
+    let at = 0;
+    while (at < bytes.length && this.#phase !== "closing") {
+      const next = this.#exchange?.take(bytes, at) ?? this.#readHead(bytes, at);
+      if (next === at) break;
+      at = next;
+    }
+    this.#isReading = false;
+    if (at < bytes.length && this.#phase !== "closing")
+      this.#keep(isBorrowed ? Buffer.from(bytes.subarray(at)) : bytes.subarray(at));
+    if (this.#exchange?.isFull === true) this.pause();
+    // The client has closed its sending side, so the rest cannot become a request.
+    if (this.#hasEnded && this.#exchange === undefined && this.#phase !== "closing") this.close();
+  }
+
+  #keep(unread: Buffer): void {
+    this.#unread = unread;
+    // Apply backpressure to further pipelined requests.
+    if (this.#phase === "answer" && this.#unread.length > MAX_HEAD_BYTES) this.pause();
+  }
+
+  /** @returns the position after the head and the received part of its body; `at` if the head is incomplete. */
+  #readHead(bytes: Buffer, at: number): number {
+    const start = skipLeadingEmptyLines(bytes, at);
+    const text = headAt(bytes, start, this.#lastHead?.text);
+    if (text === undefined) {
+      if (start < bytes.length && this.#phase === "idle") this.#enter("head");
+      return start;
+    }
+    if (this.#answeredCount === 0 && text === HTTP2_PREFACE_HEAD) {
+      this.#context.speakHttp2(this.#leave(), Buffer.from(bytes.subarray(start)), this.caller);
+      return bytes.length;
+    }
+    if (typeof text === "string") return this.#begin(text, bytes, start + text.length);
+    this.#refuseConnection(badRequest(text));
+    return bytes.length;
+  }
+
+  #begin(sent: string, bytes: Buffer, headEnd: number): number {
+    const { tokens, handler } = this.#context;
+    const text =
+      this.#isTrusted === undefined ? sent : sanitiseEdgeHead(sent, this.scheme, this.#isTrusted);
+    const head = text === this.#lastHead?.text ? this.#lastHead : RequestHead.read(text);
+    if (!(head instanceof RequestHead)) {
+      this.#refuseConnection(badRequest(head));
+      return bytes.length;
+    }
+    this.#lastHead = text.length <= MAX_KEPT_HEAD_BYTES ? head : undefined;
+    const target = admitRequestHead(head, tokens, this.#socket);
+    if ("reason" in target) {
+      this.#refuseConnection(target);
+      return bytes.length;
+    }
+    if (head.method === "CONNECT") {
+      this.#context.openTunnel(this.#leave(), target.host, Buffer.from(bytes.subarray(headEnd)));
+      return bytes.length;
+    }
+    this.#enter("answer");
+    this.#isLast = !head.keepsConnection;
+    const exchange = new Http1Exchange(this.#context.pools, this, head, target);
+    this.#exchange = exchange;
+    // Take the body bytes that arrived with the head first, so that both are sent together.
+    const next = exchange.take(bytes, headEnd);
+    startRequest(this.#context.admission.requests, handler, exchange);
+    return next;
+  }
+
+  readonly #drained = (): void => {
+    if (this.#exchange === undefined) this.readOn();
+    else this.#exchange.clientDrained();
+  };
+
+  readonly #clientEnded = (): void => {
+    this.#hasEnded = true;
+    if (this.#exchange === undefined) this.#socket.destroySoon();
+    else this.#exchange.clientEnded();
+  };
+
+  readonly #closed = (): void => {
+    this.timer.end();
+    this.#exchange?.clientClosed();
+  };
+
+  /** Detaches from the socket and returns it, so that another relay can take it over. */
+  #leave(): Socket {
+    const socket = this.#socket;
+    this.#stopReading();
+    socket.off("end", this.#clientEnded);
+    socket.off("drain", this.#drained);
+    socket.off("close", this.#closed);
+    this.timer.end();
+    this.#phase = "closing";
+    return socket;
+  }
+
+  /** Rejects an invalid request or an unauthenticated client, and closes the connection. */
+  #refuseConnection(refusal: Refusal): void {
+    this.#context.handler.rejected?.({
+      ...refusal,
+      clientAddress: this.address,
+      caller: this.caller,
+    });
+    this.refuse(refusal, true, false);
+    this.close();
+  }
+}

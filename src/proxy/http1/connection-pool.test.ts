@@ -1,0 +1,95 @@
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
+import type { ConnectionUser, EndpointConnection } from "../connections/endpoint-connection.ts";
+import { EndpointSocket } from "../connections/endpoint-socket.ts";
+import { Http1Pool } from "./connection-pool.ts";
+
+const LIMITS = { connectTimeoutMs: 1_000, idleTimeoutMs: 1_000, maxConnectionsPerEndpoint: 1 };
+
+async function listen(accept: (socket: Socket) => void): Promise<number> {
+  const server = createServer((socket) => {
+    socket.on("error", () => {});
+    accept(socket);
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+async function poolTo(accept: (socket: Socket) => void): Promise<Http1Pool> {
+  const port = await listen(accept);
+  const address = { kind: "ip", value: "127.0.0.1" } as const;
+  const pool = new Http1Pool({ address, port, protocol: "http1", key: "a" });
+  onTestFinished(() => pool.destroy());
+  return pool;
+}
+
+function next(pool: Http1Pool): Promise<EndpointConnection> {
+  return new Promise((connected, connectFailed) => {
+    const connection = pool.take({ connected, connectFailed, foundNoRoom: connectFailed }, LIMITS);
+    if (connection !== undefined) connected(connection);
+  });
+}
+
+/** Sends a request, and resolves when the endpoint responds. Pauses reading then, unless `readsOn`. */
+function ask(connection: EndpointConnection, readsOn: boolean): Promise<void> {
+  return new Promise((resolve) => {
+    const received = (): boolean => {
+      resolve();
+      return readsOn;
+    };
+    const user: ConnectionUser = { received, endpointEnded() {}, drained() {}, closed() {} };
+    connection.user = user;
+    connection.write("?", Buffer.alloc(0));
+  });
+}
+
+test("a connection that ended during its request is not reused", async () => {
+  const pool = await poolTo(() => {});
+  const first = await next(pool);
+  const second = next(pool);
+  first.destroy();
+  pool.release(first);
+  expect(await second).not.toBe(first);
+});
+
+test("a paused connection is resumed for the next request", async () => {
+  const pool = await poolTo((socket) => socket.on("data", () => socket.write("!")));
+  const connection = await next(pool);
+  await ask(connection, false);
+  pool.release(connection);
+  expect(await next(pool)).toBe(connection);
+  await ask(connection, true);
+});
+
+test("an endpoint that closes after each response gets one request per connection", async () => {
+  const pool = await poolTo((socket) => setTimeout(() => socket.end(), 20));
+  pool.release(await next(pool));
+  await waitUntil(() => expect(pool.isUnused).toBe(true));
+  const later = await next(pool);
+  pool.release(later);
+  expect(await next(pool)).not.toBe(later);
+});
+
+test("a response that arrived before writing failed can still be read", async () => {
+  const port = await listen((socket) => {
+    socket.pause();
+    socket.write("refused", () => setTimeout(() => socket.resetAndDestroy(), 20));
+  });
+  let answer = "";
+  const buffer = Buffer.alloc(100);
+  const callback = (length: number): boolean => {
+    answer += buffer.toString("latin1", 0, length);
+    return true;
+  };
+  const socket = new EndpointSocket({ allowHalfOpen: true, onread: { buffer, callback } });
+  socket.on("error", () => {});
+  socket.pause();
+  socket.connect(port, "127.0.0.1");
+  const writing = setInterval(() => socket.isDeaf || socket.write("x"), 5);
+  await waitUntil(() => expect(socket.isDeaf).toBe(true));
+  clearInterval(writing);
+  socket.resume();
+  await waitUntil(() => expect(answer).toBe("refused"));
+});

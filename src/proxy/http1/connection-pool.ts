@@ -1,0 +1,279 @@
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import {
+  type ConnectionOwner,
+  EndpointConnection,
+  type RequestCarrier,
+} from "../connections/endpoint-connection.ts";
+import type { PoolTls } from "../connections/endpoint-socket.ts";
+import { PoolPermits } from "../connections/pool-permits.ts";
+import type { WaitedPool } from "../connections/pool-wait.ts";
+import type { ConnectionPool } from "../connections/pools-by-process.ts";
+import { PoolWaiters, type Waiter } from "../core/pool-waiters.ts";
+import type { AttemptLimits } from "../exchange.ts";
+import { MUX_PROTOCOL } from "../mux/frames.ts";
+import { MuxClient } from "../mux/mux-client.ts";
+import { StreamOpenThrottle } from "../mux/stream-pace.ts";
+import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
+import { ResponseHeads } from "./response-head.ts";
+
+/** A request that waits for a connection to an endpoint. */
+export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
+  connected(connection: Carrier): void;
+  connectFailed(error: Error): void;
+  /** Fails a request that has waited too long, because the endpoint is overloaded. */
+  foundNoRoom(): void;
+}
+
+/** Provides connections to one endpoint for HTTP/1.1 requests. */
+export interface RequestPool extends WaitedPool {
+  readonly heads: ResponseHeads;
+  /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
+  take(waiter: ConnectionWaiter, limits: AttemptLimits): RequestCarrier | undefined;
+  /** Removes a waiter that no longer needs a connection. */
+  forget(waiter: ConnectionWaiter): void;
+  /** Returns a reusable connection to the pool. */
+  release(connection: RequestCarrier, keepAliveSeconds?: number): void;
+}
+
+/**
+ * Sweeps after which an idle connection is closed. Node's servers close theirs after 5 s, and a request must not
+ * use a closing connection.
+ */
+const MAX_IDLE_SWEEPS = 4;
+
+/** Upper limit for the timeout in an endpoint's Keep-Alive header. */
+const MAX_KEEP_ALIVE_SECONDS = 60;
+
+/** For how many sweeps reuse is disabled after an endpoint closed a connection right after its first response. */
+const DISTRUST_SWEEPS = 60;
+
+/**
+ * The limit of concurrent TLS handshakes. Each costs as much as dozens of requests, so the open connections serve a
+ * burst sooner.
+ */
+const MAX_HANDSHAKES = 16;
+
+/** How often a full pool exempts long-lived streams from its limit. Much shorter than the connect timeout. */
+const STREAM_CHECK_MS = 50;
+
+/** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
+export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner, RequestPool {
+  readonly target: AttemptTarget;
+  readonly heads = new ResponseHeads();
+  readCount = 0;
+  openedCount = 0;
+  readonly #idle: EndpointConnection[] = [];
+  readonly #all = new Set<EndpointConnection>();
+  /** The WebSockets and event streams among `#all`. They do not count against the limit, and are not reused. */
+  readonly #longLived = new Set<EndpointConnection>();
+  /** Multiplexed TLS connections to an agent. Each carries many of the connections in `#all` as streams. */
+  readonly #shared = new Map<EndpointConnection, MuxClient>();
+  /** Whether the next TLS connection is expected to be multiplexed, so that one handshake is enough. */
+  #mayShare: boolean;
+  readonly #waiting = new PoolWaiters<ConnectionWaiter<EndpointConnection>>(() =>
+    performance.now(),
+  );
+  readonly #pace = new StreamOpenThrottle();
+  #connecting = 0;
+  /** When the connection limit last prevented a new connection. */
+  #fullAtMs = Number.NEGATIVE_INFINITY;
+  /** Remaining sweeps in which connections are not reused. */
+  #distrustSweeps = 0;
+  #isRetired = false;
+  #streamCheck: NodeJS.Timeout | undefined;
+  /** Limits of the latest request, because settings may change. */
+  #limits: AttemptLimits | undefined;
+
+  readonly #tls: PoolTls | undefined;
+  readonly #permits: PoolPermits;
+
+  constructor(target: AttemptTarget, tls?: PoolTls, permits?: ConnectionPermits) {
+    this.#permits = new PoolPermits(permits, `http1 ${target.key} ${target.port}`, this);
+    this.#tls = tls;
+    this.#mayShare = target.tls?.kind === "mesh";
+    this.target = target;
+  }
+
+  /**
+   * Whether the limit was hit recently. The current count would not show that, because connections close and are
+   * replaced.
+   */
+  isFull({ connectTimeoutMs }: AttemptLimits): boolean {
+    return this.#streamCheck !== undefined || performance.now() - this.#fullAtMs < connectTimeoutMs;
+  }
+
+  get connections(): Iterable<EndpointConnection> {
+    return this.#all;
+  }
+
+  get isUnused(): boolean {
+    return this.#all.size === 0 && this.#waiting.size === 0 && this.#shared.size === 0;
+  }
+
+  /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
+  take(
+    waiter: ConnectionWaiter<EndpointConnection>,
+    limits: AttemptLimits,
+  ): EndpointConnection | undefined {
+    for (
+      let connection = this.#idle.pop();
+      connection !== undefined;
+      connection = this.#idle.pop()
+    ) {
+      if (connection.isUsable) return connection;
+    }
+    this.#limits = limits;
+    this.#waiting.add(waiter);
+    this.#connect();
+    return undefined;
+  }
+
+  /** Removes a waiter that no longer needs a connection. */
+  forget(waiter: ConnectionWaiter<EndpointConnection>): void {
+    this.#waiting.delete(waiter);
+  }
+
+  /** Returns a reusable connection to the pool. */
+  release(connection: EndpointConnection, keepAliveSeconds = MAX_IDLE_SWEEPS + 1): void {
+    connection.user = undefined;
+    // The connection may have been paused for a slow client.
+    connection.resume();
+    connection.answeredCount++;
+    connection.streamSinceMs = undefined;
+    connection.idleSweeps = 0;
+    connection.maxIdleSweeps = Math.min(keepAliveSeconds, MAX_KEEP_ALIVE_SECONDS) - 1;
+    const isKept =
+      connection.isUsable && connection.maxIdleSweeps > 0 && this.#distrustSweeps === 0;
+    const isLongLived = this.#longLived.size > 0 && this.#longLived.has(connection);
+    const mustYield = this.#permits.mustYield(this.#waiting.size > 0);
+    if (isKept && !isLongLived && !mustYield) this.#offer(connection);
+    else connection.destroy();
+  }
+
+  /** Closes idle connections at once, and busy ones after their request. */
+  retire(): void {
+    this.#isRetired = true;
+    for (const connection of this.#idle.splice(0)) connection.destroy();
+  }
+
+  permitted(): void {
+    this.#connect();
+  }
+
+  reclaim(): void {
+    if (!this.#permits.mustYield(false)) return;
+    for (const connection of this.#idle.splice(0)) connection.destroy();
+  }
+
+  /** Closes connections that were idle for too long. */
+  sweep(): void {
+    if (this.#distrustSweeps > 0) this.#distrustSweeps--;
+    // Requests of another process may be waiting for the permits that long-lived streams hold.
+    if (this.#permits.mustYield(false)) this.#exemptStreams();
+    for (const shared of this.#shared.values()) shared.closeIfUnused();
+    for (const connection of this.#idle.splice(0)) {
+      connection.idleSweeps++;
+      if (connection.idleSweeps >= connection.maxIdleSweeps) connection.destroy();
+      else this.#idle.push(connection);
+    }
+  }
+
+  /** Closes all connections at once. */
+  destroy(): void {
+    clearTimeout(this.#streamCheck);
+    for (const connection of [...this.#all, ...this.#shared.keys()]) connection.destroy();
+  }
+
+  connected(connection: EndpointConnection): void {
+    this.#connecting--;
+    this.openedCount++;
+    connection.maxIdleSweeps = MAX_IDLE_SWEEPS;
+    const { socket } = connection;
+    const isTls = "alpnProtocol" in socket;
+    if (isTls) this.#mayShare = socket.alpnProtocol === MUX_PROTOCOL;
+    if (isTls && this.#mayShare) {
+      this.#all.delete(connection);
+      connection.releasePermit?.();
+      this.#shared.set(connection, new MuxClient(connection, this.#pace));
+    } else this.#offer(connection);
+    this.#connect();
+  }
+
+  upgraded(connection: EndpointConnection): void {
+    this.#exempt(connection);
+    this.#connect();
+  }
+
+  closed(connection: EndpointConnection, error: Error | undefined): void {
+    this.#all.delete(connection);
+    if (this.#longLived.delete(connection) || this.#shared.delete(connection)) return;
+    const index = this.#idle.indexOf(connection);
+    if (index >= 0) this.#idle.splice(index, 1);
+    // Some servers close after every response without announcing it, which would fail the next request.
+    const { isEnded, answeredCount, idleSweeps } = connection;
+    if (isEnded && answeredCount === 1 && idleSweeps === 0) this.#distrustSweeps = DISTRUST_SWEEPS;
+    if (!connection.isConnected) this.#connectFailed(connection, error);
+    this.#connect();
+  }
+
+  #connectFailed(connection: EndpointConnection, error: Error | undefined): void {
+    this.#connecting--;
+    // A busy endpoint frees its open connections, so the waiters continue until their own timeouts.
+    if (connection.timedOutWhileBusy) return;
+    // Fail only one waiter, because each has its own pending connection, unless all were to share this connection.
+    const isForAll = this.#mayShare && "encrypted" in connection.socket;
+    const failed = isForAll ? this.#waiting.takeAll() : [this.#waiting.takeNext()];
+    const why = error ?? new Error("the connection was closed before it was open");
+    for (const waiter of failed) waiter?.connectFailed(why);
+  }
+
+  /** Opens connections while there are more waiting requests than pending connections. */
+  #connect(): void {
+    const limits = this.#limits;
+    while (limits !== undefined && this.#connecting < this.#waiting.size) {
+      const shared = [...this.#shared.values()].find(({ hasRoom }) => hasRoom);
+      if (this.#connecting >= this.#maxConnecting(shared !== undefined)) return;
+      const hasRoom = this.#all.size - this.#longLived.size < limits.maxConnectionsPerEndpoint;
+      const releasePermit = hasRoom ? this.#permits.take(limits) : undefined;
+      if (releasePermit === undefined) {
+        this.#fullAtMs = performance.now();
+        this.#streamCheck ??= setTimeout(() => this.#exemptStreams(), STREAM_CHECK_MS).unref();
+        return;
+      }
+      this.#connecting++;
+      const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
+      const way = { tls: this.#tls, stream: shared?.open() };
+      const connection = new EndpointConnection(this.target, timeoutMs, this, way);
+      connection.releasePermit = releasePermit;
+      this.#all.add(connection);
+    }
+  }
+
+  #maxConnecting(opensStream: boolean): number {
+    if (opensStream) return this.#pace.maxOpening(this.#all.size);
+    if (this.target.tls === undefined) return Number.POSITIVE_INFINITY;
+    return this.#mayShare ? 1 : MAX_HANDSHAKES;
+  }
+
+  /** Exempts long-lived streams from the connection limit, so that they cannot starve short requests. */
+  #exemptStreams(): void {
+    clearTimeout(this.#streamCheck);
+    this.#streamCheck = undefined;
+    const nowMs = performance.now();
+    for (const connection of this.#all)
+      if (nowMs >= (connection.streamSinceMs ?? Number.POSITIVE_INFINITY)) this.#exempt(connection);
+    this.#connect();
+  }
+
+  #exempt(connection: EndpointConnection): void {
+    this.#longLived.add(connection);
+    connection.releasePermit?.();
+  }
+
+  #offer(connection: EndpointConnection): void {
+    const waiter = this.#waiting.takeNext();
+    if (waiter !== undefined) waiter.connected(connection);
+    else if (this.#isRetired || this.#permits.mustYield(false)) connection.destroy();
+    else this.#idle.push(connection);
+  }
+}

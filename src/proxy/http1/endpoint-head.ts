@@ -1,0 +1,90 @@
+import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
+import type { Caller } from "../../identity/mesh-identity.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { formatAddress } from "../../shared/core/instance.ts";
+import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
+import type { RoutedPath } from "../exchange.ts";
+import { appendToCommaList, applyHeaderLineChanges } from "../http1-parser/connection-options.ts";
+import type { RequestHead } from "../http1-parser/request-head.ts";
+
+/** Where a request came from, as the proxy reports it to the endpoint. */
+export interface RequestOrigin {
+  /** Value of Host if the client sent a URL or no Host; `""` without one. */
+  readonly host: string;
+  /** The client's IP address; `""` on a unix socket. */
+  readonly address: string;
+  /** The scheme that the client used to connect to this proxy. */
+  readonly scheme: "http" | "https";
+  readonly caller?: Caller | undefined;
+}
+
+/**
+ * Builds the request's head for an endpoint. It is the same for all endpoints of a route, so the latest text is
+ * cached with the head.
+ *
+ * @param format see `reportFormat`.
+ */
+export function endpointHead(
+  head: RequestHead,
+  origin: RequestOrigin,
+  route: RoutedPath,
+  target: AttemptTarget,
+  format: string,
+): string {
+  const known = head.passedOn;
+  const { path, strippedPrefix, changes } = route;
+  const isKnown = known?.path === path && known.strippedPrefix === strippedPrefix;
+  if (isKnown && known.changes === changes && head.passesHost && known.format === format)
+    return known.text;
+  const reportFormatLine = format === "" ? "" : `${REPORT_FORMAT_HEADER.name}: ${format}\r\n`;
+  const lines = newEndpointHead(head, origin, route, target);
+  // Unlike `+`, `join` gives a flat string, which Node copies to a socket faster.
+  const text = [lines, reportFormatLine, connectionLines(head)].join("");
+  head.passedOn = { path, strippedPrefix, changes, text, format };
+  return text;
+}
+
+const TRACEPARENT_LINE = /\r\ntraceparent:[^\r]*/i;
+
+/** Sets the `traceparent` header in an endpoint's request head, replacing the client's if present. */
+export function withTraceparent(head: string, traceparent: string): string {
+  const line = `\r\ntraceparent: ${traceparent}`;
+  if (TRACEPARENT_LINE.test(head)) return head.replace(TRACEPARENT_LINE, line);
+  return head.replace("\r\n", `${line}\r\n`);
+}
+
+function newEndpointHead(
+  head: RequestHead,
+  { host, address, scheme, caller }: RequestOrigin,
+  { path, strippedPrefix, changes }: RoutedPath,
+  target: AttemptTarget,
+): string {
+  const { method, lines, forwardedFor, forwardedProto, forwardedHost, forwardedPrefix } = head;
+  let text = "";
+  if (!head.passesHost) text += `host: ${host === "" ? authorityOf(target) : host}\r\n`;
+  text += lines;
+  const clients = appendToCommaList(forwardedFor, address);
+  if (clients !== "") text += `x-forwarded-for: ${clients}\r\n`;
+  text += `x-forwarded-proto: ${forwardedProto === "" ? scheme : forwardedProto}\r\n`;
+  const outerHost = forwardedHost === "" ? host : forwardedHost;
+  if (outerHost !== "") text += `x-forwarded-host: ${outerHost}\r\n`;
+  const prefix = forwardedPrefix + strippedPrefix;
+  if (prefix !== "") text += `x-forwarded-prefix: ${prefix}\r\n`;
+  if (caller?.id) text += `${CALLER_HEADER}: ${caller.id}\r\n`;
+  if (head.acceptsTrailers) text += "te: trailers\r\n";
+  if (changes?.host !== undefined)
+    text = `host: ${changes.host}\r\n${applyHeaderLineChanges(text, NO_HOST)}`;
+  if (changes?.request !== undefined) text = applyHeaderLineChanges(text, changes.request);
+  return `${method} ${path} HTTP/1.1\r\n${text}`;
+}
+
+const NO_HOST = { removed: new Set(["host"]), added: [], lines: "" };
+
+function connectionLines({ upgrade, acceptsTrailers }: RequestHead): string {
+  if (upgrade !== "") return `connection: upgrade\r\nupgrade: ${upgrade}\r\n\r\n`;
+  return acceptsTrailers ? "connection: te\r\n\r\n" : "\r\n";
+}
+
+function authorityOf({ address, port }: AttemptTarget): string {
+  return address.kind === "unix" ? "localhost" : formatAddress(address, port);
+}

@@ -1,0 +1,41 @@
+import type { Caller } from "../../identity/mesh-identity.ts";
+import type { Refusal } from "../http1-parser/refusal.ts";
+import type { LazyTimer } from "../relay/lazy-timer.ts";
+import type { AnswerSink } from "./response-relay.ts";
+
+/** The view of a client's connection that an exchange needs. */
+export interface ExchangeClient extends AnswerSink {
+  /** The peer's IP address; `""` on a unix socket. */
+  readonly address: string;
+  /** The scheme that the client used to connect to this proxy. */
+  readonly scheme: "http" | "https";
+  readonly caller?: Caller | undefined;
+  /** Timer of the current exchange. */
+  readonly timer: LazyTimer;
+  /** How long a client may leave the end of a response unread. */
+  idleTimeoutMs: number;
+  readonly isGone: boolean;
+  /** Whether the connection has carried an earlier request. */
+  readonly isReused: boolean;
+  /** Whether the client has not yet read what was sent. */
+  readonly isBlocked: boolean;
+  /** Sends an error response from the agent itself. */
+  refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void;
+  /** The exchange is complete, and the connection can be reused. */
+  answered(): void;
+  /** Resumes reading, and offers the exchange the buffered bytes that it has not consumed. */
+  readOn(): void;
+  resume(): void;
+  /** Closes the sending side. The client can still send. */
+  end(): void;
+  /**
+   * Closes the connection after all written bytes are sent.
+   * @param isSending the client may send more. Default: `true`.
+   */
+  close(isSending?: boolean): void;
+  /**
+   * Closes the connection at once; written bytes may be lost.
+   * @param isUndelimited the response ends with the connection, so the client must see a failure instead.
+   */
+  cut(isUndelimited?: boolean): void;
+}

@@ -1,0 +1,277 @@
+import type { Caller } from "../../identity/mesh-identity.ts";
+import type { ErrorPage } from "../../routing/core/error-pages.ts";
+import { type HeaderList, withDefaults } from "../../routing/core/message-changes.ts";
+import type { RequestTarget } from "../../routing/core/request-target.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { NOT_SENT } from "../../shared/network/not-sent.ts";
+import type { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
+import type { RequestCarrier } from "../connections/endpoint-connection.ts";
+import type {
+  AttemptLimits,
+  AttemptListener,
+  Exchange,
+  ForwardedFailureKind,
+  OwnResponse,
+  ReasonFlag,
+  RequestCopy,
+  RoutedPath,
+} from "../exchange.ts";
+import { fieldValue } from "../http1-parser/connection-options.ts";
+import type { Refusal } from "../http1-parser/refusal.ts";
+import type { RequestHead } from "../http1-parser/request-head.ts";
+import type { EndpointPools } from "../relay/endpoint-pools.ts";
+import { reportFormat } from "../relay/report-format.ts";
+import { Attempt, type AttemptContext } from "./attempt.ts";
+import { endpointHead, withTraceparent } from "./endpoint-head.ts";
+import type { ExchangeClient } from "./exchange-client.ts";
+import { RequestUpload } from "./request-upload.ts";
+import { ShadowCopy } from "./shadow-copy.ts";
+import { Tunnel } from "./tunnel.ts";
+
+/**
+ * A client that half-closes may have left, or may be waiting for its response. The half-close is forwarded to the
+ * endpoint only after this delay, within which most responses arrive.
+ */
+const HALF_CLOSE_GRACE_MS = 1_000;
+
+const NOT_SENT_FIELD = `connection: ${NOT_SENT}\r\n`;
+
+/** A client's request and its response, with all attempts. */
+export class Http1Exchange implements Exchange, AttemptContext {
+  readonly traffic = "http";
+  readonly method: string;
+  readonly host: string;
+  readonly path: string;
+  readonly isForAnyHost: boolean;
+  readonly client: ExchangeClient;
+  readonly head: RequestHead;
+  readonly upload: RequestUpload;
+  isHalfClosed = false;
+  isShed = false;
+  addedLines = "";
+  ownHeaders: HeaderList | undefined;
+  errorPage: ErrorPage | undefined;
+  readonly #pools: EndpointPools;
+  #attempt: Attempt | undefined;
+  #tunnel: Tunnel | undefined;
+  #halfClose: NodeJS.Timeout | undefined;
+  #endedAtMs: number | undefined;
+  #halfCloseGraceMs = HALF_CLOSE_GRACE_MS;
+
+  constructor(
+    pools: EndpointPools,
+    client: ExchangeClient,
+    head: RequestHead,
+    { host, path, isForAnyHost = false }: RequestTarget,
+  ) {
+    this.method = head.method;
+    this.host = host;
+    this.path = path;
+    this.isForAnyHost = isForAnyHost;
+    this.client = client;
+    this.head = head;
+    this.upload = new RequestUpload(head);
+    this.#pools = pools;
+  }
+
+  get clientAddress(): string {
+    return this.client.address;
+  }
+
+  get caller(): Caller | undefined {
+    return this.client.caller;
+  }
+
+  get traceparent(): string {
+    return this.head.traceparent;
+  }
+
+  get isUploaded(): boolean {
+    return this.upload.isComplete;
+  }
+
+  get canReplay(): boolean {
+    return this.upload.canReplay;
+  }
+
+  get webStatus(): number | undefined {
+    return this.#attempt?.response.grpcStatus;
+  }
+
+  get hasLength(): boolean {
+    return this.#attempt?.response.hasLength === true;
+  }
+
+  get seemsAbandoned(): boolean {
+    return this.client.isGone || this.#endedAtMs !== undefined;
+  }
+
+  get halfClosedForMs(): number | undefined {
+    return this.#endedAtMs && performance.now() - this.#endedAtMs;
+  }
+
+  get bytesRelayed(): number {
+    return this.#tunnel?.meter.receivedBytes ?? this.#attempt?.response.bytesRelayed ?? 0;
+  }
+
+  /** Whether the client should stop sending for now. */
+  get isFull(): boolean {
+    return this.#tunnel?.isBlocked ?? (!this.upload.isComplete && this.upload.isFull);
+  }
+
+  header(name: string): string {
+    return fieldValue(this.head.text, name);
+  }
+
+  addHeader(name: string, values: readonly string[]): void {
+    this.addedLines = values.map((value) => `${name}: ${value}\r\n`).join("");
+  }
+
+  attempt(
+    target: AttemptTarget,
+    limits: AttemptLimits,
+    route: RoutedPath,
+    timeoutMs: number,
+    listener: AttemptListener,
+  ): void {
+    const { client, head, host } = this;
+    if (client.isGone) {
+      listener.attemptEnded("client-gone", 0, "the client closed the connection");
+      return;
+    }
+    if (this.upload.fault !== "") {
+      listener.attemptEnded("client-invalid", 0, this.upload.fault);
+      return;
+    }
+    if (this.upload.isTooLarge) {
+      listener.attemptEnded("body-too-large", 0, "it exceeds maxBody");
+      return;
+    }
+    const { address, scheme, caller } = client;
+    const origin = { host, address, scheme, caller };
+    const format = reportFormat(head.reportFormat, listener);
+    const ownText = endpointHead(head, origin, route, target, format);
+    const { traceparent } = listener;
+    const headText = traceparent === undefined ? ownText : withTraceparent(ownText, traceparent);
+    const pool = this.#pools.forRequest(target, head.upgrade);
+    client.idleTimeoutMs = limits.idleTimeoutMs;
+    // The client's own agent has already applied the half-close grace period.
+    if (listener.ownReport !== undefined) this.#halfCloseGraceMs = 0;
+    this.#attempt = new Attempt(this, pool, limits, headText, timeoutMs, listener);
+    this.#attempt.response.changes = route.changes?.response;
+    this.#attempt.start();
+  }
+
+  reject(status: number, reason: ReasonFlag, message: string, seenAs?: ForwardedFailureKind): void {
+    clearTimeout(this.#halfClose);
+    const { client } = this;
+    if (client.isGone || this.#attempt?.response.isRelayed === true) return;
+    // The endpoint closed a reused connection just when the request arrived. Without the agent the client would
+    // have seen the same, and most clients repeat the request then. Source: HAProxy.
+    const isStale = reason === "UR" && this.#attempt?.isStale === true && client.isReused;
+    if (seenAs === "broken" || isStale) {
+      client.close(false);
+      return;
+    }
+    const moreFields = seenAs === "not-sent" ? NOT_SENT_FIELD : "";
+    this.#refuse({ status, reason, message, moreFields });
+  }
+
+  respond(response: OwnResponse): void {
+    clearTimeout(this.#halfClose);
+    if (!this.client.isGone) this.#refuse(response);
+  }
+
+  limitBody(maxBytes: number): boolean {
+    this.upload.maxBytes = Math.min(this.upload.maxBytes, maxBytes);
+    return !this.upload.isTooLarge;
+  }
+
+  bodyTooLarge(): void {
+    this.#attempt?.fail("body-too-large", "it exceeds maxBody");
+  }
+
+  copy(use: (copy: RequestCopy) => void): void {
+    if (this.head.upgrade !== "") return;
+    const open = (client: ExchangeClient) =>
+      new Http1Exchange(this.#pools, client, this.head, this);
+    this.upload.whenWhole((body) => use(new ShadowCopy(this.client, open, body)));
+  }
+
+  #refuse(refusal: Refusal): void {
+    const { client } = this;
+    // Closes the connection rather than read the rest of the body.
+    const isLast = !this.upload.isComplete;
+    const headers = withDefaults(refusal.headers ?? [], this.ownHeaders);
+    client.refuse({ ...refusal, headers, page: this.errorPage }, isLast, this.head.isHead);
+    if (isLast) client.close();
+    else client.answered();
+  }
+
+  revoke(): void {
+    this.#tunnel?.meter.closing("mesh");
+    this.client.cut(true);
+  }
+
+  /** Consumes bytes from the client. @returns the position after the bytes that belong to this exchange. */
+  take(bytes: Buffer, from: number): number {
+    if (this.#tunnel !== undefined) {
+      this.#tunnel.send(bytes.subarray(from));
+      return bytes.length;
+    }
+    if (this.upload.isComplete) return from;
+    const end = this.upload.take(bytes, from);
+    if (this.upload.fault !== "") {
+      this.#attempt?.fail("client-invalid", this.upload.fault);
+      return bytes.length;
+    }
+    if (this.upload.isTooLarge) this.bodyTooLarge();
+    else this.#attempt?.uploaded();
+    return end;
+  }
+
+  answered(): void {
+    clearTimeout(this.#halfClose);
+    this.upload.forget();
+    if (this.upload.isComplete) this.client.answered();
+    else this.client.close();
+  }
+
+  switched(connection: RequestCarrier, meter: ConnectionMeter): void {
+    this.#tunnel = new Tunnel(this.client, connection, meter, () => {
+      this.#attempt?.switchEnded();
+    });
+    this.client.readOn();
+  }
+
+  timePassed(): void {
+    if (this.#tunnel === undefined) this.#attempt?.timePassed();
+    else this.#tunnel.cut("idle");
+  }
+
+  clientDrained(): void {
+    if (this.#tunnel === undefined) this.#attempt?.clientDrained();
+    else this.#tunnel.clientDrained();
+  }
+
+  /** The client has closed its sending side. It may still read. */
+  clientEnded(): void {
+    if (this.#tunnel !== undefined) this.#tunnel.clientEnded();
+    else if (!this.upload.isComplete) this.client.cut();
+    else {
+      if (this.#attempt?.response.isRelayed !== true) this.#endedAtMs = performance.now();
+      this.#attempt?.clientEnded();
+      this.#halfClose = setTimeout(() => {
+        this.isHalfClosed = true;
+        if (this.#tunnel === undefined) this.#attempt?.endRequest();
+        else this.#tunnel.clientEnded();
+      }, this.#halfCloseGraceMs);
+    }
+  }
+
+  clientClosed(): void {
+    clearTimeout(this.#halfClose);
+    if (this.#tunnel === undefined) this.#attempt?.clientClosed();
+    else this.#tunnel.cut("client");
+  }
+}

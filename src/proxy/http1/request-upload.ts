@@ -1,0 +1,103 @@
+import type { RequestCarrier } from "../connections/endpoint-connection.ts";
+import type { BodyFraming } from "../http1-parser/body-framing.ts";
+import type { RequestHead } from "../http1-parser/request-head.ts";
+import { UploadRateMonitor } from "../relay/upload-pace.ts";
+import { MAX_REPLAYED_BYTES, ReplayBuffer } from "./replay-buffer.ts";
+
+/** A client's request body. It is forwarded as it arrives, and kept for retries while it is short. */
+export class RequestUpload {
+  canReplay = true;
+  /** Whether bytes wait because the endpoint does not read. */
+  isHeldBack = false;
+  maxBytes = Number.POSITIVE_INFINITY;
+  readonly pace = new UploadRateMonitor();
+  /** Called with a complete body that is short enough to be kept. */
+  #onWhole: ((body: Buffer) => void) | undefined;
+  readonly #framing: BodyFraming;
+  #connection: RequestCarrier | undefined;
+  readonly #kept = new ReplayBuffer();
+
+  constructor(head: RequestHead) {
+    this.#framing = head.bodyFraming();
+  }
+
+  /** Whether the client has sent the complete body. */
+  get isComplete(): boolean {
+    return this.#framing.isDone;
+  }
+
+  /** Whether the client has sent any part of the body. */
+  get isBegun(): boolean {
+    return this.pace.bytes > 0;
+  }
+
+  /** Whether the body is being sent to an endpoint connection. */
+  get isSending(): boolean {
+    return this.#connection !== undefined;
+  }
+
+  /** Why the body is invalid; `""` while it is valid. */
+  get fault(): string {
+    return this.#framing.fault;
+  }
+
+  /** Whether the body exceeds `maxBytes`. If so, no further part of it is forwarded. */
+  get isTooLarge(): boolean {
+    return this.#framing.leastBytes > this.maxBytes;
+  }
+
+  /** Whether the client should stop sending, because more bytes would only fill the memory. */
+  get isFull(): boolean {
+    if (this.#connection === undefined) return this.#kept.length >= MAX_REPLAYED_BYTES;
+    return this.isHeldBack;
+  }
+
+  /** Consumes borrowed bytes from the client. @returns the position after the bytes that belong to the body. */
+  take(bytes: Buffer, from: number): number {
+    const end = this.#framing.take(bytes, from);
+    if (end === from || this.fault !== "" || this.isTooLarge) return end;
+    const part = from === 0 && end === bytes.length ? bytes : bytes.subarray(from, end);
+    this.pace.bytes += part.length;
+    this.#keep(part);
+    if (this.#connection?.write("", part) === false) this.isHeldBack = true;
+    if (this.#onWhole !== undefined && this.isComplete) this.whenWhole(this.#onWhole);
+    return end;
+  }
+
+  /** Calls `use` with the complete body, including its framing, unless the body is too large or was discarded. */
+  whenWhole(use: (body: Buffer) => void): void {
+    this.#onWhole = this.isComplete ? undefined : use;
+    if (
+      this.isComplete &&
+      !this.isTooLarge &&
+      this.canReplay &&
+      this.#kept.length <= MAX_REPLAYED_BYTES
+    )
+      use(Buffer.from(this.#kept.bytes));
+  }
+
+  /** Sends the head and the received part of the body. Later parts follow as they arrive. */
+  sendTo(connection: RequestCarrier, head: string): void {
+    this.#connection = connection;
+    this.isHeldBack = !connection.write(head, this.#kept.bytes);
+    if (this.#kept.length > MAX_REPLAYED_BYTES) this.forget();
+  }
+
+  /** Stops sending because the attempt has ended. Another attempt may follow. */
+  detach(): void {
+    this.#connection = undefined;
+    this.isHeldBack = false;
+  }
+
+  /** Drops the kept bytes, because there will be no retry. */
+  forget(): void {
+    this.canReplay = false;
+    this.#kept.clear();
+  }
+
+  #keep(part: Buffer): void {
+    if (!this.canReplay) return;
+    if (this.isSending && this.#kept.length + part.length > MAX_REPLAYED_BYTES) this.forget();
+    else this.#kept.add(part);
+  }
+}

@@ -1,0 +1,329 @@
+import type { Socket } from "node:net";
+import type { Caller } from "../../identity/mesh-identity.ts";
+import type { Admission } from "../../shared/listener/admission.ts";
+import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
+import { admitRequestHead, badRequest } from "../http1/admission.ts";
+import { addDateIfPublic } from "../http1-parser/refusal.ts";
+import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
+import { isShedOnArrival, shedStream, startRequest } from "../relay/start-request.ts";
+import { MAX_HEADER_BYTES } from "./block-builder.ts";
+import { isBodyLengthMismatch } from "./body-length.ts";
+import { COST_OF_RESET, FloodGuard, FRAME_FLOOD_MESSAGE } from "./flood-guard.ts";
+import {
+  ConnectionFault,
+  DATA,
+  DEFAULT_WINDOW,
+  ENHANCE_YOUR_CALM,
+  MAX_CONCURRENT_STREAMS,
+  MAX_HEADER_LIST_SIZE,
+  MAX_STREAM_ID,
+  NO_ERROR,
+  PING,
+  PREFACE,
+  PROTOCOL_ERROR,
+  REFUSED_STREAM,
+  RST_STREAM,
+  STREAM_CLOSED,
+} from "./frames.ts";
+import { Http2Connection, undecodableBlockFault } from "./http2-connection.ts";
+import { Http2Exchange } from "./http2-exchange.ts";
+import { Http2Stream } from "./http2-stream.ts";
+import { ClientKeepalive } from "./liveness.ts";
+import { CachingRequestBlockReader } from "./repeated-blocks.ts";
+import type { RequestBlock } from "./request-block.ts";
+import { RequestOrigin } from "./request-origin.ts";
+import { readTrailers } from "./request-trailers.ts";
+import { ShedOutlines } from "./shed-outlines.ts";
+import { refuseStream } from "./stream-refusal.ts";
+import { type TickUser, ticker } from "./ticker.ts";
+import { agentBudget, MAX_CLIENT_BUDGET, WindowBudget } from "./window-budget.ts";
+
+/**
+ * Equals the agent's limit for all requests. With a lower limit, clients with many long streams would silently wait for
+ * a free stream.
+ */
+const MAX_STREAMS = 10_000;
+
+/** Limits the response bytes buffered for a client that does not read. A thousand blocked streams reach it. */
+const MAX_HELD_BYTES = 64 * 1024 * 1024;
+
+/** Long, because gRPC clients keep channels for days, and would have to reconnect. Source: Envoy's default. */
+const MAX_IDLE_MS = 3_600_000;
+
+/** How long a client may take to read its last responses before the connection closes. */
+const MAX_FAREWELL_MS = 300_000;
+
+const NO_BODY = { status: 400, message: "Content-Length announces a body, but there is none" };
+
+const AFTER_END = "it sent more after the end of its request";
+
+const EIGHT_BYTES = Buffer.alloc(8);
+
+/** A client's HTTP/2 connection. Each stream is a separate request, and gets its own endpoint. */
+export class Http2ClientConnection extends Http2Connection implements ClientRelay, TickUser {
+  readonly answers = true;
+  readonly address: string;
+  readonly caller: Caller | undefined;
+  readonly isPublic: boolean;
+  readonly budget = new WindowBudget(MAX_CLIENT_BUDGET, agentBudget);
+  readonly keepalive = new ClientKeepalive();
+  readonly admission: Admission;
+  readonly #context: RelayContext;
+  readonly #socket: Socket;
+  readonly #blocks: CachingRequestBlockReader;
+  readonly #outlines: ShedOutlines;
+  #prefaceLeft = PREFACE.length;
+  #guard = new FloodGuard();
+  /** The highest stream ids that were accepted, opened by the client, and reset or ignored by this side. */
+  #lastId = 0;
+  #openedId = 0;
+  #resetId = 0;
+  #idleMs = 0;
+  /** The shutdown state: `pinging` after the first GOAWAY, which still allows new streams; `told` after the final one. */
+  #leaving: "" | "pinging" | "told" = "";
+  /** Whether the connection is closing: written bytes are still sent, but nothing more is read. */
+  #isOver = false;
+
+  /** @param bytes received so far, starting with the preface. */
+  constructor(context: RelayContext, socket: Socket, bytes: Buffer, caller?: Caller) {
+    super(socket);
+    this.caller = caller;
+    this.#context = context;
+    this.admission = context.admission;
+    this.#socket = socket;
+    this.address = socket.remoteAddress ?? "";
+    const origin = new RequestOrigin(this.address, context.scheme, caller?.id);
+    origin.isTrusted = context.trusts?.(this.address) ?? true;
+    this.isPublic = context.trusts !== undefined;
+    origin.isPublic = this.isPublic;
+    this.#blocks = new CachingRequestBlockReader(this.reader, origin);
+    this.#outlines = new ShedOutlines(this.reader, origin, context.admission.streams);
+    // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
+    socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+    socket.on("data", (more: Buffer) => this.#received(more));
+    socket.on("end", () => this.#ended());
+    socket.on("drain", () => {
+      this.output.isBlocked = false;
+      this.flushBlocked();
+    });
+    socket.on("close", () => this.#lost("it closed the connection"));
+    this.greet([
+      [MAX_CONCURRENT_STREAMS, MAX_STREAMS],
+      [MAX_HEADER_LIST_SIZE, MAX_HEADER_BYTES],
+    ]);
+    this.#received(bytes);
+    if (context.isStopping) this.drain();
+  }
+
+  waited(elapsedMs: number): void {
+    this.#guard.secondPassed();
+    this.#outlines.clear();
+    this.keepalive.waited(elapsedMs);
+    if (this.streams.size > 0) return;
+    this.#idleMs += elapsedMs;
+    if (this.#isOver && this.#idleMs > MAX_FAREWELL_MS) this.#socket.destroy();
+    const { isStopping, maxIdleMs, trusts } = this.#context;
+    if (this.#idleMs > (isStopping || trusts !== undefined ? maxIdleMs : MAX_IDLE_MS))
+      this.#leave();
+  }
+
+  drain(): void {
+    if (this.#leaving !== "") return;
+    this.#leaving = "pinging";
+    // Streams that the client opens before it receives this GOAWAY are still accepted. Source: RFC 9113, 6.8.
+    this.goAway(MAX_STREAM_ID, NO_ERROR);
+    this.output.frame(PING, 0, 0, EIGHT_BYTES, 0, EIGHT_BYTES.length);
+  }
+
+  ticked(tick: number): boolean {
+    for (const stream of this.streams.values()) {
+      if (stream.dueTick <= tick) stream.overdue();
+    }
+    return this.streams.size > 0;
+  }
+
+  headers(id: number, bytes: Buffer, from: number, to: number, isEnd: boolean): void {
+    if (id % 2 === 0)
+      throw new ConnectionFault(PROTOCOL_ERROR, "a client's streams have odd numbers");
+    if (id <= this.#openedId) {
+      this.#trailers(id, readTrailers(this.reader, bytes, from, to), isEnd);
+      return;
+    }
+    const outline = this.#outlines.find(bytes, from, to);
+    if (outline !== undefined) {
+      this.#open(id, outline, isEnd, true);
+      return;
+    }
+    const request = this.#blocks.read(bytes, from, to);
+    if (request === undefined) throw undecodableBlockFault(this.reader);
+    const isShed = isShedOnArrival(this.admission.streams, request);
+    this.#open(id, request, isEnd, isShed);
+    // Do not cache a request with an invalid token, because matching valid requests would get its error.
+    if (isShed && request.admitted !== undefined) this.#outlines.remember(bytes, from, to);
+  }
+
+  #open(id: number, request: RequestBlock, isEnd: boolean, isShed: boolean): void {
+    this.#openedId = id;
+    if (this.#leaving === "told") {
+      this.#resetId = id;
+      this.wasted(1);
+      return;
+    }
+    this.#lastId = id;
+    const stream = new Http2Stream(id, this, this.streamWindow, this.budget);
+    stream.hasPeerEnded = isEnd;
+    if (this.streams.size === 0) ticker.add(this);
+    this.streams.set(id, stream);
+    if (this.streams.size > MAX_STREAMS || this.heldBytes > MAX_HELD_BYTES) {
+      stream.reset(REFUSED_STREAM);
+      return;
+    }
+    this.#begin(stream, request, isShed);
+  }
+
+  #begin(stream: Http2Stream, request: RequestBlock, isShed: boolean): void {
+    const { pools, handler, tokens } = this.#context;
+    const hasNoBody = stream.hasPeerEnded && isBodyLengthMismatch(request.contentLength, true);
+    const fault = hasNoBody ? NO_BODY : request.fault;
+    const target =
+      fault === undefined ? admitRequestHead(request, tokens, this.#socket) : badRequest(fault);
+    if ("reason" in target) {
+      stream.isMalformed = fault?.status === 400;
+      handler.rejected?.({ ...target, clientAddress: this.address, caller: this.caller });
+      refuseStream(stream, request, addDateIfPublic(target, this.isPublic));
+      return;
+    }
+    const exchange = new Http2Exchange(pools, stream, request, target, this);
+    stream.user = exchange;
+    if (!stream.hasPeerEnded) {
+      // A client that waits for 100 (Continue) never sends its body after a final response.
+      stream.hasShortBody =
+        this.isPublic && request.contentLength <= DEFAULT_WINDOW && !request.hasExpectation;
+      stream.openWindow();
+    }
+    if (isShed) shedStream(this.admission.streams, handler, exchange);
+    else startRequest(this.admission.streams, handler, exchange);
+  }
+
+  /** @param block `undefined` if it is invalid. */
+  #trailers(id: number, block: Buffer | undefined, isEnd: boolean): void {
+    if (this.reader.fault !== "") throw undecodableBlockFault(this.reader);
+    const stream = this.streams.get(id);
+    if (stream === undefined) {
+      if (id > this.#resetId)
+        throw new ConnectionFault(STREAM_CLOSED, "headers arrived for a closed stream");
+    } else if (stream.hasPeerEnded) this.failStream(stream, STREAM_CLOSED, AFTER_END);
+    else if (block === undefined || !isEnd)
+      this.failStream(stream, PROTOCOL_ERROR, "its trailers are invalid");
+    else {
+      stream.hasPeerEnded = true;
+      if (stream.user instanceof Http2Exchange) stream.user.trailers(block);
+      stream.settle();
+    }
+  }
+
+  /** Frames may cross a reset on the wire, so those up to the highest reset stream are ignored. Source: RFC 9113, 5.1. */
+  protected override stray(type: number, id: number): void {
+    if (id > this.#openedId || id % 2 === 0)
+      throw new ConnectionFault(PROTOCOL_ERROR, "a frame refers to a stream that was never opened");
+    if (type !== DATA) return;
+    const stream = this.streams.get(id);
+    if (stream !== undefined) this.failStream(stream, STREAM_CLOSED, AFTER_END);
+    else if (id > this.#resetId) {
+      this.output.number(RST_STREAM, id, STREAM_CLOSED);
+      this.resetSent(id);
+    }
+  }
+
+  resetSent(id: number): void {
+    this.#resetId = Math.max(this.#resetId, id);
+  }
+
+  override forget(stream: Http2Stream): void {
+    super.forget(stream);
+    if (stream.isAnswered) this.#guard.earn();
+    this.#idleMs = 0;
+    if (this.#leaving === "told" && this.streams.size === 0) this.#close();
+  }
+
+  override carried(): void {
+    this.#guard.earnByData();
+  }
+
+  /** The client may be a proxy that carries the streams of others, so a flood first ends the connection gracefully. */
+  protected override wasted(cost: number): void {
+    const isTold = this.#leaving === "told";
+    if (this.#guard.spend(cost)) return;
+    if (isTold) throw new ConnectionFault(ENHANCE_YOUR_CALM, FRAME_FLOOD_MESSAGE);
+    this.#guard = new FloodGuard();
+    this.#leave(FRAME_FLOOD_MESSAGE);
+  }
+
+  /** Counts a stream reset towards the flood limit, unless the final GOAWAY already prevents new streams. */
+  protected override aborted(): void {
+    if (this.#leaving !== "told") this.wasted(COST_OF_RESET);
+  }
+
+  protected override pinged(isAnswer: boolean): void {
+    if (!isAnswer) this.keepalive.pinged(this.sentBytes);
+    else if (this.#leaving === "pinging") this.#leave();
+  }
+
+  protected settled(settingCount: number): void {
+    if (settingCount === 0 && this.#openedId > 0) this.keepalive.probed();
+  }
+
+  protected peerLeaves(): void {}
+
+  protected breakOff({ code, message }: ConnectionFault): void {
+    this.goAway(this.#lastId, code, message);
+    this.#close();
+    this.#lost(message);
+  }
+
+  /** Stops accepting streams, and closes the connection after the last open stream. */
+  #leave(reason = ""): void {
+    if (this.#leaving === "told") return;
+    this.#leaving = "told";
+    // With an error code, Node's clients would drop their running calls.
+    this.goAway(this.#lastId, NO_ERROR, reason);
+    if (this.streams.size === 0) this.#close();
+  }
+
+  #received(bytes: Buffer): void {
+    if (this.#isOver) return;
+    if (this.#prefaceLeft === 0) {
+      this.read(bytes);
+      return;
+    }
+    const start = PREFACE.length - this.#prefaceLeft;
+    const size = Math.min(this.#prefaceLeft, bytes.length);
+    if (PREFACE.compare(bytes, 0, size, start, start + size) !== 0) {
+      this.breakOff(new ConnectionFault(PROTOCOL_ERROR, "the preface of HTTP/2 is incomplete"));
+      return;
+    }
+    this.#prefaceLeft -= size;
+    if (this.#prefaceLeft === 0) this.read(bytes, size);
+  }
+
+  /** HTTP/2 clients do not half-close, so the connection is lost. */
+  #ended(): void {
+    this.#lost("it closed the connection");
+    this.#close();
+  }
+
+  #close(): void {
+    this.#isOver = true;
+    this.#idleMs = 0;
+    this.output.flush();
+    this.#socket.destroySoon();
+  }
+
+  #lost(detail: string): void {
+    for (const stream of this.streams.values()) {
+      const { user } = stream;
+      stream.close();
+      user?.lost(detail, false);
+    }
+  }
+}

@@ -1,0 +1,102 @@
+import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
+
+/** How the relay handles a field. All others are copied unread. */
+export type FieldKind =
+  | ":authority"
+  | ":method"
+  | ":path"
+  | ":scheme"
+  | ":status"
+  /** An undefined pseudo-header. */
+  | ":unknown"
+  | "content-length"
+  | "content-type"
+  | "endpoint-load-metrics"
+  | "endpoint-load-metrics-bin"
+  | "endpoint-load-metrics-format"
+  | "grpc-status"
+  | "grpc-timeout"
+  | "host"
+  | "te"
+  | "traceparent"
+  | "proxy-authorization"
+  | "x-forwarded-for"
+  | "x-forwarded-host"
+  | "x-forwarded-prefix"
+  | "x-forwarded-proto"
+  | "x-weir-reason"
+  | "x-weir-refused-by"
+  /** The header that names the caller, in any spelling that servers treat as equivalent. */
+  | "caller"
+  /** Applies to a client and its next proxy only. */
+  | "proxy"
+  /** Applies to HTTP/1.1 connections only. Source: RFC 9113, 8.2.2. */
+  | "hop"
+  /** Not allowed in HTTP/2. */
+  | "invalid"
+  | "other";
+
+/** The name of a field. Known names share one object. */
+export interface FieldName {
+  readonly text: string;
+  readonly kind: FieldKind;
+}
+
+const READ: ReadonlySet<string> = new Set<FieldKind>([
+  ":authority",
+  ":method",
+  ":path",
+  ":scheme",
+  ":status",
+  "content-length",
+  "content-type",
+  "endpoint-load-metrics",
+  "endpoint-load-metrics-bin",
+  "endpoint-load-metrics-format",
+  "grpc-status",
+  "grpc-timeout",
+  "host",
+  "te",
+  "traceparent",
+  "proxy-authorization",
+  "x-forwarded-for",
+  "x-forwarded-host",
+  "x-forwarded-prefix",
+  "x-forwarded-proto",
+  "x-weir-reason",
+  "x-weir-refused-by",
+]);
+
+const HOP: ReadonlySet<string> = new Set([
+  "connection",
+  "http2-settings",
+  "keep-alive",
+  "proxy-connection",
+  "transfer-encoding",
+  "upgrade",
+]);
+
+const PROXY: ReadonlySet<string> = new Set(["proxy-authenticate", "proxy-authentication-info"]);
+
+/** Names that RFC 9113, 8.2.1, allows: no upper case, and a colon only as the first character. */
+const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;
+
+export const INVALID_NAME = "a header's name is invalid, or not in lower case";
+
+function isRead(text: string): text is FieldKind {
+  return READ.has(text);
+}
+
+function kindOf(text: string): FieldKind {
+  if (isRead(text)) return text;
+  if (!NAME.test(text)) return "invalid";
+  if (HOP.has(text)) return "hop";
+  if (text.replaceAll("_", "-") === CALLER_HEADER) return "caller";
+  if (PROXY.has(text)) return "proxy";
+  return text.startsWith(":") ? ":unknown" : "other";
+}
+
+/** @param text in lower case. */
+export function fieldName(text: string): FieldName {
+  return { text, kind: kindOf(text) };
+}

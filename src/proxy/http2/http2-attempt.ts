@@ -1,0 +1,394 @@
+import type { HeaderChanges } from "../../routing/core/message-changes.ts";
+import { formatAddress } from "../../shared/core/instance.ts";
+import { classifyConnectError, errorText } from "../../shared/network/error-text.ts";
+import { decideAfterPoolWait, explainPoolFull } from "../connections/pool-wait.ts";
+import {
+  GRPC_DEADLINE_EXCEEDED,
+  grpcCodeOfPlainHttpResponse,
+  httpStatusOf,
+} from "../core/grpc-status.ts";
+import { type AttemptEnd, isDeadlineOver } from "../core/outcome.ts";
+import type { AttemptLimits, AttemptListener } from "../exchange.ts";
+import { ResponseOrderValidator } from "./answer-order.ts";
+import { applyHeaderBlockChanges, replaceHeaderBlockValue } from "./block-fields.ts";
+import type { Http2Pool, StreamWaiter } from "./connection-pool.ts";
+import type { Http2EndpointConnection, Http2ResponseReceiver } from "./endpoint-connection.ts";
+import {
+  CANCEL,
+  ENHANCE_YOUR_CALM,
+  errorName,
+  INTERNAL_ERROR,
+  NO_ERROR,
+  PROTOCOL_ERROR,
+  REFUSED_STREAM,
+} from "./frames.ts";
+import { grpcTimeoutText } from "./grpc-timeout.ts";
+import type { Http2Stream } from "./http2-stream.ts";
+import { KEEPALIVE_SILENCE_MS } from "./liveness.ts";
+import { appendHeaderBlockField, blockWithLoadReport, loadReportInBlock } from "./load-fields.ts";
+import type { ResponseBlock } from "./response-block.ts";
+import type { StreamAttempt, StreamExchange } from "./stream-attempt.ts";
+import { grpcCodeOfReset, grpcStatusTrailers, trailersOnly } from "./stream-refusal.ts";
+import { ticker } from "./ticker.ts";
+import type { WindowBudget } from "./window-budget.ts";
+
+/**
+ * A call that has waited this fraction of its deadline yields to newer calls. The endpoint's agent may queue it for
+ * another quarter.
+ */
+const MAX_WAIT_SHARE = 1 / 8;
+
+/** What an attempt waits for: a connection, the response's head, or the rest of the response. */
+type Phase = "connecting" | "asked" | "relaying" | "over";
+
+/** One attempt to get a response over HTTP/2 from one endpoint. */
+export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseReceiver {
+  /** A rule's changes to the response's headers. */
+  changes: HeaderChanges | undefined;
+  readonly #exchange: StreamExchange;
+  readonly #pool: Http2Pool;
+  readonly #limits: AttemptLimits;
+  readonly #listener: AttemptListener;
+  #block: Buffer = Buffer.alloc(0);
+  #phase: Phase = "connecting";
+  #connection: Http2EndpointConnection | undefined;
+  #stream: Http2Stream | undefined;
+  /** The tick at which the response's head is overdue; for gRPC, the complete call. */
+  #dueTick = 0;
+  #timeoutMs = 0;
+  #openedBefore = 0;
+  #status = 0;
+  readonly #order = new ResponseOrderValidator();
+  #grpcStatus: number | undefined;
+
+  constructor(
+    exchange: StreamExchange,
+    pool: Http2Pool,
+    limits: AttemptLimits,
+    listener: AttemptListener,
+  ) {
+    this.#exchange = exchange;
+    this.#pool = pool;
+    this.#limits = limits;
+    this.#listener = listener;
+  }
+
+  get isSending(): boolean {
+    return this.#stream !== undefined;
+  }
+
+  get budget(): WindowBudget {
+    return this.#exchange.client.budget;
+  }
+
+  get maxSilenceMs(): number {
+    const { isUsed } = this.#exchange.client.keepalive;
+    return isUsed ? KEEPALIVE_SILENCE_MS : this.#limits.idleTimeoutMs;
+  }
+
+  /** @param block the request's head for this endpoint. */
+  start(block: Buffer, timeoutMs: number): void {
+    this.#block = block;
+    this.#timeoutMs = timeoutMs;
+    this.#dueTick = ticker.after(timeoutMs);
+    const connection = this.#pool.take(this, this.#limits);
+    if (connection !== undefined) this.connected(connection);
+    else this.#awaitConnection();
+  }
+
+  #awaitConnection(): void {
+    this.#openedBefore = this.#pool.openedCount;
+    const connectTick = ticker.after(this.#limits.connectTimeoutMs);
+    this.#exchange.stream.dueTick = Math.min(this.#dueTick, connectTick);
+  }
+
+  #connectOverdue(): void {
+    const limits = this.#limits;
+    const hasTime = ticker.now < this.#dueTick;
+    const next = decideAfterPoolWait(
+      this.#pool,
+      limits,
+      this.#listener,
+      this.#openedBefore,
+      hasTime,
+    );
+    if (next === "wait") this.#awaitConnection();
+    else if (next === "pool-full") this.foundNoRoom();
+    else this.#end(next, 0, `no connection within ${limits.connectTimeoutMs} ms`);
+  }
+
+  connected(connection: Http2EndpointConnection): void {
+    const exchange = this.#exchange;
+    this.#phase = "asked";
+    const fault = connection.headFault(this.#block);
+    if (fault !== "") {
+      this.#end("too-large", 0, fault);
+      return;
+    }
+    this.#connection = connection;
+    exchange.stream.dueTick = this.#dueTick;
+    this.#stream = connection.openRequestStream(this.#withTimeLeft(), !exchange.hasBody, this);
+    exchange.replay();
+  }
+
+  /** The head, with a `grpc-timeout` that excludes the time spent on earlier attempts and on connecting. */
+  #withTimeLeft(): Buffer {
+    const { elapsedMs, request } = this.#exchange;
+    if (elapsedMs < 1) return this.#block;
+    return replaceHeaderBlockValue(
+      this.#block,
+      "grpc-timeout",
+      grpcTimeoutText(request.timeoutMs - elapsedMs),
+    );
+  }
+
+  yieldsToNewer(): boolean {
+    const exchange = this.#exchange;
+    if (exchange.elapsedMs <= exchange.request.timeoutMs * MAX_WAIT_SHARE) return false;
+    exchange.isDelayed = true;
+    return true;
+  }
+
+  foundNoRoom(): void {
+    this.#end("pool-full", 0, explainPoolFull(this.#pool, this.#limits));
+  }
+
+  connectFailed(error: Error): void {
+    this.#end(classifyConnectError(error), 0, errorText(error));
+  }
+
+  upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
+    this.#stream?.data(bytes, from, to, isEnd);
+    if (isEnd) this.#awaitHead();
+  }
+
+  uploadTrailers(block: Buffer): void {
+    this.#stream?.headers(block, true);
+    this.#awaitHead();
+  }
+
+  credit(byteCount: number): void {
+    this.#stream?.credit(byteCount);
+    if (this.#phase === "relaying" && this.#exchange.stream.isHolding) this.#moved();
+  }
+
+  answered(block: ResponseBlock, isEnd: boolean): void {
+    const { stream, method, request, added } = this.#exchange;
+    const fault = this.#order.headers(block, isEnd, method);
+    if (fault !== "") {
+      this.#fail("protocol-error", fault);
+      return;
+    }
+    const isHead = this.#phase === "asked" && this.#order.hasHead;
+    if (isHead && this.#isDropped(block)) {
+      this.#end("refused", 0, "a rule retries its status");
+      return;
+    }
+    if (isHead) this.#begin(block, isEnd);
+    this.#grpcStatus = block.grpcStatus ?? this.#grpcStatus;
+    if (block.loadReport !== "" || block.grpcReport !== "") this.#readReport(block);
+    let bytes = blockWithLoadReport(block, isEnd, this.#resultStatus, request, this.#listener);
+    if (isHead && this.changes !== undefined) bytes = applyHeaderBlockChanges(bytes, this.changes);
+    if (isHead && added !== undefined) {
+      for (const value of added.values) bytes = appendHeaderBlockField(bytes, added.name, value);
+    }
+    stream.headers(bytes, isEnd);
+    if (isEnd) this.#finish();
+  }
+
+  /**
+   * Whether a rule retries this response's status. A gRPC status is in the head only if the call fails before any
+   * message.
+   */
+  #isDropped({ status, grpcStatus, refusedBy }: ResponseBlock): boolean {
+    if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
+    const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
+    return result >= 400 && this.#listener.dropsResponse?.(result) === true;
+  }
+
+  #readReport(block: ResponseBlock): void {
+    const report = loadReportInBlock(block);
+    if (report !== undefined) this.#listener.reported(report);
+  }
+
+  data(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
+    const fault = this.#order.data(to - from, isEnd);
+    if (fault !== "") {
+      this.#fail("protocol-error", fault);
+      return;
+    }
+    this.#exchange.stream.data(bytes, from, to, isEnd);
+    if (isEnd) this.#finish();
+    else this.#moved();
+  }
+
+  reset(code: number): void {
+    // The endpoint buffers too much for slow clients on this connection, so new streams use another one.
+    if (code === ENHANCE_YOUR_CALM) this.#connection?.leave();
+    const detail = `it reset the stream with ${errorName(code)}`;
+    if (code === REFUSED_STREAM) this.#fail("refused", "it refused the stream");
+    else if (this.#exchange.traffic === "grpc") this.#endCall(code, detail);
+    // Some clients would mistake a reset with NO_ERROR for a complete response.
+    else this.#fail("reset", detail, code === NO_ERROR ? INTERNAL_ERROR : code);
+  }
+
+  /** Ends a gRPC call with the status that its client would have derived from the reset. */
+  #endCall(code: number, detail: string): void {
+    const { stream, request, elapsedMs } = this.#exchange;
+    const isLate = code === CANCEL && isDeadlineOver(request.timeoutMs, elapsedMs);
+    const status = isLate ? GRPC_DEADLINE_EXCEEDED : grpcCodeOfReset(code);
+    const { address, port } = this.#pool.target;
+    const message = `The endpoint at ${formatAddress(address, port)} ended the call: ${detail}.`;
+    const hasHead = this.#phase === "relaying";
+    stream.headers(
+      hasHead ? grpcStatusTrailers(status, message) : trailersOnly(status, "UR", message),
+      true,
+    );
+    this.#grpcStatus = status;
+    this.#finish();
+  }
+
+  lost(detail: string, isRefused: boolean): void {
+    this.#fail(isRefused ? "refused" : "reset", detail);
+  }
+
+  /** The endpoint has accepted this many bytes of the request's body. */
+  sent(byteCount: number): void {
+    this.#exchange.uploaded(byteCount);
+    this.#awaitHead();
+  }
+
+  clientLeft(detail: string): void {
+    // The call was still queued in this process, so the endpoint never received it.
+    if (this.#phase === "connecting" && this.#pool.isConnected) this.#exchange.isDelayed = true;
+    this.#end("client-gone", this.#status, detail);
+  }
+
+  bodyTooLarge(): void {
+    if (this.#phase === "relaying")
+      this.#breakOff(413, "client-gone", "the request's body exceeds maxBody");
+    else this.#end("body-too-large", 0, "it exceeds maxBody");
+  }
+
+  /** The timeout of the current phase has passed. */
+  overdue(): void {
+    switch (this.#phase) {
+      case "connecting":
+        this.#connectOverdue();
+        return;
+      case "asked":
+        this.#headOverdue();
+        return;
+      case "relaying":
+        if (this.#exchange.traffic === "grpc")
+          this.#fail("timed-out", "the call's deadline passed");
+        else this.#stalled();
+        return;
+      case "over":
+    }
+  }
+
+  /** Restarts the response timeout once the endpoint has received the whole body. */
+  #awaitHead(): void {
+    const { traffic, isUploaded, stream } = this.#exchange;
+    if (traffic === "grpc" || !isUploaded || this.#phase !== "asked") return;
+    if (this.#stream?.isHolding === false) stream.dueTick = ticker.after(this.#timeoutMs);
+  }
+
+  /**
+   * Handles the response timeout. It is extended during an upload, except for gRPC, whose deadline covers the whole
+   * call.
+   */
+  #headOverdue(): void {
+    const { traffic, isUploaded, pace, stream } = this.#exchange;
+    const isHolding = this.#stream?.isHolding === true;
+    if (traffic !== "grpc" && (!isUploaded || isHolding)) {
+      if (pace.isMoving(this.#timeoutMs)) {
+        stream.dueTick = ticker.after(this.#timeoutMs);
+        return;
+      }
+      if (!isHolding) {
+        this.#fail("client-slow", "the request's body did not arrive in time");
+        return;
+      }
+    }
+    // The endpoint's machine may be down, so other requests should avoid this connection.
+    if (this.#stream !== undefined) this.#connection?.doubt(this.#stream);
+    this.#fail("timed-out", "no response in time");
+  }
+
+  /** Idle timeout: either the client does not read, or the endpoint does not send. */
+  #stalled(): void {
+    const end = this.#exchange.stream.isHolding ? "client-gone" : "truncated";
+    this.#breakOff(503, end, `nothing moved for ${this.#limits.idleTimeoutMs} ms`);
+  }
+
+  #begin({ status, contentLength }: ResponseBlock, isEnd: boolean): void {
+    this.#exchange.hasLength = contentLength > 0 && Number.isFinite(contentLength);
+    this.#phase = "relaying";
+    this.#status = status;
+    this.#exchange.forgetBody();
+    if (isEnd) return;
+    this.#listener.responseBegan();
+    this.#moved();
+  }
+
+  /** Restarts the idle timeout. gRPC calls have none, because they may be silent until their deadline. */
+  #moved(): void {
+    const { traffic, stream } = this.#exchange;
+    if (traffic !== "grpc") stream.dueTick = ticker.after(this.#limits.idleTimeoutMs);
+  }
+
+  get #grpcCode(): number {
+    return this.#grpcStatus ?? grpcCodeOfPlainHttpResponse(this.#status);
+  }
+
+  /** The effective HTTP status. gRPC calls fail with HTTP 200, so their gRPC status is converted instead. */
+  get #resultStatus(): number {
+    return this.#exchange.traffic === "grpc" ? httpStatusOf(this.#grpcCode) : this.#status;
+  }
+
+  #finish(): void {
+    this.#exchange.grpcStatus = this.#grpcCode;
+    this.#exchange.webStatus = this.#grpcStatus;
+    this.#end("responded", this.#resultStatus, "");
+  }
+
+  /** Fails the attempt. If the client has received part of the response, its stream is aborted. */
+  #fail(end: AttemptEnd, detail: string, code = INTERNAL_ERROR): void {
+    if (this.#phase !== "relaying") {
+      this.#end(end, 0, detail);
+      return;
+    }
+    this.#breakOff(end === "timed-out" ? 504 : 503, "truncated", detail, code);
+  }
+
+  #breakOff(status: number, end: AttemptEnd, detail: string, code = INTERNAL_ERROR): void {
+    const message = `${status}: the endpoint's answer broke off: ${detail}.`;
+    this.#exchange.breakOff(status, message, code);
+    this.#end(end, this.#status, detail);
+  }
+
+  /**
+   * Lowers the pool's stream limit after a missed deadline, because an overloaded agent cannot shed calls that wait in
+   * its sockets.
+   */
+  #lowerLimitIfLate(): void {
+    const { request, elapsedMs } = this.#exchange;
+    if (isDeadlineOver(request.timeoutMs, elapsedMs)) this.#pool.lowerStreamLimit();
+  }
+
+  /** Ends the attempt. Later events have no effect. */
+  #end(end: AttemptEnd, status: number, detail: string): void {
+    if (this.#phase === "over") return;
+    if (this.#phase === "connecting") this.#pool.forget(this);
+    this.#phase = "over";
+    const stream = this.#stream;
+    this.#stream = undefined;
+    // A stream that still holds a part of the response has its own timeout.
+    if (!this.#exchange.stream.isHolding) this.#exchange.stream.dueTick = Number.POSITIVE_INFINITY;
+    if (stream !== undefined && this.#pool.whyLimited !== undefined) this.#lowerLimitIfLate();
+    stream?.abandon(end === "protocol-error" ? PROTOCOL_ERROR : CANCEL);
+    this.#listener.attemptEnded(end, status, detail);
+  }
+}

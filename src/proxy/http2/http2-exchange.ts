@@ -1,0 +1,328 @@
+import type { Caller } from "../../identity/mesh-identity.ts";
+import type { ErrorPage } from "../../routing/core/error-pages.ts";
+import { type HeaderList, withDefaults } from "../../routing/core/message-changes.ts";
+import type { Traffic } from "../../routing/core/port-choice.ts";
+import type { RequestTarget } from "../../routing/core/request-target.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { grpcCodeOfStatus } from "../core/grpc-status.ts";
+import type {
+  AddedHeader,
+  AttemptLimits,
+  AttemptListener,
+  Exchange,
+  ForwardedFailureKind,
+  OwnResponse,
+  ReasonFlag,
+  RequestCopy,
+  RoutedPath,
+} from "../exchange.ts";
+import { addDateIfPublic, type Refusal } from "../http1-parser/refusal.ts";
+import { type EndpointPools, speaksHttp2 } from "../relay/endpoint-pools.ts";
+import { reportFormat } from "../relay/report-format.ts";
+import { UploadRateMonitor } from "../relay/upload-pace.ts";
+import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
+import { isBodyLengthMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
+import { CANCEL, errorName, INTERNAL_ERROR, PROTOCOL_ERROR, REFUSED_STREAM } from "./frames.ts";
+import { HeldBytes } from "./held-bytes.ts";
+import { Http2Attempt } from "./http2-attempt.ts";
+import type { Http2Stream, StreamUser } from "./http2-stream.ts";
+import type { RequestBlock } from "./request-block.ts";
+import type { StreamAttempt, StreamClient, StreamExchange } from "./stream-attempt.ts";
+import { grpcCodeOf, grpcStatusTrailers, refuseStream } from "./stream-refusal.ts";
+
+/**
+ * Longest body that is kept for a retry. Most messages are smaller, and 10,000 of them still fit in memory.
+ */
+const MAX_REPLAYED_BYTES = 64 * 1024;
+
+const NOTHING = Buffer.alloc(0);
+
+/** A request on a client's HTTP/2 stream, with all attempts. */
+export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
+  readonly traffic: Traffic;
+  readonly timeoutMs?: number;
+  readonly method: string;
+  readonly host: string;
+  readonly path: string;
+  readonly client: StreamClient;
+  added: AddedHeader | undefined;
+  grpcStatus: number | undefined;
+  ownHeaders: HeaderList | undefined;
+  errorPage: ErrorPage | undefined;
+  isShed = false;
+  #wasQueuedLong = false;
+  hasLength = false;
+  webStatus: number | undefined;
+  canReplay = true;
+  bytesRelayed = 0;
+  readonly stream: Http2Stream;
+  readonly request: RequestBlock;
+  readonly #pools: EndpointPools;
+  #attempt: StreamAttempt | undefined;
+  /** Missing bytes of a body whose length is known. */
+  #bodyLeft: number;
+  #bodyBytes = 0;
+  #maxBodyBytes = Number.POSITIVE_INFINITY;
+  readonly pace = new UploadRateMonitor();
+  /** The received part of the body, while it may be needed for a retry. */
+  readonly #kept = new HeldBytes();
+  /** A `copy` callback that waits for the body to complete. */
+  #useCopy: ((copy: RequestCopy) => void) | undefined;
+  #trailers: Buffer | undefined;
+  /** False for gRPC endpoints, which treat request trailers as a protocol error and may close the connection. */
+  #passesTrailers = false;
+  /** When the request arrived, for a gRPC call with a deadline; otherwise 0. */
+  #arrivedAtMs = 0;
+  /** The body bytes that the current attempt has sent, and the bytes already credited to the client's window. */
+  #sentBytes = 0;
+  #creditedBytes = 0;
+
+  constructor(
+    pools: EndpointPools,
+    stream: Http2Stream,
+    request: RequestBlock,
+    { host, path }: RequestTarget,
+    client: StreamClient,
+  ) {
+    this.#pools = pools;
+    this.stream = stream;
+    this.request = request;
+    this.method = request.method;
+    this.#bodyLeft = request.contentLength;
+    this.host = host;
+    this.path = path;
+    this.client = client;
+    this.traffic = request.isGrpc ? "grpc" : "http";
+    // Use the caller's deadline: only the caller can tell a hanging call from a stream that awaits its first event.
+    if (request.isGrpc) this.timeoutMs = request.timeoutMs;
+    if (Number.isFinite(this.timeoutMs)) this.#arrivedAtMs = performance.now();
+  }
+
+  get clientAddress(): string {
+    return this.client.address;
+  }
+
+  get caller(): Caller | undefined {
+    return this.client.caller;
+  }
+
+  /** An overloaded process also delays calls that were never queued, because it reads their responses late. */
+  get isDelayed(): boolean {
+    return this.#wasQueuedLong || (this.#arrivedAtMs !== 0 && this.client.admission.isOverloaded);
+  }
+
+  set isDelayed(wasQueuedLong: boolean) {
+    this.#wasQueuedLong = wasQueuedLong;
+  }
+
+  get seemsAbandoned(): boolean {
+    return this.stream.isClosed;
+  }
+
+  get elapsedMs(): number {
+    return this.#arrivedAtMs === 0 ? 0 : performance.now() - this.#arrivedAtMs;
+  }
+
+  get traceparent(): string {
+    return this.request.traceparent;
+  }
+
+  header(name: string): string {
+    return this.request.header(name);
+  }
+
+  addHeader(name: string, values: readonly string[]): void {
+    this.added = { name, values };
+  }
+
+  attempt(
+    target: AttemptTarget,
+    limits: AttemptLimits,
+    route: RoutedPath,
+    timeoutMs: number,
+    listener: AttemptListener,
+  ): void {
+    if (this.stream.isClosed) {
+      listener.attemptEnded("client-gone", 0, "the client cancelled the request");
+      return;
+    }
+    if (this.#bodyBytes > this.#maxBodyBytes) {
+      listener.attemptEnded("body-too-large", 0, "it exceeds maxBody");
+      return;
+    }
+    this.#sentBytes = 0;
+    this.#passesTrailers = target.protocol !== "grpc";
+    if (speaksHttp2(target)) {
+      const attempt = new Http2Attempt(this, this.#pools.http2.poolFor(target), limits, listener);
+      this.#attempt = attempt;
+      attempt.changes = route.changes?.response;
+      const format = this.#reportFormatFor(listener);
+      attempt.start(this.request.forRoute(route, format, listener.traceparent), timeoutMs);
+    } else {
+      const attempt = new TranslatedAttempt(this, this.#pools);
+      this.#attempt = attempt;
+      attempt.start(target, limits, route, timeoutMs, listener);
+    }
+  }
+
+  /** Returns the load report format to request. gRPC servers send their reports without being asked. */
+  #reportFormatFor(listener: AttemptListener): string {
+    const { reportFormat: ofClient, isGrpc } = this.request;
+    return isGrpc && ofClient === "" ? "" : reportFormat(ofClient, listener);
+  }
+
+  reject(status: number, reason: ReasonFlag, message: string, seenAs?: ForwardedFailureKind): void {
+    this.grpcStatus = grpcCodeOf(status);
+    if (seenAs === "not-sent") this.stream.reset(REFUSED_STREAM);
+    // A reset would make a call INTERNAL, while a broken connection makes it UNAVAILABLE.
+    else if (seenAs === "broken" && !this.request.isGrpc) this.stream.reset(INTERNAL_ERROR);
+    else this.#refuse({ status, reason, message });
+  }
+
+  revoke(message: string): void {
+    // Trailers need a head before them.
+    if (this.bytesRelayed > 0) this.breakOff(403, message, CANCEL);
+    this.stream.reset(CANCEL);
+    this.#attempt?.clientLeft(message);
+  }
+
+  respond(response: OwnResponse): void {
+    this.grpcStatus = response.grpcCode ?? grpcCodeOfStatus(response.status);
+    if (!this.stream.isClosed) this.#refuse(response);
+  }
+
+  #refuse(refusal: Refusal): void {
+    const { ownHeaders, errorPage: page } = this;
+    // Avoid copying the refusal, which would be much of the cost of shedding a request.
+    const isComplete = this.isShed && refusal.reason === "UO" && !ownHeaders && !page;
+    const whole = isComplete
+      ? refusal
+      : { ...refusal, headers: withDefaults(refusal.headers ?? [], ownHeaders), page };
+    const dated = addDateIfPublic(whole, this.client.isPublic);
+    refuseStream(this.stream, this.request, dated, this.grpcStatus);
+  }
+
+  limitBody(maxBytes: number): boolean {
+    this.#maxBodyBytes = Math.min(this.#maxBodyBytes, maxBytes);
+    const { contentLength } = this.request;
+    return (
+      Math.max(this.#bodyBytes, contentLength === UNKNOWN_LENGTH ? 0 : contentLength) <= maxBytes
+    );
+  }
+
+  copy(use: (copy: RequestCopy) => void): void {
+    if (this.isUploaded) this.#copyNow(use);
+    else this.#useCopy = use;
+  }
+
+  #copyNow(use: (copy: RequestCopy) => void): void {
+    this.#useCopy = undefined;
+    if (!this.canReplay || this.#kept.length > MAX_REPLAYED_BYTES) return;
+    if (this.#bodyBytes > this.#maxBodyBytes) return;
+    const copy = copyOfStream(this, this.#pools, Buffer.concat([...this.#kept.pieces()]));
+    if (copy !== undefined) use(copy);
+  }
+
+  breakOff(status: number, message: string, code: number): void {
+    this.grpcStatus = grpcCodeOf(status);
+    if (this.request.isGrpc)
+      this.stream.headers(grpcStatusTrailers(grpcCodeOf(status), message), true);
+    else this.stream.reset(code);
+  }
+
+  /** Whether the client has sent the complete body. */
+  get isUploaded(): boolean {
+    return this.stream.hasPeerEnded;
+  }
+
+  get hasBody(): boolean {
+    return !this.isUploaded || this.#kept.length > 0 || this.#trailers !== undefined;
+  }
+
+  replay(): void {
+    if (!this.hasBody) return;
+    if (this.#kept.length > 0) {
+      for (const piece of this.#kept.pieces()) this.#attempt?.upload(piece, 0, piece.length, false);
+    }
+    if (this.isUploaded) this.#endUpload();
+    this.#forgetLong();
+  }
+
+  /** Drops the kept bytes, because there will be no retry. */
+  forgetBody(): void {
+    this.canReplay = false;
+    this.#kept.clear();
+  }
+
+  /** An endpoint has accepted this many bytes of the body. */
+  uploaded(byteCount: number): void {
+    this.pace.bytes += byteCount;
+    this.#sentBytes += byteCount;
+    const more = this.#sentBytes - this.#creditedBytes;
+    if (more <= 0) return;
+    this.#creditedBytes = this.#sentBytes;
+    this.stream.credit(more);
+  }
+
+  data(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
+    const attempt = this.#attempt;
+    this.#bodyLeft -= to - from;
+    if (isBodyLengthMismatch(this.#bodyLeft, isEnd)) {
+      this.stream.reset(PROTOCOL_ERROR);
+      attempt?.clientLeft("the body is not as long as its Content-Length says");
+      return;
+    }
+    this.#bodyBytes += to - from;
+    if (this.#bodyBytes > this.#maxBodyBytes) {
+      attempt?.bodyTooLarge();
+      return;
+    }
+    if (this.canReplay && to > from) this.#kept.add(bytes, from, to);
+    if (isEnd && this.#useCopy !== undefined) this.#copyNow(this.#useCopy);
+    attempt?.upload(bytes, from, to, isEnd);
+    this.#forgetLong();
+  }
+
+  /** The client has ended its body with trailers. @param block self-contained; may be empty. */
+  trailers(block: Buffer): void {
+    const isRefused =
+      isBodyLengthMismatch(this.#bodyLeft, true) || this.#bodyBytes > this.#maxBodyBytes;
+    if (block.length === 0 || isRefused) {
+      this.data(NOTHING, 0, 0, true);
+      return;
+    }
+    this.#trailers = block;
+    this.#endUpload();
+  }
+
+  reset(code: number): void {
+    this.#attempt?.clientLeft(code === CANCEL ? "it cancelled the request" : errorName(code));
+  }
+
+  lost(detail: string): void {
+    this.#attempt?.clientLeft(detail);
+  }
+
+  /** The client has accepted this many bytes of the response. */
+  sent(byteCount: number): void {
+    this.bytesRelayed += byteCount;
+    this.#attempt?.credit(byteCount);
+  }
+
+  /** The timeout that the attempt has set has passed. */
+  overdue(): void {
+    this.#attempt?.overdue();
+  }
+
+  #endUpload(): void {
+    const trailers = this.#passesTrailers ? this.#trailers : undefined;
+    if (trailers === undefined) this.#attempt?.upload(NOTHING, 0, 0, true);
+    else this.#attempt?.uploadTrailers(trailers);
+  }
+
+  /** Drops an oversized retry buffer once the body is being sent. Until then, the client's window bounds it. */
+  #forgetLong(): void {
+    if (this.#kept.length > MAX_REPLAYED_BYTES && this.#attempt?.isSending === true)
+      this.forgetBody();
+  }
+}

@@ -1,0 +1,181 @@
+import { expect, test } from "vitest";
+import { FakeCarrier, FakeStreamUser } from "../../../test/support/proxy/fake-carrier.ts";
+import { MAX_FRAME_BYTES } from "./frames.ts";
+import { Http2Stream } from "./http2-stream.ts";
+import { WindowBudget } from "./window-budget.ts";
+
+const TRAILERS = Buffer.from("trailers");
+
+function streamOf({ window = 100, connectionWindow = 1_000, answers = false } = {}) {
+  const carrier = new FakeCarrier(connectionWindow, answers);
+  const stream = new Http2Stream(1, carrier, window, new WindowBudget(0));
+  const user = new FakeStreamUser();
+  stream.user = user;
+  const say = (text: string, isEnd = false) => {
+    const bytes = Buffer.from(text);
+    stream.data(bytes, 0, bytes.length, isEnd);
+    // Overwrite the bytes, to prove that the stream has copied them.
+    bytes.fill(0);
+  };
+  /** Opens the peer's window by `byteCount`. */
+  const widen = (byteCount: number) => {
+    stream.sendWindow += byteCount;
+    stream.flush();
+  };
+  return { carrier, stream, user, say, widen };
+}
+
+test("data within the window is sent at once, and reported as sent", () => {
+  const { carrier, user, say } = streamOf();
+  say("hello");
+  say("", true);
+  expect(carrier.said).toEqual(["DATA hello", "DATA END"]);
+  expect(user.sentBytes).toBe(5);
+  expect(carrier.sendWindow).toBe(995);
+});
+
+test.each([
+  { name: "the stream's window", limits: { window: 3 } },
+  { name: "the connection's window", limits: { connectionWindow: 3 } },
+])("$name holds back the rest of the data, and the end of the stream", ({ limits }) => {
+  const { carrier, stream, user, say } = streamOf(limits);
+  say("hello");
+  say(" world", true);
+  expect(carrier.said).toEqual(["DATA hel"]);
+  expect(user.sentBytes).toBe(3);
+  stream.sendWindow += 100;
+  carrier.sendWindow += 100;
+  stream.flush();
+  expect(carrier.text).toBe("hello world");
+  expect(carrier.said.at(-1)).toMatch(/END$/);
+  expect(carrier.endCount).toBe(1);
+  expect(stream.isHolding).toBe(false);
+  expect(user.sentBytes).toBe(11);
+});
+
+test("an empty piece after waiting data does not end the stream", () => {
+  const { carrier, say, widen } = streamOf({ window: 3 });
+  say("hello");
+  say("");
+  widen(100);
+  expect(carrier.endCount).toBe(0);
+  say(" world", true);
+  expect(carrier.text).toBe("hello world");
+  expect(carrier.endCount).toBe(1);
+});
+
+test("an empty piece that does not end the stream is not forwarded", () => {
+  const { carrier, say } = streamOf();
+  say("");
+  expect(carrier.said).toEqual([]);
+});
+
+test("trailers wait for the data before them, and end the stream once", () => {
+  const { carrier, stream, say, widen } = streamOf({ window: 3 });
+  say("hello");
+  stream.headers(TRAILERS, true);
+  expect(carrier.said).toEqual(["DATA hel"]);
+  widen(1);
+  widen(1);
+  expect(carrier.said).toEqual(["DATA hel", "DATA l", "DATA o", "HEADERS trailers END"]);
+  stream.flush();
+  expect(carrier.endCount).toBe(1);
+});
+
+test("a blocked output gets no data until the peer reads", () => {
+  const { carrier, stream, say } = streamOf();
+  carrier.output.isBlocked = true;
+  say("hello", true);
+  expect(carrier.said).toEqual([]);
+  carrier.output.isBlocked = false;
+  stream.flush();
+  expect(carrier.said).toEqual(["DATA hello END"]);
+});
+
+test("long data is split into frames of the allowed size", () => {
+  const size = MAX_FRAME_BYTES * 2 + 5;
+  const { carrier, say } = streamOf({ window: 10 ** 6, connectionWindow: 10 ** 6 });
+  say("x".repeat(size), true);
+  expect(carrier.text).toHaveLength(size);
+  expect(carrier.said).toHaveLength(3);
+  expect(carrier.endCount).toBe(1);
+});
+
+test("small waiting pieces are joined", () => {
+  const { carrier, say, widen } = streamOf({ window: 0 });
+  for (let i = 0; i < 1_000; i++) say("x");
+  expect(carrier.heldBytes).toBe(1_000);
+  widen(1_000);
+  expect(carrier.text).toBe("x".repeat(1_000));
+  expect(carrier.said.length).toBeLessThan(20);
+  expect(carrier.heldBytes).toBe(0);
+});
+
+test("a stream is removed when both sides have ended it", () => {
+  const { carrier, stream, say } = streamOf();
+  say("hello", true);
+  expect(stream.isClosed).toBe(false);
+  stream.hasPeerEnded = true;
+  stream.settle();
+  expect(stream.isClosed).toBe(true);
+  expect(carrier.forgotten).toEqual([stream]);
+  stream.close();
+  expect(carrier.forgotten).toHaveLength(1);
+});
+
+test("an unread response waits for its client for a limited time", () => {
+  const { carrier, stream, say } = streamOf({ window: 1, answers: true });
+  say("hello");
+  expect(stream.dueTick).toBe(Number.POSITIVE_INFINITY);
+  say("", true);
+  expect(stream.dueTick).toBeLessThan(Number.POSITIVE_INFINITY);
+  stream.overdue();
+  expect(carrier.said).toEqual(["DATA h", "RST_STREAM 8"]);
+});
+
+test("a connection's window update skips streams that are blocked themselves", () => {
+  const own = streamOf({ window: 1 });
+  own.say("hello");
+  expect(own.carrier.blocked.size).toBe(0);
+  const shared = streamOf({ connectionWindow: 1 });
+  shared.say("hello");
+  expect(shared.carrier.blocked.size).toBe(1);
+});
+
+test("a response that ends before its request resets the stream with NO_ERROR", () => {
+  const { carrier, stream, say } = streamOf({ answers: true });
+  say("hello", true);
+  expect(carrier.said).toEqual(["DATA hello END", "RST_STREAM 0"]);
+  expect(stream.isClosed).toBe(true);
+});
+
+test("an early response lets the client finish a short body without a reset", () => {
+  const { carrier, stream, say } = streamOf({ answers: true });
+  stream.hasShortBody = true;
+  say("hello", true);
+  expect([carrier.said, stream.isClosed]).toEqual([["DATA hello END"], true]);
+});
+
+test("a reset stream drops its waiting data", () => {
+  const { carrier, stream, say } = streamOf({ window: 1 });
+  say("hello");
+  stream.reset(8);
+  stream.sendWindow += 100;
+  stream.flush();
+  say("more", true);
+  stream.headers(TRAILERS, true);
+  expect(carrier.said).toEqual(["DATA h", "RST_STREAM 8"]);
+  expect(carrier.blocked.size).toBe(0);
+  expect(carrier.heldBytes).toBe(0);
+});
+
+test("the peer's window is reopened for forwarded data, half a window at a time", () => {
+  const { carrier, stream } = streamOf();
+  expect(stream.countReceivedData(65_535)).toBe(true);
+  stream.credit(32_766);
+  expect(carrier.said).toEqual([]);
+  stream.credit(1);
+  expect(carrier.said).toEqual(["WINDOW_UPDATE 32767"]);
+  expect(stream.countReceivedData(32_767)).toBe(true);
+  expect(stream.countReceivedData(1)).toBe(false);
+});

@@ -1,0 +1,68 @@
+import {
+  decodeOrcaReport,
+  encodeOrcaReport,
+  GRPC_LOAD_REPORT_TRAILER,
+} from "../../balancing/binary-orca-report.ts";
+import type { LoadReport } from "../../balancing/core/load-report.ts";
+import { orcaReport, REPORT_HEADER, readOrcaReport } from "../../balancing/core/orca-report.ts";
+import type { AttemptListener } from "../exchange.ts";
+import { literalField } from "./block-builder.ts";
+import type { RequestBlock } from "./request-block.ts";
+import type { ResponseBlock } from "./response-block.ts";
+
+/** Decodes the load report that `ResponseBlock` has extracted from a response's head or trailers. */
+export function loadReportInBlock({
+  loadReport,
+  grpcReport,
+}: ResponseBlock): LoadReport | undefined {
+  if (grpcReport !== "") return decodeOrcaReport(Buffer.from(grpcReport, "base64"));
+  return readOrcaReport(loadReport);
+}
+
+/**
+ * Returns the block for the client, with the endpoint's load report or this agent's own report where one is due.
+ * @param isEnd gRPC trailers always carry the report, because gRPC clients never request it but some read it.
+ * @param status the response's status so far, as for `attemptEnded`
+ */
+export function blockWithLoadReport(
+  block: ResponseBlock,
+  isEnd: boolean,
+  status: number,
+  { isGrpc, reportFormat }: RequestBlock,
+  { ownReport }: AttemptListener,
+): Buffer {
+  const { bytes, loadReport, grpcReport } = block;
+  if (ownReport !== undefined) {
+    if (isGrpc)
+      return isEnd
+        ? appendHeaderBlockField(
+            bytes,
+            GRPC_LOAD_REPORT_TRAILER,
+            merged(ownReport(status), grpcReport),
+          )
+        : bytes;
+    const isHead = reportFormat !== "" && block.status >= 200;
+    return isHead
+      ? appendHeaderBlockField(bytes, REPORT_HEADER, orcaReport(ownReport(status)))
+      : bytes;
+  }
+  if (reportFormat === "")
+    return isGrpc ? appendHeaderBlockField(bytes, GRPC_LOAD_REPORT_TRAILER, grpcReport) : bytes;
+  return appendHeaderBlockField(
+    appendHeaderBlockField(bytes, REPORT_HEADER, loadReport),
+    GRPC_LOAD_REPORT_TRAILER,
+    grpcReport,
+  );
+}
+
+/** Merges two ORCA reports by concatenating their protobuf encodings. The application's report is last, so it wins. */
+function merged(own: Parameters<typeof encodeOrcaReport>[0], ofProgram: string): string {
+  return Buffer.concat([encodeOrcaReport(own), Buffer.from(ofProgram, "base64")]).toString(
+    "base64",
+  );
+}
+
+/** Appends a field to a header block, unless `value` is empty. */
+export function appendHeaderBlockField(bytes: Buffer, name: string, value: string): Buffer {
+  return value === "" ? bytes : Buffer.concat([bytes, literalField(name, value)]);
+}

@@ -1,0 +1,310 @@
+import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
+import type { RequestTarget } from "../../routing/core/request-target.ts";
+import type { RoutedPath } from "../exchange.ts";
+import type { AdmittedHead } from "../http1/admission.ts";
+import type { Refusal } from "../http1-parser/refusal.ts";
+import type { HeadFault } from "../http1-parser/request-head.ts";
+import { isRemovedAtEdge } from "../relay/forwarding-headers.ts";
+import { HEADERS_TOO_LARGE_MESSAGE, literalField, sharedBlockBuilder } from "./block-builder.ts";
+import { applyHeaderBlockChanges, fieldsIn, replaceHeaderBlockValue } from "./block-fields.ts";
+import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
+import { INVALID_NAME } from "./field-names.ts";
+import { grpcTimeoutMs } from "./grpc-timeout.ts";
+import { HeaderReader } from "./header-reader.ts";
+import type { RequestOrigin } from "./request-origin.ts";
+
+const NOTHING = Buffer.alloc(0);
+
+/** Visible characters and bytes above 0x7f, without a fragment. */
+const PATH = /^(?:\/[!"$-~\x80-\xff]*|\*)$/;
+
+/** Reads single fields of blocks that are self-contained. */
+const fieldReader = new HeaderReader();
+
+const METHOD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
+
+const SCHEME = /^[A-Za-z][A-Za-z0-9+\-.]*$/;
+
+/** The content type of gRPC calls, without gRPC-Web. */
+export const GRPC_TYPE = /^application\/grpc(?:$|[+;])/i;
+
+/** A request's header block: the fields that the relay uses, and the block for endpoints. */
+export class RequestBlock implements AdmittedHead {
+  method = "";
+  /** The requested host in the client's spelling; `""` without one. */
+  host = "";
+  /** The path with its query. */
+  target = "";
+  isGrpc = false;
+  /** Whether the request has an Expect header. */
+  hasExpectation = false;
+  contentLength = UNKNOWN_LENGTH;
+  /** Timeout of a gRPC call; Infinity without a deadline. */
+  timeoutMs = Number.POSITIVE_INFINITY;
+  /** The format in which the client requests a load report; `""` if it requests none. */
+  reportFormat = "";
+  forwardedFor = "";
+  proxyAuthorization = "";
+  admitted: RequestTarget | Refusal | undefined;
+  /** The self-contained block for endpoints. */
+  bytes: Buffer = NOTHING;
+  /** Why the request is refused; `undefined` if it is valid. */
+  fault: HeadFault | undefined;
+  #forwardedHost = "";
+  #forwardedProto = "";
+  #forwardedPrefix = "";
+  #scheme = "";
+  /** The concatenated names of the fields seen so far that may occur only once. */
+  #said = "";
+  #hasFields = false;
+  /** Position of the path's field in `bytes`. */
+  #pathStart = 0;
+  #pathEnd = 0;
+  /** Position of `traceparent` in `bytes`; where it would be added if there is none. */
+  #traceStart = 0;
+  #traceEnd = 0;
+  #traceCount = 0;
+  /** Caches the latest block with a load report request, because a client's requests mostly use the same format. */
+  #asking: { readonly format: string; readonly bytes: Buffer } | undefined;
+
+  /**
+   * @param reader of the connection. Reads the block to its end even if it is invalid.
+   * @returns `undefined` if it cannot be decoded. Then the connection must end, and `reader.fault` says why.
+   */
+  static read(
+    reader: HeaderReader,
+    source: Buffer,
+    from: number,
+    to: number,
+    origin: RequestOrigin,
+  ): RequestBlock | undefined {
+    const block = new RequestBlock();
+    sharedBlockBuilder.begin(source);
+    reader.begin(source, from, to);
+    while (reader.next()) {
+      const isClaim = origin.isPublic && isRemovedAtEdge(reader.name.text, origin.isTrusted);
+      if (!isClaim && block.#keeps(reader)) sharedBlockBuilder.keep(reader);
+      else sharedBlockBuilder.drop(reader);
+    }
+    if (reader.fault !== "") return undefined;
+    if (reader.hasControls) block.#refuse("a header holds a control character");
+    sharedBlockBuilder.finishCopy(reader);
+    sharedBlockBuilder.add(block.#forwardedFields(origin));
+    block.fault = block.#findFault();
+    block.bytes = sharedBlockBuilder.finish();
+    if (block.#traceCount === 0) block.#traceStart = block.#traceEnd = block.bytes.length;
+    return block;
+  }
+
+  /** Creates a minimal copy with another path, only for rejecting the request. Returns `undefined` for an invalid path. */
+  outlineFor(target: string): RequestBlock | undefined {
+    if (!PATH.test(target)) return undefined;
+    const outline = new RequestBlock();
+    outline.target = target;
+    outline.method = this.method;
+    outline.host = this.host;
+    outline.proxyAuthorization = this.proxyAuthorization;
+    outline.bytes = this.bytes;
+    return outline;
+  }
+
+  /** @param name in lower case. @returns all values of the field, joined by commas; `""` without it. */
+  header(name: string): string {
+    // Clients may split cookies into several fields. Source: RFC 9113, 8.2.3.
+    const separator = name === "cookie" ? "; " : ", ";
+    let value = "";
+    for (const [field, text] of this.fields()) {
+      if (field === name) value = value === "" ? text : value + separator + text;
+    }
+    return value;
+  }
+
+  /** All fields that are sent to endpoints. */
+  fields(): Generator<readonly [name: string, value: string]> {
+    return fieldsIn(this.bytes);
+  }
+
+  /** The traceparent header, decoded on demand; `""` if absent. Repeated values are joined, which makes them invalid. */
+  get traceparent(): string {
+    if (this.#traceCount === 0) return "";
+    if (this.#traceCount > 1) return this.header("traceparent");
+    fieldReader.begin(this.bytes, this.#traceStart, this.#traceEnd);
+    return fieldReader.next() ? fieldReader.value : "";
+  }
+
+  /**
+   * @returns the block for an endpoint, with the path of a route.
+   * @param format see `reportFormat`.
+   * @param traceparent takes the place of the client's.
+   */
+  forRoute(route: RoutedPath, format = "", traceparent?: string): Buffer {
+    let bytes = this.#withPath(route, format, traceparent);
+    const { changes } = route;
+    if (changes === undefined) return bytes;
+    const hostField = this.#said.includes(":authority") ? ":authority" : "host";
+    if (changes.host !== undefined) bytes = replaceHeaderBlockValue(bytes, hostField, changes.host);
+    return changes.request === undefined ? bytes : applyHeaderBlockChanges(bytes, changes.request);
+  }
+
+  #withPath({ path, strippedPrefix }: RoutedPath, format: string, traceparent?: string): Buffer {
+    const prefix = this.#forwardedPrefix + strippedPrefix;
+    const untraced = format === "" ? this.bytes : this.#askingFor(format);
+    const bytes = traceparent === undefined ? untraced : this.#traced(untraced, traceparent);
+    if (prefix === "" && path === this.target) return bytes;
+    return Buffer.concat([
+      bytes.subarray(0, this.#pathStart),
+      literalField(":path", path),
+      bytes.subarray(this.#pathEnd),
+      prefix === "" ? NOTHING : literalField("x-forwarded-prefix", prefix),
+    ]);
+  }
+
+  #traced(bytes: Buffer, traceparent: string): Buffer {
+    return Buffer.concat([
+      bytes.subarray(0, this.#traceStart),
+      literalField("traceparent", traceparent),
+      bytes.subarray(this.#traceEnd),
+    ]);
+  }
+
+  #askingFor(format: string): Buffer {
+    if (this.#asking?.format !== format) {
+      const bytes = Buffer.concat([this.bytes, literalField(REPORT_FORMAT_HEADER.name, format)]);
+      this.#asking = { format, bytes };
+    }
+    return this.#asking.bytes;
+  }
+
+  /** Interprets a field. @returns whether it is sent to endpoints. */
+  #keeps(reader: HeaderReader): boolean {
+    const { kind } = reader.name;
+    if (kind === "other") {
+      this.hasExpectation ||= reader.name.text === "expect";
+      this.#hasFields = true;
+      return true;
+    }
+    if (kind.charCodeAt(0) === 58) return this.#keepsPseudo(reader);
+    this.#hasFields = true;
+    switch (kind) {
+      case "content-length":
+        this.contentLength = contentLength(reader.value, this.contentLength);
+        if (Number.isNaN(this.contentLength)) this.#refuse(WRONG_LENGTH);
+        return true;
+      case "content-type":
+        this.isGrpc = GRPC_TYPE.test(reader.value);
+        return true;
+      case "grpc-timeout":
+        this.timeoutMs = grpcTimeoutMs(reader.value);
+        return true;
+      case "host":
+        // `:authority` takes precedence over Host.
+        if (this.#said.includes(":authority")) return false;
+        this.#sayOnce(kind);
+        this.host = reader.value;
+        return true;
+      case "te":
+        return reader.value.toLowerCase() === "trailers";
+      case "endpoint-load-metrics-format":
+        this.reportFormat = reader.value;
+        return false;
+      case "proxy-authorization":
+        this.proxyAuthorization = reader.value;
+        return false;
+      case "caller":
+        return false;
+      case "invalid":
+        this.#refuse(INVALID_NAME);
+        return false;
+      case "hop":
+        this.#refuse(`the header ${reader.name.text} does not exist in HTTP/2`);
+        return false;
+      default:
+        return this.#keepsForwarded(reader);
+    }
+  }
+
+  #keepsForwarded(reader: HeaderReader): boolean {
+    switch (reader.name.kind) {
+      case "x-forwarded-for":
+        this.forwardedFor += this.forwardedFor === "" ? reader.value : `, ${reader.value}`;
+        return false;
+      case "x-forwarded-host":
+        this.#forwardedHost = reader.value;
+        return false;
+      case "x-forwarded-proto":
+        this.#forwardedProto = reader.value;
+        return false;
+      case "x-forwarded-prefix":
+        this.#forwardedPrefix = reader.value;
+        return false;
+      case "traceparent":
+        this.#traceCount += 1;
+        this.#traceStart = sharedBlockBuilder.positionOf(reader);
+        this.#traceEnd = this.#traceStart + lengthOf(reader);
+        return true;
+      default:
+        return true;
+    }
+  }
+
+  #keepsPseudo(reader: HeaderReader): boolean {
+    if (this.#hasFields) this.#refuse("a pseudo-header follows a header");
+    const { value } = reader;
+    const { kind, text } = reader.name;
+    if (kind !== ":unknown") this.#sayOnce(kind);
+    switch (kind) {
+      case ":method":
+        this.method = value;
+        return true;
+      case ":path":
+        this.target = value;
+        this.#pathStart = sharedBlockBuilder.positionOf(reader);
+        this.#pathEnd = this.#pathStart + lengthOf(reader);
+        return true;
+      case ":authority":
+        this.host = value;
+        return true;
+      case ":scheme":
+        this.#scheme = value;
+        return true;
+      default:
+        this.#refuse(`there is no pseudo-header ${text} in a request`);
+        return false;
+    }
+  }
+
+  #sayOnce(name: string): void {
+    if (this.#said.includes(name)) this.#refuse(`there is more than one ${name}`);
+    else this.#said += name;
+  }
+
+  #forwardedFields(origin: RequestOrigin): Buffer {
+    const last = { for: this.forwardedFor, proto: this.#forwardedProto, host: this.#forwardedHost };
+    if (last.for === "" && last.proto === "" && last.host === "")
+      return origin.fieldsFor(this.host);
+    return origin.fieldsBehind(last, this.host);
+  }
+
+  #findFault(): HeadFault | undefined {
+    if (this.method === "CONNECT") {
+      return { status: 405, message: "CONNECT is understood in HTTP/1.1 only" };
+    }
+    if (!METHOD.test(this.method)) this.#refuse("the method is missing or invalid");
+    if (!SCHEME.test(this.#scheme)) this.#refuse("the scheme is missing or invalid");
+    if (!PATH.test(this.target)) {
+      this.#refuse("the path is missing, or holds a space, a control character or a #");
+    }
+    if (sharedBlockBuilder.isOverfull) return { status: 431, message: HEADERS_TOO_LARGE_MESSAGE };
+    return this.fault;
+  }
+
+  #refuse(message: string): void {
+    this.fault ??= { status: 400, message };
+  }
+}
+
+/** Bytes that the reader's current field takes in the new block. */
+function lengthOf(reader: HeaderReader): number {
+  if (reader.isPortable) return reader.fieldEnd - reader.fieldStart;
+  return literalField(reader.name.text, reader.value).length;
+}

@@ -1,0 +1,57 @@
+import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
+import { PUBLIC_HEADER } from "../core/public-request.ts";
+import { literalField } from "./block-builder.ts";
+
+const NOTHING = Buffer.alloc(0);
+
+const PUBLIC_FIELD = literalField(PUBLIC_HEADER, "1");
+
+/** Values of the X-Forwarded headers from earlier proxies; `""` for missing ones. */
+export interface Forwarded {
+  readonly for: string;
+  readonly proto: string;
+  readonly host: string;
+}
+
+/** Builds the X-Forwarded headers and the caller header for the requests of one connection. */
+export class RequestOrigin {
+  /** Whether the peer's forwarding headers are passed on. */
+  isTrusted = true;
+  /** Whether the port is a gateway's. */
+  isPublic = false;
+  readonly #address: string;
+  readonly #scheme: "http" | "https";
+  readonly #callerField: Buffer;
+  /** The latest host, whose headers are cached because most connections use one host. */
+  #host: string | undefined;
+  #fields: Buffer = NOTHING;
+
+  /** @param address the client's IP address; `""` on a unix socket. @param scheme of the client's connection. */
+  constructor(address: string, scheme: "http" | "https", callerId = "") {
+    this.#callerField = callerId === "" ? NOTHING : literalField(CALLER_HEADER, callerId);
+    this.#address = address;
+    this.#scheme = scheme;
+  }
+
+  /** Headers for requests that came through no other proxy. */
+  fieldsFor(host: string): Buffer {
+    if (host !== this.#host) {
+      this.#fields = this.fieldsBehind({ for: "", proto: "", host: "" }, host);
+      this.#host = host;
+    }
+    return this.#fields;
+  }
+
+  /** Headers that extend those of earlier proxies. */
+  fieldsBehind(last: Forwarded, host: string): Buffer {
+    const clients = [last.for, this.#address].filter((text) => text !== "").join(", ");
+    const outerHost = last.host || host;
+    return Buffer.concat([
+      clients === "" ? NOTHING : literalField("x-forwarded-for", clients),
+      literalField("x-forwarded-proto", last.proto || this.#scheme),
+      outerHost === "" ? NOTHING : literalField("x-forwarded-host", outerHost),
+      this.#callerField,
+      this.isPublic ? PUBLIC_FIELD : NOTHING,
+    ]);
+  }
+}

@@ -1,0 +1,74 @@
+import type { Caller } from "../../identity/mesh-identity.ts";
+import type { Traffic } from "../../routing/core/port-choice.ts";
+import type { Admission } from "../../shared/listener/admission.ts";
+import type { AddedHeader } from "../exchange.ts";
+import type { UploadRateMonitor } from "../relay/upload-pace.ts";
+import type { Http2Stream } from "./http2-stream.ts";
+import type { ClientKeepalive } from "./liveness.ts";
+import type { RequestBlock } from "./request-block.ts";
+import type { WindowBudget } from "./window-budget.ts";
+
+/** The view of a client's connection that its exchanges need. */
+export interface StreamClient {
+  /** The peer's IP address; `""` on a unix socket. */
+  readonly address: string;
+  readonly caller?: Caller | undefined;
+  /** Whether the client has connected to a public port of a gateway. */
+  readonly isPublic: boolean;
+  readonly admission: Admission;
+  readonly budget: WindowBudget;
+  readonly keepalive: ClientKeepalive;
+}
+
+/** Shared by all attempts of one client's stream. */
+export interface StreamExchange {
+  readonly traffic: Traffic;
+  readonly method: string;
+  readonly host: string;
+  readonly path: string;
+  readonly client: StreamClient;
+  /** The client's stream. */
+  readonly stream: Http2Stream;
+  readonly request: RequestBlock;
+  readonly added: AddedHeader | undefined;
+  /** The code that ended a gRPC call. */
+  grpcStatus: number | undefined;
+  isDelayed: boolean;
+  hasLength: boolean;
+  webStatus: number | undefined;
+  /** Time since a gRPC call with a deadline arrived; 0 for all other requests. */
+  readonly elapsedMs: number;
+  readonly pace: UploadRateMonitor;
+  /** Whether the client has sent the complete body. */
+  readonly isUploaded: boolean;
+  /** Whether a body or trailers follow the head, or may still follow. */
+  readonly hasBody: boolean;
+  /** Sends the received part of the body to the current attempt. Later parts follow as they arrive. */
+  replay(): void;
+  /** An endpoint has accepted this many bytes of the body. */
+  uploaded(byteCount: number): void;
+  /** Drops the kept bytes, because there will be no retry. */
+  forgetBody(): void;
+  /**
+   * Ends a partial response with an error, so that the client does not mistake it for a complete response.
+   * @param code the HTTP/2 error code for the reset; unused for gRPC calls.
+   */
+  breakOff(status: number, message: string, code: number): void;
+}
+
+/** One attempt to get a response for a client's stream, over any version of HTTP. */
+export interface StreamAttempt {
+  /** Whether the client's body is being sent to the endpoint. */
+  readonly isSending: boolean;
+  /** The client has sent more of its body. @param bytes are borrowed: copy what you keep. */
+  upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
+  /** The client has ended its body with trailers. */
+  uploadTrailers(block: Buffer): void;
+  /** The client has read this many bytes of the response. */
+  credit(byteCount: number): void;
+  clientLeft(detail: string): void;
+  /** The body has exceeded the limit of its rule. */
+  bodyTooLarge(): void;
+  /** The timeout that the attempt has set has passed. */
+  overdue(): void;
+}

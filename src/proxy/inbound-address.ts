@@ -1,0 +1,150 @@
+import { isIP } from "node:net";
+import type { LocalInstance } from "../client/local-instance.ts";
+import { AUTO, chooseOwnAddress, LOOPBACK } from "../client/own-address.ts";
+import {
+  FROM_LOOPBACK,
+  PORTS_LABEL,
+  SOURCE_LABEL,
+  withAgentLabels,
+} from "../shared/core/agent-labels.ts";
+import type { Address } from "../shared/core/instance.ts";
+import { isThisMachine } from "../shared/core/loopback.ts";
+import { MeshError } from "../shared/core/mesh-error.ts";
+import { speaksMeshTls, withMeshTlsMark } from "../shared/core/mesh-tls.ts";
+import type { LocalNetwork } from "../shared/network/local-network-types.ts";
+
+/** The `inbound` value that lets callers connect directly to the application, even if the process has joined the mesh. */
+export const NO_INBOUND = "none";
+
+/** A local instance, and the inbound listener that receives its requests. */
+export interface InboundInstance extends LocalInstance {
+  /**
+   * The listen address, like `10.0.0.7:18081`. Port 0: the OS chooses. `auto`: the agent chooses. `undefined`: no
+   * listener.
+   */
+  readonly inbound?: string | undefined;
+  /** Whether the instance's settings contain `inbound: none`. */
+  readonly isDirect?: boolean;
+  /** Whether traffic capture blocks other machines from the application's own ports. */
+  readonly isPortClosed?: boolean;
+}
+
+export interface InboundAddressContext {
+  readonly controlPlanes: readonly string[];
+  readonly network: LocalNetwork;
+  /** Whether this program has an identity. */
+  readonly isJoined: boolean;
+}
+
+/**
+ * Resolves `inbound: auto` to a free port on the address at which other machines reach this one. In a process with an
+ * identity, `auto` is the default, and the instance is marked as accepting mutual TLS.
+ * @throws MeshError INVALID_ARGUMENT for `auto` when no address is given, and no route leads to a control plane.
+ */
+export async function withInboundAddress(
+  local: InboundInstance,
+  context: InboundAddressContext,
+): Promise<InboundInstance> {
+  const { inbound, isDirect, instance } = local;
+  // An application whose own metadata has the mesh TLS mark terminates mutual TLS itself.
+  const staysDirect = isDirect || instance.address.kind === "unix" || speaksMeshTls(instance);
+  let placed = local;
+  if (inbound === AUTO) placed = await atOwnAddress(local, context);
+  else if (inbound === undefined && context.isJoined && !staysDirect)
+    placed = await withDefaultInbound(local, context);
+  checkSourceAddress(placed, context.network);
+  if (placed.inbound === undefined) return placed;
+  const marked = context.isJoined ? withMeshTlsMark(instance.metadata) : instance.metadata;
+  const metadata = withAgentLabels(marked, inboundLabels(placed));
+  return { ...placed, instance: { ...placed.instance, metadata } };
+}
+
+/** Returns labels for the facts that an inbound listener hides: the application's ports, and the source address it sees. */
+export function inboundLabels({
+  inbound,
+  instance: { ports },
+  sourceAddress,
+  programHost = LOOPBACK,
+}: InboundInstance): Record<string, string | undefined> {
+  if (inbound === undefined) return {};
+  const source = sourceAddress ?? (isThisMachine(programHost) ? FROM_LOOPBACK : "machine");
+  return {
+    [PORTS_LABEL]: ports.length > 1 ? ports.map(({ port }) => port).join() : undefined,
+    [SOURCE_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
+  };
+}
+
+/** @throws MeshError INVALID_ARGUMENT */
+function checkSourceAddress(
+  { key, inbound, sourceAddress, programHost = LOOPBACK }: InboundInstance,
+  network: LocalNetwork,
+): void {
+  if (sourceAddress === undefined) return;
+  const refuse = (why: string): never => {
+    throw new MeshError("INVALID_ARGUMENT", `the sourceAddress ${sourceAddress} of ${key} ${why}`);
+  };
+  if (inbound === undefined)
+    refuse(
+      "has no effect, because callers connect to the application directly; remove it, or set inbound to auto",
+    );
+  if (!isOwn({ kind: "ip", value: sourceAddress }, network))
+    refuse("is not an address of this machine");
+  const family = isIP(programHost);
+  if (family === 0) return;
+  const isRemote = !isOwn({ kind: "ip", value: programHost }, network);
+  if (family !== isIP(sourceAddress) || (isRemote && isThisMachine(sourceAddress)))
+    refuse(`cannot reach the application at ${programHost}; use an address of the same network`);
+}
+
+/** Adds the default inbound listener. The application keeps its configured address, which may be on another host. */
+async function withDefaultInbound(
+  local: InboundInstance,
+  context: InboundAddressContext,
+): Promise<InboundInstance> {
+  const { address } = local.instance;
+  const isElsewhere = local.addressChoice === undefined && !isOwn(address, context.network);
+  const behind: InboundInstance = {
+    ...local,
+    programHost: local.addressChoice === undefined ? address.value : LOOPBACK,
+    ...(isElsewhere && { addressChoice: "default" }),
+  };
+  // Without a route to the control plane, the address is chosen later, as for instances without a listener.
+  return atOwnAddress(behind, context).catch(() => ({
+    ...behind,
+    inbound: "0.0.0.0:0",
+  }));
+}
+
+/**
+ * Places the listener on this machine's address. Uses loopback only if the control plane is local, because a secured
+ * control plane rejects loopback addresses from other machines.
+ */
+async function atOwnAddress(
+  local: InboundInstance,
+  { controlPlanes, network }: InboundAddressContext,
+): Promise<InboundInstance> {
+  const { addressChoice, ...given } = local;
+  if (addressChoice === undefined)
+    return { ...local, inbound: `${listenHost(local.instance.address, network)}:0` };
+  const address = {
+    kind: "ip",
+    value: await chooseOwnAddress("auto", controlPlanes, network),
+  } as const;
+  return {
+    ...given,
+    instance: { ...local.instance, address },
+    machine: isThisMachine(address.value) ? network.machine : "",
+    inbound: `${listenHost(address, network)}:0`,
+  };
+}
+
+function isOwn({ kind, value }: Address, network: LocalNetwork): boolean {
+  return isThisMachine(value) || (kind === "ip" && network.has(value));
+}
+
+/** Returns the host to bind. Host names and NAT addresses cannot be bound reliably, so they yield all interfaces. */
+function listenHost(address: Address, network: LocalNetwork): string {
+  const { value } = address;
+  if (value.includes(":")) return isOwn(address, network) ? `[${value}]` : "[::]";
+  return isOwn(address, network) ? value : "0.0.0.0";
+}

@@ -1,0 +1,22 @@
+import type { ServiceKey } from "../shared/core/names.ts";
+import type { ExchangeHandler } from "./exchange.ts";
+
+/** Describes a listener through which callers reach one port of a local application. */
+export interface InboundListenerSpec {
+  /** `10.0.0.7:18081`; port 0 lets the system choose. */
+  readonly listen: string;
+  /** Whether to fall back to any free port if the configured port is in use. */
+  readonly mayMove?: boolean;
+  readonly service: ServiceKey;
+  /** Whether the listener relays TCP connections rather than requests. */
+  readonly isTcp: boolean;
+  readonly handler: ExchangeHandler;
+  /** Whether callers without an identity are currently rejected. */
+  isStrict(): boolean;
+}
+
+export interface OpenListeners {
+  /** The bound addresses, in the order of the listeners. */
+  readonly addresses: readonly string[];
+  stop(graceMs: number): Promise<void>;
+}

@@ -1,0 +1,74 @@
+import type { LocalInstance } from "../client/local-instance.ts";
+import { LOOPBACK } from "../client/own-address.ts";
+import { splitHostPort } from "../shared/core/host-port.ts";
+import { serviceKey } from "../shared/core/names.ts";
+import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
+import type { InboundInstance } from "./inbound-address.ts";
+import type { InboundListenerSpec } from "./inbound-listener-spec.ts";
+import type { MeshSecurity } from "./mesh-security.ts";
+import { InboundPath, type InboundPathOptions } from "./request/inbound-path.ts";
+import { servedTraffic } from "./telemetry/traffic-reporter.ts";
+
+/** The inbound listeners of one local instance: one per application port, or none without `inbound`. */
+export class InboundPorts {
+  readonly listeners: readonly (InboundListenerSpec & { readonly handler: InboundPath })[];
+  readonly #local: InboundInstance;
+  readonly #security: MeshSecurity | undefined;
+
+  /** @param security `undefined` without an identity */
+  constructor(
+    local: InboundInstance,
+    options: InboundPathOptions,
+    security: MeshSecurity | undefined,
+  ) {
+    const { inbound: listen, instance } = local;
+    const service = serviceKey(instance.namespace, instance.service);
+    this.#local = local;
+    this.#security = security;
+    if (listen === undefined) {
+      this.listeners = [];
+      return;
+    }
+    const gate = security?.gateOf(service);
+    const former = security?.formerPorts(service, instance.id) ?? [];
+    this.listeners = instance.ports.map((port) => ({
+      ...placeOf(listen, former.find(({ name }) => name === port.name)?.port),
+      service,
+      isTcp: port.protocol === "tcp",
+      isStrict: () => gate?.isStrict === true,
+      handler: new InboundPath(
+        { ...local, instance: { ...instance, ports: [port] } },
+        options,
+        gate,
+      ),
+    }));
+  }
+
+  /** Returns the instance with its listeners' ports. @param addresses the bound addresses, in the order of `listeners` */
+  instanceToRegister(addresses: readonly string[]): LocalInstance {
+    const { instance } = this.#local;
+    const ports = instance.ports.map((port, i) => {
+      const bound = addresses[i];
+      return bound === undefined ? port : { ...port, port: splitHostPort(bound).port };
+    });
+    return { ...this.#local, instance: { ...instance, ports } };
+  }
+
+  /** Points the listeners at the host on which the application was located. */
+  setProgramHost({ programHost = LOOPBACK }: LocalInstance): void {
+    if (this.listeners.length === 0) return;
+    this.#security?.watchPorts({ ...this.#local, programHost });
+    for (const { handler } of this.listeners) handler.setProgramHost(programHost);
+  }
+
+  /** Returns the traffic that the instance served since the last call. */
+  takeServed(): ServiceTraffic[] {
+    return this.listeners.flatMap(({ handler }) => servedTraffic(handler.program, handler.counter));
+  }
+}
+
+/** Reuses an OS-assigned port after a restart, because callers cannot learn a new port while the control plane is down. */
+function placeOf(listen: string, formerPort: number | undefined) {
+  if (formerPort === undefined || !listen.endsWith(":0")) return { listen };
+  return { listen: `${listen.slice(0, -1)}${formerPort}`, mayMove: true };
+}

@@ -1,0 +1,82 @@
+import { isIP } from "node:net";
+import { z } from "zod";
+import type { LocalInstance } from "../client/local-instance.ts";
+import { AUTO, LOOPBACK } from "../client/own-address.ts";
+import { address } from "../shared/config/fields.ts";
+import type { SettingViolation } from "../shared/config/parse-settings.ts";
+import { withoutPort } from "../shared/core/host-port.ts";
+import { type InboundInstance, NO_INBOUND } from "./inbound-address.ts";
+import { instanceSchema } from "./settings-schema.ts";
+
+export const inboundField = z
+  .string()
+  .refine((text) => text === AUTO || text === NO_INBOUND || address.safeParse(text).success, {
+    error: ({ input }) =>
+      `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
+  });
+
+/** The address from which an inbound listener connects to its application. */
+export const sourceAddressField = z
+  .string()
+  .refine((text) => isIP(text) !== 0 && !/^[0.:]+$/.test(text), {
+    error: ({ input }) => `${input} is not an IP address of this machine, like 127.0.0.2`,
+  });
+
+/** An entry of an agent's `instances`. */
+export const inboundInstanceSchema = instanceSchema.extend({
+  // The address at which the agent receives the instance's requests, so that it can report the load.
+  inbound: inboundField.optional(),
+  sourceAddress: sourceAddressField.optional(),
+});
+
+export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
+
+/** Sets the instance's advertised address to that of its inbound listener, unless the settings name another address. */
+export function withAdvertisedAddress(entry: InboundInstanceSettings): InboundInstanceSettings {
+  const { inbound, address = LOOPBACK } = entry;
+  if (inbound === undefined || inbound === AUTO || inbound === NO_INBOUND) return entry;
+  const isOpen = address === LOOPBACK || (address === AUTO && !isAnyAddress(inbound));
+  return isOpen ? { ...entry, address: withoutPort(inbound) } : entry;
+}
+
+/** Applies the inbound settings to an instance. Probes go to loopback, since the application may listen only there. */
+export function behindInbound(
+  given: LocalInstance,
+  { inbound, sourceAddress }: Pick<InboundInstanceSettings, "inbound" | "sourceAddress">,
+  isPortClosed = false,
+): InboundInstance {
+  const local = sourceAddress === undefined ? given : { ...given, sourceAddress };
+  const { probe } = local;
+  if (inbound === undefined) return { ...local, inbound };
+  if (inbound === NO_INBOUND) return { ...local, inbound: undefined, isDirect: true };
+  return {
+    ...local,
+    inbound,
+    programHost: LOOPBACK,
+    ...(isPortClosed && { isPortClosed }),
+    probe: probe && { ...probe, target: { ...probe.target, host: LOOPBACK } },
+  };
+}
+
+export function inboundViolations(entries: readonly InboundInstanceSettings[]): SettingViolation[] {
+  return entries.flatMap((entry, index) => {
+    const problem = entry.inbound === undefined ? undefined : problemOf(entry, entry.inbound);
+    if (problem === undefined) return [];
+    return [{ path: ["instances", index, "inbound"], description: problem }];
+  });
+}
+
+function problemOf(entry: InboundInstanceSettings, inbound: string): string | undefined {
+  const { address = LOOPBACK, ports = [] } = entry;
+  if (inbound === NO_INBOUND) return undefined;
+  if (ports.length > 1 && inbound !== AUTO && !inbound.endsWith(":0"))
+    return "takes requests for one port: write auto, or register each port as an instance";
+  if (/^(?:unix:|\/)/.test(address)) return "takes requests for a port, and not for a unix socket";
+  if (address !== LOOPBACK || !isAnyAddress(inbound)) return undefined;
+  return `${inbound} is no address to connect to: add that of this machine, for example address: 10.0.0.7, or auto`;
+}
+
+/** Whether the address is a wildcard that listens on all interfaces. */
+function isAnyAddress(inbound: string): boolean {
+  return /^(?:0\.0\.0\.0|\[[0:]+\])$/.test(withoutPort(inbound));
+}

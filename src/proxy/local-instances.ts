@@ -1,0 +1,173 @@
+import { isIP } from "node:net";
+import type { ProbePlan } from "../client/health-monitor.ts";
+import type { LocalInstance } from "../client/local-instance.ts";
+import { AUTO, LOOPBACK } from "../client/own-address.ts";
+import { MESH_DOMAIN } from "../routing/core/match.ts";
+import type { SettingViolation } from "../shared/config/parse-settings.ts";
+import { withoutBrackets, withoutPort } from "../shared/core/host-port.ts";
+import type { Address, Locality, Port, ServiceDefaults } from "../shared/core/instance.ts";
+import { NO_METADATA } from "../shared/core/instance.ts";
+import type { InstanceId, RegistrationId } from "../shared/core/names.ts";
+import { readStatusRanges } from "../shared/core/status-ranges.ts";
+import { instanceViolations } from "../shared/core/validate-instance.ts";
+import type { ProbeTarget } from "../shared/probe/prober.ts";
+import type { InstanceSettings } from "./settings-schema.ts";
+
+type ProbeSettings = NonNullable<InstanceSettings["probe"]>;
+
+/** The default probe settings. A probe that takes more than 1 s fails. */
+const DEFAULT_PROBE = { interval: 2_000, timeout: 1_000, rise: 2, fall: 3 } as const;
+
+/** Parses the `instances` of a configuration, and collects all validation errors. */
+export function localInstances(
+  settings: readonly InstanceSettings[],
+  namespace: string,
+  locality: Locality,
+): { readonly instances: LocalInstance[]; readonly violations: SettingViolation[] } {
+  const instances: LocalInstance[] = [];
+  const violations: SettingViolation[] = [];
+  const places = new Map<string, number>();
+  settings.forEach((entry, i) => {
+    const path = ["instances", i];
+    const local = localInstance(entry, namespace, locality);
+    violations.push(...violationsOf(local, entry, path));
+    const first = places.get(local.key);
+    if (first !== undefined) {
+      const description = `${local.key} is also instances[${first}]; two processes with one id take it from each other, so give each its own`;
+      violations.push({ path: [...path, "id"], description });
+    }
+    places.set(local.key, i);
+    instances.push(local);
+  });
+  return { instances, violations };
+}
+
+function localInstance(
+  entry: InstanceSettings,
+  agentNamespace: string,
+  locality: Locality,
+): LocalInstance {
+  const slash = entry.service.indexOf("/");
+  const namespace = slash === -1 ? agentNamespace : entry.service.slice(0, slash);
+  const service = entry.service.slice(slash + 1);
+  const given = entry.address === AUTO ? undefined : entry.address;
+  const address = addressOf(given ?? LOOPBACK);
+  const ports = portsOf(entry, address);
+  const metadata = Object.entries(entry.metadata);
+  const domain = namespace === agentNamespace ? MESH_DOMAIN : `${namespace}.${MESH_DOMAIN}`;
+  const meshHost = `${service}.${domain}`;
+  return {
+    key: `${namespace}/${service}/${entry.id}`,
+    instance: {
+      namespace,
+      service,
+      id: entry.id as InstanceId,
+      address,
+      ports,
+      weight: entry.weight,
+      priority: entry.priority,
+      locality,
+      metadata: metadata.length === 0 ? NO_METADATA : new Map(metadata),
+      leaseMs: entry.lease,
+    },
+    defaults: defaultsOf(entry),
+    probe: probeOf(entry, address, ports[0]?.port ?? 0, meshHost),
+    ...(given === undefined && { addressChoice: entry.address === AUTO ? "auto" : "default" }),
+  };
+}
+
+function addressOf(text: string): Address {
+  if (text.startsWith("unix:")) return { kind: "unix", value: text.slice("unix:".length) };
+  if (text.startsWith("/")) return { kind: "unix", value: text };
+  const bare = withoutBrackets(text);
+  return isIP(bare) === 0 ? { kind: "hostname", value: text } : { kind: "ip", value: bare };
+}
+
+function portsOf({ port, ports, defaults }: InstanceSettings, address: Address): Port[] {
+  if (ports !== undefined) return [...ports];
+  const protocol = defaults?.protocol ?? "http1";
+  if (port === undefined && address.kind !== "unix") return [];
+  return [{ name: "http", port: port ?? 0, protocol }];
+}
+
+function defaultsOf({ defaults }: InstanceSettings): ServiceDefaults | undefined {
+  return defaults && { protocol: defaults.protocol, policy: defaults.policy ?? "" };
+}
+
+/** Defaults to a TCP probe, because a running agent must not keep a dead application registered. */
+function probeOf(
+  { probe }: InstanceSettings,
+  address: Address,
+  port: number,
+  meshHost: string,
+): ProbePlan | undefined {
+  if (probe?.none === true || address.kind === "unix") return undefined;
+  // Many frameworks reject unknown hosts, so the probe's Host header is the service name, not the address.
+  return probePlan({ host: meshHost, ...(probe ?? DEFAULT_PROBE) }, address.value, port);
+}
+
+/** @param port the default port, used unless the probe settings name another */
+export function probePlan(probe: ProbeSettings, host: string, port: number): ProbePlan {
+  const { interval, timeout, rise, fall, http, grpc, headers = {} } = probe;
+  const at = { host, port: probe.port ?? port };
+  const named = { ...at, ...(probe.host !== undefined && { authority: probe.host }) };
+  const lists = Object.entries(headers).map(([name, value]) => [name.toLowerCase(), [value]]);
+  let target: ProbeTarget = { kind: "tcp", ...at };
+  if (http !== undefined)
+    target = {
+      kind: "http",
+      ...named,
+      path: http,
+      ...(lists.length > 0 && { headers: Object.fromEntries(lists) }),
+      ...(probe.statuses !== undefined && { statuses: readStatusRanges(probe.statuses) }),
+      ...(probe.tls && { tls: { serverName: withoutPort(probe.host ?? host), isTrusted: true } }),
+    };
+  else if (grpc !== undefined) target = { kind: "grpc", ...named, service: grpc };
+  return { target, intervalMs: interval, timeoutMs: timeout, thresholds: { rise, fall } };
+}
+
+function violationsOf(
+  { instance }: LocalInstance,
+  entry: InstanceSettings,
+  path: readonly PropertyKey[],
+): SettingViolation[] {
+  const found: SettingViolation[] = [];
+  const { probe } = entry;
+  if (entry.port !== undefined && entry.ports !== undefined) {
+    found.push({ path: [...path, "port"], description: "set port or ports, not both" });
+  }
+  if (instance.ports.length === 0) {
+    found.push({
+      path: [...path, "port"],
+      description: "set the port that the instance listens on",
+    });
+    return found;
+  }
+  const kinds = [probe?.http, probe?.grpc, probe?.tcp || undefined, probe?.none || undefined];
+  if (kinds.filter((kind) => kind !== undefined).length > 1) {
+    found.push({ path: [...path, "probe"], description: "set one of http, tcp, grpc and none" });
+  }
+  if (probe?.http === undefined && (probe?.tls ?? probe?.headers) !== undefined) {
+    found.push({ path: [...path, "probe"], description: "tls and headers need http" });
+  }
+  if (probe?.http === undefined && probe?.statuses !== undefined) {
+    found.push({ path: [...path, "probe"], description: "statuses needs http" });
+  }
+  if (instance.address.kind === "unix" && probe !== undefined && probe.none !== true) {
+    const description = "unix sockets cannot be probed yet; set { none: true }";
+    found.push({ path: [...path, "probe"], description });
+  }
+  const whole = {
+    ...instance,
+    registrationId: "new" as RegistrationId,
+    generation: 0,
+    health: "healthy" as const,
+  };
+  const isIp = (text: string) => isIP(text) !== 0;
+  for (const { field, description } of instanceViolations(whole, "instance", isIp) ?? []) {
+    // The field's path on the wire resembles that of the setting.
+    const steps = field.split(/[.[\]]+/).slice(1);
+    found.push({ path: [...path, ...steps.filter((step) => step !== "")], description });
+  }
+  return found;
+}

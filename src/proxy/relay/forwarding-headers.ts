@@ -1,0 +1,30 @@
+import { PUBLIC_HEADER } from "../core/public-request.ts";
+
+/** Matches forwarding headers, in every spelling that servers accept, and the header that requests a load report. */
+const NAMES = "x[-_]forwarded[-_][\\w-]*|forwarded|x[-_]real[-_]ip|endpoint-load-metrics-format";
+
+/** The mesh's own headers. A trusted load balancer passes them on from any visitor, so they are removed for every peer. */
+const INTERNAL = "x[-_]weir[-_][^:\\r]*";
+
+function patternsOf(names: string): { readonly name: RegExp; readonly lines: RegExp } {
+  return {
+    name: new RegExp(`^(?:${names})$`),
+    lines: new RegExp(`\\r\\n(?:${names}):[^\\r]*`, "gi"),
+  };
+}
+
+const FROM_PROXY = patternsOf(INTERNAL);
+const FROM_VISITOR = patternsOf(`${NAMES}|${INTERNAL}`);
+const PROTO_LINE = /\r\nx-forwarded-proto:/i;
+
+/** Whether a public port removes this request header. @param name in lower case */
+export function isRemovedAtEdge(name: string, isTrusted: boolean): boolean {
+  return (isTrusted ? FROM_PROXY : FROM_VISITOR).name.test(name);
+}
+
+/** Sanitises a request head at a public port: adds the scheme, and keeps forwarding headers only from a trusted proxy. */
+export function sanitiseEdgeHead(text: string, scheme: string, isTrusted: boolean): string {
+  const kept = text.replace((isTrusted ? FROM_PROXY : FROM_VISITOR).lines, "");
+  const proto = isTrusted && PROTO_LINE.test(kept) ? "" : `x-forwarded-proto: ${scheme}\r\n`;
+  return `${kept.slice(0, -2)}${PUBLIC_HEADER}: 1\r\n${proto}\r\n`;
+}

@@ -1,0 +1,245 @@
+import type { Socket } from "node:net";
+import type { Caller } from "../../identity/mesh-identity.ts";
+import type { MeshPort } from "../../identity/tls/mesh-port.ts";
+import { RENEWAL_PROTOCOL } from "../../identity/tls/renewal-protocol.ts";
+import type { Admission } from "../../shared/listener/admission.ts";
+import { blockDialing, unblockDialing } from "../../shared/listener/dial.ts";
+import {
+  type Listener,
+  type ListenOptions,
+  listen,
+  sweepEvery,
+} from "../../shared/listener/listen.ts";
+import type { BindOptions } from "../../shared/listener/listener.ts";
+import type { ListenerSecurity } from "../../shared/listener/listener-security.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { ExchangeHandler } from "../exchange.ts";
+import { CLIENT_IDLE_TIMEOUT_MS, ClientConnection } from "../http1/client-connection.ts";
+import { Http2ClientConnection } from "../http2/client-connection.ts";
+import { MUX_PROTOCOL } from "../mux/frames.ts";
+import { MuxServer } from "../mux/mux-server.ts";
+import { refusalLog } from "../tcp/tcp-listener.ts";
+import { type Tunnel, TunnelConnection } from "../tcp/tunnel-connection.ts";
+import { ClientTokens } from "./client-tokens.ts";
+import type { EndpointPools } from "./endpoint-pools.ts";
+import type { ClientRelay, RelayContext } from "./relay-context.ts";
+
+/** A local port whose connections all go to one declared upstream. */
+export interface UpstreamPort {
+  readonly listen: string;
+  /** The host as the application addresses it, such as `orders:8080`. */
+  readonly host: string;
+}
+
+export interface ProxyListenerOptions {
+  readonly handler: ExchangeHandler;
+  readonly pools: EndpointPools;
+  readonly admission: Admission;
+  /** How long a client may take to send a request's head. Default: 15 s. */
+  readonly headTimeoutMs?: number;
+  /** TLS and tokens. Default: plaintext, and no token is required. */
+  readonly security?: ListenerSecurity;
+  /** Identifies callers by their certificates, at an inbound port with mutual TLS. */
+  readonly mesh?: MeshPort | undefined;
+  /** Set for a public port, which serves clients outside the mesh. */
+  readonly edge?: Pick<RelayContext, "trusts" | "scheme"> & { readonly idleTimeoutMs: number };
+}
+
+const DEFAULT_HEAD_TIMEOUT_MS = 15_000;
+
+const PORT = {
+  name: "requests",
+  flag: "--listen",
+  errorCode: "INVALID_ARGUMENT",
+  protocols: ["h2", "http/1.1"],
+  takeOver: false,
+} as const;
+
+const SOCKET_COUNT = 8;
+
+/** Accepts client connections. Each starts as HTTP/1.1 and switches when the preface of HTTP/2 arrives. */
+export class ProxyListener {
+  readonly #context: RelayContext;
+  readonly #certificates: ListenerSecurity["certificates"];
+  readonly #mesh: MeshPort | undefined;
+  readonly #headTimeoutMs: number;
+  /** The relay of each client socket, added after the TLS handshake. */
+  readonly #relays = new Map<Socket, ClientRelay>();
+  /** The client sockets that carry HTTP inside a tunnel. */
+  readonly #tunnels = new Map<Socket, { readonly host: string; readonly context: RelayContext }>();
+  #listener: Listener | undefined;
+  #allowDialling: (() => void) | undefined;
+  #stopSweep: (() => void) | undefined;
+
+  constructor({
+    handler,
+    pools,
+    admission,
+    headTimeoutMs,
+    security = {},
+    mesh,
+    edge,
+  }: ProxyListenerOptions) {
+    this.#mesh = mesh;
+    const scheme = edge?.scheme ?? (security.certificates === undefined ? "http" : "https");
+    this.#context = {
+      handler,
+      pools,
+      admission,
+      scheme,
+      tokens: security.tokens && new ClientTokens(security.tokens),
+      isStopping: false,
+      trusts: edge?.trusts,
+      maxIdleMs: edge?.idleTimeoutMs ?? CLIENT_IDLE_TIMEOUT_MS,
+      speakHttp2: (socket, bytes, caller) => {
+        this.#relays.set(socket, new Http2ClientConnection(this.#context, socket, bytes, caller));
+      },
+      openTunnel: (socket, host, bytes) => this.#openTunnel(socket, host, bytes),
+    };
+    this.#headTimeoutMs = headTimeoutMs ?? DEFAULT_HEAD_TIMEOUT_MS;
+    this.#certificates = security.certificates;
+  }
+
+  /**
+   * @param address `127.0.0.1:15001`; port 0 lets the system choose.
+   * @returns the address with the port that was bound.
+   * @throws MeshError when it cannot be bound.
+   */
+  async listen(address: string, options: Partial<ListenOptions> = {}): Promise<string> {
+    const protocols =
+      this.#mesh === undefined
+        ? PORT.protocols
+        : [RENEWAL_PROTOCOL, MUX_PROTOCOL, ...PORT.protocols];
+    const { admission } = this.#context;
+    const crowds = { socketCount: SOCKET_COUNT, admission };
+    const port = {
+      ...PORT,
+      protocols,
+      certificates: this.#certificates,
+      admission,
+      crowds,
+      ...options,
+    };
+    const listener = await listen(address, port, (socket) => this.#accept(socket));
+    return this.#opened(listener);
+  }
+
+  /**
+   * Opens a port whose connections are all for one host, in place of `listen`.
+   * @returns the address with the port that was bound.
+   * @throws MeshError when it cannot be bound.
+   */
+  async listenFor(
+    { listen: address, host }: UpstreamPort,
+    bind: BindOptions,
+    log: Log,
+  ): Promise<string> {
+    const port = { name: `the upstream ${host}`, flag: "--upstream", ...bind };
+    const refused = refusalLog(log, address, host);
+    const listener = await listen(address, port, (socket) => {
+      socket.once("close", () => this.#relays.delete(socket));
+      this.#openTunnel(socket, host, undefined, refused);
+    });
+    blockDialing(listener.bound);
+    this.#allowDialling = () => unblockDialing(listener.bound);
+    return this.#opened(listener);
+  }
+
+  /**
+   * Stops accepting connections. Requests on open ones are still served, and their responses ask the client to
+   * close the connection, so that no request is lost. Resolves when all connections are closed.
+   *
+   * @param graceMs closes remaining connections after this time.
+   * @param idleGraceMs closes idle connections after this time. Shorter than `graceMs` when no other process has
+   *   taken over the port.
+   */
+  async stop(graceMs: number, idleGraceMs = graceMs): Promise<void> {
+    this.#context.isStopping = true;
+    for (const relay of this.#relays.values()) relay.drain();
+    const idle = setTimeout(() => {
+      // The shorter timeout also covers connections that become idle later, whose clients may be about to send a
+      // request.
+      this.#context.maxIdleMs = idleGraceMs;
+      setImmediate(() => this.#sweep(0));
+    }, idleGraceMs);
+    const closed = this.#listener?.stop(graceMs);
+    this.#allowDialling?.();
+    this.#allowDialling = undefined;
+    await closed;
+    clearTimeout(idle);
+    this.#stopSweep?.();
+  }
+
+  /** See `Listener.setAccepting`. */
+  async setAccepting(isAccepting: boolean): Promise<void> {
+    await this.#listener?.setAccepting(isAccepting);
+  }
+
+  #opened(listener: Listener): string {
+    this.#listener = listener;
+    this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
+    return listener.bound;
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#mesh?.tryHandleRenewal(socket)) return;
+    const drain = (one: Socket): void => this.#relays.get(one)?.drain();
+    const caller = this.#mesh?.identifyCaller(socket, () => drain(socket));
+    if (!("alpnProtocol" in socket) || socket.alpnProtocol !== MUX_PROTOCOL) {
+      this.#serve(socket, caller);
+      return;
+    }
+    const isVerified = Boolean(caller?.id) && caller?.distrust === undefined;
+    const accept = (stream: Socket): void => this.#serve(stream, caller);
+    socket.once("close", () => this.#relays.delete(socket));
+    this.#relays.set(socket, new MuxServer(this.#context, socket, { isVerified, accept, drain }));
+  }
+
+  #serve(socket: Socket, caller: Caller | undefined): void {
+    socket.once("close", () => this.#relays.delete(socket));
+    this.#relays.set(socket, new ClientConnection(this.#context, socket, caller));
+  }
+
+  #openTunnel(socket: Socket, host: string, bytes?: Buffer, refused?: Tunnel["refused"]): void {
+    const speakHttp = () => {
+      const context = this.#contextVia(host);
+      this.#tunnels.set(socket, { host, context });
+      this.#relays.set(socket, new ClientConnection(context, socket));
+    };
+    const tunnel = new TunnelConnection(this.#context, socket, { host, speakHttp, refused }, bytes);
+    this.#relays.set(socket, tunnel);
+  }
+
+  /**
+   * Creates the context for requests inside a tunnel, whose token was checked at the CONNECT. The result inherits from
+   * the listener's context, so it sees `isStopping` change.
+   */
+  #contextVia(host: string): RelayContext {
+    const { handler } = this.#context;
+    const own: Pick<RelayContext, "tokens" | "handler" | "speakHttp2"> = {
+      tokens: undefined,
+      handler: {
+        handle: (exchange) => handler.handle(exchange, host),
+        rejected: (request) => handler.rejected?.(request),
+        protocolOf: (other, fallback) => handler.protocolOf(other, fallback),
+        hasLeft: (other) => handler.hasLeft?.(other) === true,
+      },
+      speakHttp2: (socket, bytes) => {
+        this.#relays.set(socket, new Http2ClientConnection(context, socket, bytes));
+      },
+    };
+    const context: RelayContext = Object.assign(Object.create(this.#context), own);
+    return context;
+  }
+
+  #sweep(elapsedMs: number): void {
+    for (const [socket, { host, context }] of this.#tunnels) {
+      if (socket.destroyed) this.#tunnels.delete(socket);
+      else if (context.handler.hasLeft?.(host)) {
+        context.maxIdleMs = 0;
+        this.#relays.get(socket)?.drain();
+      }
+    }
+    for (const relay of this.#relays.values()) relay.waited(elapsedMs, this.#headTimeoutMs);
+  }
+}

@@ -1,0 +1,59 @@
+import type { AdmissionQueue } from "../../shared/core/admission-queue.ts";
+import type { Exchange, ExchangeHandler } from "../exchange.ts";
+
+/** Requests that waited less than this are not shed, because a half-closed client may still expect a response. */
+const BURST_MS = 100;
+
+/** Passes a request to its handler when the queue admits the request. */
+export function startRequest(
+  queue: AdmissionQueue,
+  handler: ExchangeHandler,
+  exchange: Exchange,
+): void {
+  if (queue.tryStart()) handler.handle(exchange);
+  else enqueue(queue, handler, exchange);
+}
+
+/**
+ * Whether to reject a new stream because the queue is full or too long for its deadline. Queueing would not slow down a
+ * multiplexing client.
+ */
+export function isShedOnArrival(
+  streams: AdmissionQueue,
+  { timeoutMs }: { readonly timeoutMs: number },
+): boolean {
+  return !streams.hasRoomWithin(Math.max(BURST_MS, timeoutMs / 4));
+}
+
+/** Rejects a stream that was not queued. */
+export function shedStream(
+  streams: AdmissionQueue,
+  handler: ExchangeHandler,
+  exchange: Exchange,
+): void {
+  streams.countRejection();
+  shed(handler, exchange);
+}
+
+function enqueue(queue: AdmissionQueue, handler: ExchangeHandler, exchange: Exchange): void {
+  queue.enqueue({
+    start(waitedMs) {
+      const { timeoutMs = Number.POSITIVE_INFINITY, seemsAbandoned = false } = exchange;
+      if (waitedMs >= BURST_MS && (seemsAbandoned || waitedMs > timeoutMs / 2)) {
+        queue.countRejection();
+        shed(handler, exchange);
+        return false;
+      }
+      if (waitedMs > timeoutMs / 10) exchange.isDelayed = true;
+      handler.handle(exchange);
+      return true;
+    },
+    reject: () => shed(handler, exchange),
+  });
+}
+
+/** The handler sends the rejection, so that statistics count it. */
+function shed(handler: ExchangeHandler, exchange: Exchange): void {
+  exchange.isShed = true;
+  handler.handle(exchange);
+}

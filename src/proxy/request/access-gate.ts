@@ -1,0 +1,227 @@
+import {
+  type RefusedRequest,
+  whyRulesRefuse,
+  whyStrictRefuses,
+} from "../../identity/core/access-refusals.ts";
+import {
+  ACCESS_KIND,
+  type AccessRule,
+  type AccessSpec,
+  allowedTarget,
+  readAccessSpec,
+  rulesFor,
+} from "../../identity/core/access-rules.ts";
+import type { MeshIdentity } from "../../identity/mesh-identity.ts";
+import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
+import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import {
+  type CallerTraffic,
+  SERVED_NOTHING,
+  type ServiceTraffic,
+} from "../../telemetry/core/traffic-report.ts";
+import type { Exchange } from "../exchange.ts";
+import { REQUEST_GRACE_MS } from "../upstream/long-connections.ts";
+import type { ServiceEntry } from "../upstream/service-table.ts";
+import { SERVICE_WAIT_MS } from "./request-path.ts";
+
+/** The most callers counted individually between two reports. Further anonymous callers share one row. */
+const MAX_CALLERS = 1_000;
+
+/** The most requests that may wait for the access rules. Each holds a caller's connection or stream. */
+const MAX_WAITING = 10_000;
+
+/** The minimum time between logged refusals. TCP callers get no reason, and audited callers notice nothing. */
+const WARNING_INTERVAL_MS = 10_000;
+
+export interface AccessGateDependencies {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly identity: MeshIdentity;
+}
+
+/** An open request that passed the access check. */
+export interface AdmittedRequest {
+  readonly exchange: Exchange;
+  /** The path and query to send to the local program. */
+  readonly target: string;
+  /** The position in the gate's array of open requests. */
+  index: number;
+  /** When a review first found that the request is not allowed. */
+  refusedAtMs: number | undefined;
+}
+
+interface CallerRow extends CallerTraffic {
+  allowed: number;
+  refused: number;
+  audited: number;
+  /** The cached access rules that match this caller; `undefined` after the rules change. */
+  rules: readonly AccessRule[] | undefined;
+}
+
+/** Enforces the access rules on requests to one service's local instances, on arrival and while they are open. */
+export class AccessGate {
+  readonly service: ServiceKey;
+  readonly #deps: AccessGateDependencies;
+  /** `undefined` until the service's record arrives. No request is admitted before then. */
+  #spec: AccessSpec | undefined;
+  #json: string | undefined;
+  /** Counters per caller, keyed by identity, or by address for anonymous callers. */
+  #rows = new Map<string, CallerRow>();
+  /** Not a Set: its discarded tables would keep ended requests alive until a full collection. */
+  readonly #open: AdmittedRequest[] = [];
+  readonly #waiting = new Set<() => void>();
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(service: ServiceKey, deps: AccessGateDependencies) {
+    this.service = service;
+    this.#deps = deps;
+  }
+
+  get isReady(): boolean {
+    return this.#spec !== undefined;
+  }
+
+  /** Whether access rules decide which callers reach the service. */
+  get enforcesRules(): boolean {
+    return this.#spec?.allow !== undefined && this.#spec.audit !== true;
+  }
+
+  get isStrict(): boolean {
+    return (this.#spec?.mode ?? this.#deps.identity.trust().mode) === "strict";
+  }
+
+  /** Loads the rules from the service's record. Keeps the previous rules if the service has no instances. */
+  update({ resources, set }: ServiceEntry): void {
+    if (set.endpoints().length === 0) return;
+    const json = resources?.find(({ kind }) => kind === ACCESS_KIND)?.spec ?? "{}";
+    if (json === this.#json) return;
+    this.#json = json;
+    const spec = readAccessSpec(json);
+    if (spec === undefined) {
+      const message = "this release cannot read the service's Access, and keeps the rules before";
+      this.#deps.log.error({ service: this.service }, message);
+      return;
+    }
+    this.#spec = spec;
+    for (const row of this.#rows.values()) row.rules = undefined;
+    this.review();
+    for (const resume of [...this.#waiting]) resume();
+  }
+
+  /** Calls `resume` once, when the access rules arrive or the wait times out. */
+  whenReady(resume: () => void): void {
+    if (this.#waiting.size >= MAX_WAITING) {
+      resume();
+      return;
+    }
+    const once = (): void => {
+      cancel();
+      this.#waiting.delete(once);
+      resume();
+    };
+    const cancel = peerTimeout(this.#deps.clock, SERVICE_WAIT_MS, once);
+    this.#waiting.add(once);
+  }
+
+  /** Checks access. Requires `isReady`. Call `ended` when an admitted request ends. */
+  admit(exchange: Exchange): AdmittedRequest | { readonly refusal: string } {
+    const row = this.#rowOf(exchange);
+    const target = this.#judge(exchange, row);
+    if (typeof target !== "string") {
+      const fields = { service: this.service, why: target.refusal };
+      if (!target.isAudit) {
+        row.refused += 1;
+        exchange.caller?.refused?.();
+        this.#warn(fields, "a caller was refused");
+        return target;
+      }
+      row.audited += 1;
+      this.#warn(fields, "a caller would be refused without audit mode");
+    }
+    row.allowed += 1;
+    const admitted = {
+      exchange,
+      target: typeof target === "string" ? target : exchange.path,
+      index: this.#open.length,
+      refusedAtMs: undefined,
+    };
+    this.#open.push(admitted);
+    return admitted;
+  }
+
+  ended(admitted: AdmittedRequest): void {
+    const last = this.#open.pop();
+    if (last === undefined || last === admitted) return;
+    last.index = admitted.index;
+    this.#open[last.index] = last;
+  }
+
+  /**
+   * Aborts open traffic that has lost access: tunnels immediately, and requests after a grace period. Call this method
+   * every second and whenever the trust configuration changes.
+   */
+  review(): void {
+    const nowMs = this.#deps.clock.nowMs();
+    for (const admitted of [...this.#open]) {
+      const { exchange } = admitted;
+      const verdict = this.#judge(exchange, this.#rowOf(exchange));
+      if (typeof verdict === "string" || verdict.isAudit) {
+        admitted.refusedAtMs = undefined;
+        continue;
+      }
+      admitted.refusedAtMs ??= nowMs;
+      const isTunnel = exchange.traffic === "tcp" || exchange.header("upgrade") !== "";
+      if (!isTunnel && nowMs - admitted.refusedAtMs < REQUEST_GRACE_MS) continue;
+      this.#warn({ service: this.service, why: verdict.refusal }, "an open connection was ended");
+      exchange.revoke?.(`403: ${verdict.refusal}.`);
+    }
+  }
+
+  /** Returns and resets the counts per caller. Call `review` first to include callers with open requests. */
+  take(): ServiceTraffic[] {
+    const callers = Array.from(this.#rows.values(), ({ rules: _, ...counts }) => counts);
+    if (callers.length === 0) return [];
+    this.#rows = new Map();
+    return [{ ...splitServiceKey(this.service), ...SERVED_NOTHING, callers }];
+  }
+
+  #judge(
+    exchange: Exchange,
+    row: CallerRow,
+  ): string | { readonly refusal: string; readonly isAudit?: boolean } {
+    const distrust = exchange.caller?.distrust;
+    if (distrust !== undefined) return { refusal: `${this.service} refuses a caller: ${distrust}` };
+    const { mode, audit: isAudit = false, allow } = this.#spec ?? { allow: [] };
+    if (row.id === "" && this.isStrict)
+      return { refusal: whyStrictRefuses(this.#described(exchange), mode !== undefined) };
+    if (allow === undefined) return exchange.path;
+    row.rules ??= rulesFor(allow, row.id, this.service);
+    const target = allowedTarget(row.rules, exchange.method, exchange.path);
+    if (target !== undefined) return target;
+    return { refusal: whyRulesRefuse(this.#described(exchange), allow, row.rules), isAudit };
+  }
+
+  #described({ caller, clientAddress: address, method, path: target }: Exchange): RefusedRequest {
+    return { service: this.service, id: caller?.id ?? "", address, method, target };
+  }
+
+  #rowOf({ caller, clientAddress }: Exchange): CallerRow {
+    const id = caller?.id ?? "";
+    const known = this.#rows.get(id || clientAddress);
+    if (known !== undefined) return known;
+    const address = id !== "" || this.#rows.size >= MAX_CALLERS ? "" : clientAddress;
+    const fresh = { id, address, allowed: 0, refused: 0, audited: 0, rules: undefined };
+    const row = this.#rows.get(id || address) ?? fresh;
+    this.#rows.set(id || address, row);
+    return row;
+  }
+
+  #warn(fields: { readonly service: string; readonly why: string }, message: string): void {
+    const nowMs = this.#deps.clock.nowMs();
+    if (nowMs - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
+    this.#warnedAtMs = nowMs;
+    this.#deps.log.warn(fields, message);
+  }
+}

@@ -1,0 +1,161 @@
+import type { Decision } from "../../routing/core/decide.ts";
+import type { AttemptEnd } from "../core/outcome.ts";
+import type { ReasonFlag } from "../exchange.ts";
+import { upstreamAdvice } from "./refusals.ts";
+
+/**
+ * The most failed connect attempts per request. Each failure ejects an endpoint, which later requests skip. Backups and
+ * fallbacks are tried after all other endpoints, so the limit only bounds the work of one request.
+ */
+export const MAX_CONNECT_ATTEMPTS = 100;
+
+/** The most attempts that an error message describes. */
+export const MAX_DESCRIBED_ATTEMPTS = 11;
+
+/**
+ * An endpoint that answers none of its pending requests for this long may be down. On open connections there is no
+ * other sign of failure until the first request times out.
+ */
+export const MAX_SILENCE_MS = 2_000;
+
+/** Methods that are safe to repeat. Source: RFC 9110, 9.2.2. */
+export const IDEMPOTENT: ReadonlySet<string> = new Set([
+  "GET",
+  "HEAD",
+  "OPTIONS",
+  "TRACE",
+  "PUT",
+  "DELETE",
+]);
+
+/** Attempt results that guarantee that the endpoint has not started to process the request. */
+export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set([
+  "connect-failed",
+  "pool-full",
+  "no-socket",
+  "refused",
+]);
+
+/** Attempt results that may mean the endpoint's machine is down, or merely slower than the client's timeout. */
+export const MAYBE_DEAD: ReadonlySet<AttemptEnd> = new Set([
+  "connect-failed",
+  "pool-full",
+  "timed-out",
+  "client-gone",
+]);
+
+/** Every way in which an attempt can end without a complete response. */
+export type FailedEnd = Exclude<AttemptEnd, "responded">;
+
+interface Failure {
+  /** Status of the error response; 0 when the client has left or already got a response. */
+  readonly status: number;
+  readonly reason: ReasonFlag;
+  readonly what: string;
+  readonly advice: string;
+}
+
+/** Error responses, keyed by how the last attempt ended. */
+export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
+  "connect-failed": {
+    status: 502,
+    reason: "UF",
+    what: "no connection to an endpoint",
+    advice: "Check that the instance runs and listens on its registered port.",
+  },
+  "pool-full": {
+    status: 503,
+    reason: "UO",
+    what: "no connection to an endpoint is free",
+    advice: "Raise pool.maxConnectionsPerEndpoint, or start more instances.",
+  },
+  "no-socket": {
+    status: 503,
+    reason: "UO",
+    what: "no socket is left for a connection to an endpoint",
+    advice:
+      "Raise the limit of open files (ulimit -n; systemd: LimitNOFILE), or widen the range of local ports (net.ipv4.ip_local_port_range).",
+  },
+  refused: {
+    status: 503,
+    reason: "UR",
+    what: "the endpoint accepted no more requests",
+    advice: "Start more instances, or retry.",
+  },
+  reset: {
+    status: 502,
+    reason: "UR",
+    what: "the endpoint closed the connection without a response",
+    advice: "The request may have been carried out; see the instance's log.",
+  },
+  "timed-out": {
+    status: 504,
+    reason: "UT",
+    what: "the endpoint did not answer in time",
+    advice: "Look at the instance, or raise the service's timeout.",
+  },
+  "protocol-error": {
+    status: 502,
+    reason: "UP",
+    what: "the endpoint's response is not valid",
+    advice: "Check that the instance speaks on this port what it was registered with.",
+  },
+  "client-slow": {
+    status: 408,
+    reason: "DT",
+    what: "the request's body did not arrive in time",
+    advice: "Send it faster, or raise the service's timeout.",
+  },
+  "client-invalid": {
+    status: 400,
+    reason: "BR",
+    what: "the request's body is not valid",
+    advice: "Look at the program that sent it, and at the proxies before this one.",
+  },
+  "body-too-large": {
+    status: 413,
+    reason: "BR",
+    what: "the request's body is too large",
+    advice: "Send less, or raise the rule's maxBody.",
+  },
+  "too-large": {
+    status: 431,
+    reason: "BR",
+    what: "the request's headers are too large for the endpoint",
+    advice: "Send less metadata, or raise the limit of the instance's server.",
+  },
+  truncated: { status: 0, reason: "UR", what: "", advice: "" },
+  "client-gone": { status: 0, reason: "DC", what: "", advice: "" },
+};
+
+interface AttemptHistory {
+  readonly attempts: number;
+  /** Describes the failed attempts. */
+  readonly history: string;
+  /** The host, if it is outside the mesh. */
+  readonly outside: string | undefined;
+}
+
+/** Builds the error message for a request whose last attempt failed with `end`. */
+export function describeFailedRequest(
+  end: FailedEnd,
+  { attempts, history, outside }: AttemptHistory,
+  decision: Decision | undefined,
+): string {
+  const { status, what } = FAILURES[end];
+  const tried = attempts === 1 ? "" : ` after ${attempts} attempts`;
+  const advice =
+    outside !== undefined && end === "connect-failed"
+      ? `The host is outside the mesh. ${upstreamAdvice(outside)}`
+      : adviceFor(end, decision);
+  return `${status}: ${what}${tried}: ${history}. ${advice}`;
+}
+
+/** Returns troubleshooting advice. For a timeout, names the rule that overrode the service's timeout, if any. */
+export function adviceFor(end: FailedEnd, decision: Decision | undefined): string {
+  if (end !== "timed-out" || decision === undefined) return FAILURES[end].advice;
+  const { name, handling } = decision.rule;
+  if ((handling.timeoutMs ?? handling.attemptTimeoutMs) === undefined)
+    return adviceFor(end, decision.earlier);
+  return `Look at the instance, or raise the timeout of the rule ${name} in the Route of ${decision.rules.service}.`;
+}

@@ -1,0 +1,378 @@
+import { isIP } from "node:net";
+import type { ServedReport } from "../../balancing/core/load-report.ts";
+import { ServedLoad, type ServedRequest } from "../../balancing/core/served-load.ts";
+import { LOOPBACK } from "../../client/own-address.ts";
+import { operationOf } from "../../routing/core/operation.ts";
+import { protocolToUse, type Traffic } from "../../routing/core/port-choice.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { invariant } from "../../shared/core/invariant.ts";
+import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import { REFUSED_BY, type RequestResult } from "../../shared/core/request-outcome.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
+import { ServedCounter } from "../../telemetry/core/served-counter.ts";
+import { type AttemptEnd, outcomeOfAttempt, outcomeOfStatus } from "../core/outcome.ts";
+import type {
+  AttemptLimits,
+  AttemptListener,
+  Exchange,
+  ExchangeHandler,
+  ForwardedFailureKind,
+  OwnResponse,
+  ReasonFlag,
+  RejectedRequest,
+} from "../exchange.ts";
+import type { InboundInstance } from "../inbound-address.ts";
+import { InboundLimiter } from "../limits/inbound-limiter.ts";
+import type { ServiceLimits } from "../limits/service-limits.ts";
+import type { AccessLog } from "../telemetry/access-log.ts";
+import { accessRecordFields } from "../telemetry/access-record.ts";
+import { InvalidResponses } from "../telemetry/invalid-responses.ts";
+import { classifyRequestResult } from "../telemetry/request-result.ts";
+import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
+import type { AccessGate, AdmittedRequest } from "./access-gate.ts";
+import type { TrustedProxies } from "./client-address.ts";
+import { FAILURES } from "./failures.ts";
+import { inboundErrorMessage } from "./refusals.ts";
+import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
+
+export interface InboundPathOptions {
+  readonly clock: Clock;
+  readonly accessLog: AccessLog;
+  readonly connectTimeoutMs: number;
+  /** Returns a service's limits. Default: no limits. */
+  readonly limitsOf?: (service: ServiceKey) => ServiceLimits | undefined;
+  /** Proxies whose X-Forwarded-For is trusted. Default: none. */
+  readonly trustedProxies?: () => TrustedProxies;
+  /** Logs the causes of invalid responses. Default: no logging. */
+  readonly log?: Log | undefined;
+  /** Records request spans. Default: no tracing. */
+  readonly tracing?: Tracer | undefined;
+}
+
+/** The timeout is long because callers have their own timeouts, which also abort the inbound request. */
+const IDLE_TIMEOUT_MS = 3_600_000;
+
+/**
+ * Above this request rate, responses within `SAME_REPORT_MS` share one load report. Encoding and parsing a report costs
+ * a tenth of proxying a request, and a new report would be no fresher on arrival.
+ */
+const BUSY_PER_SECOND = 1_000;
+const SAME_REPORT_MS = 2;
+
+/** Failures after which a caller may retry on another instance. */
+const SEEN_AS: { readonly [End in AttemptEnd]?: ForwardedFailureKind } = {
+  "connect-failed": "not-sent",
+  "pool-full": "not-sent",
+  "no-socket": "not-sent",
+  refused: "not-sent",
+  reset: "broken",
+};
+
+/** The response to a shed request. It is not marked "not sent", because callers would eject the instance. */
+const SHED: OwnResponse = {
+  status: 503,
+  reason: "UO",
+  // The message names no internals, because it may reach a gateway's public clients.
+  message: "503: the instance is overloaded. Retry later.",
+  headers: [[REFUSED_BY, "overload"]],
+  by: "overload",
+};
+
+interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
+  readonly reason: ReasonFlag | undefined;
+  readonly durationMs?: number;
+  /** The time until the response began. */
+  readonly latencyMs?: number;
+}
+
+/**
+ * Forwards requests from other machines to one local instance's program, and reports the instance's total load, which
+ * no single client knows. The callers' agents handle timeouts, retries and failover.
+ */
+export class InboundPath implements ExchangeHandler {
+  readonly program: InboundInstance;
+  limits: AttemptLimits;
+  readonly clock: Clock;
+  readonly accessLog: AccessLog;
+  readonly served: ServedLoad;
+  /** Traffic counters that are reported to the control plane. */
+  readonly counter = new ServedCounter();
+  readonly tracing: Tracer | undefined;
+  readonly invalidResponses: InvalidResponses;
+  readonly #gate: AccessGate | undefined;
+  readonly #limiter: InboundLimiter;
+  #targets: ProgramTargets;
+  #inFlight = 0;
+  #lastReport: ServedReport | undefined;
+  #reportedAtMs = 0;
+
+  /**
+   * @param program the instance, with only the port on which its program listens
+   * @param gate enforces the access rules. Default: all callers are allowed.
+   */
+  constructor(program: InboundInstance, options: InboundPathOptions, gate?: AccessGate) {
+    const { clock, accessLog, connectTimeoutMs, tracing } = options;
+    this.program = program;
+    this.#gate = gate;
+    this.clock = clock;
+    const service = serviceKey(program.instance.namespace, program.instance.service);
+    this.#limiter = new InboundLimiter(
+      () => options.limitsOf?.(service),
+      this,
+      clock,
+      options.trustedProxies,
+    );
+    this.invalidResponses = new InvalidResponses(options.log);
+    this.accessLog = accessLog;
+    this.tracing = tracing;
+    this.served = new ServedLoad(clock.nowMs());
+    this.limits = {
+      connectTimeoutMs,
+      idleTimeoutMs: IDLE_TIMEOUT_MS,
+      maxConnectionsPerEndpoint: DEFAULT_MAX_IN_FLIGHT,
+    };
+    this.#targets = targetsOf(program, program.programHost ?? LOOPBACK);
+  }
+
+  /** @param host the address on which the program listens */
+  setProgramHost(host: string): void {
+    this.#targets = targetsOf(this.program, host);
+  }
+
+  /** Sets the connect timeout for subsequent requests. */
+  setConnectTimeout(connectTimeoutMs: number): void {
+    this.limits = { ...this.limits, connectTimeoutMs };
+  }
+
+  handle(exchange: Exchange): void {
+    const gate = this.#gate;
+    // A tunnel to an HTTP port would let a caller claim any identity.
+    if (exchange.traffic === "tcp" && this.#targets.http.protocol !== "tcp")
+      exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
+    else if (exchange.isShed) this.#respond(exchange, SHED);
+    else if (gate === undefined) this.#limiter.admit(exchange, undefined);
+    else if (gate.isReady) this.#admit(exchange, gate);
+    else gate.whenReady(() => this.#admit(exchange, gate));
+  }
+
+  rejected(request: RejectedRequest): void {
+    this.accessLog.rejected(request, true);
+  }
+
+  #admit(exchange: Exchange, gate: AccessGate): void {
+    if (!gate.isReady) {
+      const message = `503: the access rules of ${gate.service} are not known yet. Check that its agent reaches the control plane.`;
+      exchange.reject(
+        503,
+        "UH",
+        inboundErrorMessage(exchange, { status: 503, reason: "UH", message }),
+        "not-sent",
+      );
+      this.record(exchange, { status: 503, reason: "UH" });
+      return;
+    }
+    const admission = gate.admit(exchange);
+    if ("target" in admission) this.#limiter.admit(exchange, admission);
+    else {
+      const message = `403: ${admission.refusal}.`;
+      const response: OwnResponse = {
+        status: 403,
+        reason: "AD",
+        message,
+        headers: [],
+        by: "access",
+      };
+      this.refuse(exchange, response, undefined);
+    }
+  }
+
+  refuse(exchange: Exchange, response: OwnResponse, admitted: AdmittedRequest | undefined): void {
+    const { headers, by = "" } = response;
+    const message = inboundErrorMessage(exchange, response);
+    if (admitted !== undefined) this.#gate?.ended(admitted);
+    this.#respond(exchange, { ...response, message, headers: [...headers, [REFUSED_BY, by]] });
+  }
+
+  #respond(exchange: Exchange, response: OwnResponse): void {
+    exchange.respond(response);
+    this.record(exchange, response);
+  }
+
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  send(exchange: Exchange, admitted: AdmittedRequest | undefined): void {
+    this.#inFlight += 1;
+    const request = new InboundRequest(this, exchange, admitted);
+    if (this.#inFlight > DEFAULT_MAX_IN_FLIGHT) {
+      request.attemptEnded("pool-full", 0, `${DEFAULT_MAX_IN_FLIGHT} requests are in flight`);
+      return;
+    }
+    const target = this.#targets[exchange.traffic];
+    const route = { path: admitted?.target ?? exchange.path, strippedPrefix: "" };
+    request.sentTo(target);
+    exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
+  }
+
+  /** Always resolves with `undefined`, so that the inbound path refuses tunnels. */
+  protocolOf(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
+  ended(admitted: AdmittedRequest | undefined): void {
+    if (admitted !== undefined) this.#gate?.ended(admitted);
+    this.#inFlight -= 1;
+    this.#limiter.slotFreed();
+  }
+
+  /** Counts and logs a request that has ended. */
+  record(exchange: Exchange, { status, reason, by, durationMs = 0, latencyMs }: InboundEnd): void {
+    const { accessLog, program, counter } = this;
+    const result: RequestResult =
+      by === undefined
+        ? classifyRequestResult(exchange, status, reason, durationMs)
+        : { outcome: "refused", cause: by };
+    const operation = operationOf(exchange.traffic, exchange.method, exchange.path);
+    counter.requests.add(operation, "", result, latencyMs ?? durationMs);
+    if (!accessLog.wants(status, reason)) return;
+    const { namespace, service, id } = program.instance;
+    accessLog.record({
+      ...accessRecordFields(exchange, result),
+      isInbound: true,
+      endpoint: id,
+      status,
+      durationMs,
+      attempts: 1,
+      reason,
+      service: serviceKey(namespace, service),
+      clientAddress: exchange.clientAddress || undefined,
+      caller: exchange.caller?.id || undefined,
+      operation: operation || undefined,
+    });
+  }
+
+  /** Returns the load report to attach to a response. All requests share this function. */
+  readonly report = (status: number): ServedReport => {
+    const nowMs = this.clock.nowMs();
+    const last = this.#lastReport;
+    const isBusy = last !== undefined && last.requestsPerSecond >= BUSY_PER_SECOND;
+    if (isBusy && status < 400 && nowMs - this.#reportedAtMs < SAME_REPORT_MS) return last;
+    this.#reportedAtMs = nowMs;
+    this.#lastReport = this.served.report(nowMs, outcomeOfStatus(status));
+    return this.#lastReport;
+  };
+}
+
+type ProgramTargets = Readonly<Record<Traffic, AttemptTarget>>;
+
+function targetsOf(program: InboundInstance, host: string): ProgramTargets {
+  const [port] = program.instance.ports;
+  invariant(port !== undefined, `${program.key} has a port`);
+  const target = {
+    address: { kind: isIP(host) === 0 ? "hostname" : "ip", value: host },
+    port: port.port,
+    // Namespaces are never empty, so this key cannot collide with another endpoint's key.
+    key: `/inbound/${program.key}/${host}/${program.sourceAddress ?? ""}`,
+    sourceAddress: program.sourceAddress,
+  } as const;
+  return {
+    http: { ...target, protocol: protocolToUse(port, "http") },
+    grpc: { ...target, protocol: protocolToUse(port, "grpc") },
+    tcp: { ...target, protocol: "tcp" },
+  };
+}
+
+/** One inbound request that is being forwarded to the local program. */
+class InboundRequest implements AttemptListener {
+  readonly wantsReport = false;
+  readonly ownReport: (status: number) => ServedReport;
+  readonly #path: InboundPath;
+  readonly #exchange: Exchange;
+  readonly #admitted: AdmittedRequest | undefined;
+  readonly #served: ServedRequest;
+  readonly #trace: RequestTrace | undefined;
+  #respondedAtMs: number | undefined;
+  #connection: MeteredConnection | undefined;
+
+  constructor(path: InboundPath, exchange: Exchange, admitted: AdmittedRequest | undefined) {
+    this.#admitted = admitted;
+    this.#path = path;
+    this.#exchange = exchange;
+    this.#served = path.served.begin(path.clock.nowMs());
+    path.counter.begin();
+    this.ownReport = path.report;
+    this.#trace = path.tracing?.begin(exchange, "server", this.#served.startedAtMs);
+    if (this.#trace === undefined) return;
+    const { namespace, service } = path.program.instance;
+    this.#trace.service = serviceKey(namespace, service);
+  }
+
+  get traceparent(): string | undefined {
+    return this.#trace?.traceparent;
+  }
+
+  sentTo(target: AttemptTarget): void {
+    this.#trace?.attemptBegan(this.#path.program.instance.id, target, this.#served.startedAtMs);
+  }
+
+  /** Does nothing: load reports are read by the caller's agent. */
+  reported(): void {}
+
+  responseBegan(): void {
+    this.headReceived();
+  }
+
+  headReceived(): void {
+    this.#respondedAtMs ??= this.#path.clock.nowMs();
+  }
+
+  connectionOpened(connection: MeteredConnection): void {
+    this.#connection = connection;
+    this.#path.counter.connections.opened(connection);
+  }
+
+  attemptEnded(end: AttemptEnd, status: number, detail: string): void {
+    const { served, counter, clock } = this.#path;
+    const nowMs = clock.nowMs();
+    const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
+    const elapsedMs = nowMs - this.#served.startedAtMs;
+    this.#trace?.attemptEnded(end, status, nowMs);
+    const outcome = outcomeOfAttempt(end, status, timeoutMs, elapsedMs);
+    served.end(this.#served, outcome, nowMs);
+    counter.end(outcome, elapsedMs);
+    if (this.#connection !== undefined)
+      counter.connections.closed(this.#connection, closeReasonOf(this.#connection, elapsedMs));
+    this.#path.ended(this.#admitted);
+    if (end === "responded") {
+      this.#end(status, undefined, nowMs);
+      return;
+    }
+    if (end === "protocol-error") {
+      const { namespace, service, id } = this.#path.program.instance;
+      this.#path.invalidResponses.report(serviceKey(namespace, service), id, detail, nowMs);
+    }
+    const failure = FAILURES[end];
+    if (failure.status > 0) {
+      const { key } = this.#path.program;
+      const message = `${failure.status}: ${failure.what}: ${key}: ${detail}. ${failure.advice}`;
+      const told = inboundErrorMessage(this.#exchange, { ...failure, message });
+      this.#exchange.reject(failure.status, failure.reason, told, SEEN_AS[end]);
+    }
+    this.#end(failure.status || status, failure.reason, nowMs);
+  }
+
+  #end(status: number, reason: ReasonFlag | undefined, nowMs: number): void {
+    this.#trace?.ended(status, reason, nowMs);
+    const { startedAtMs } = this.#served;
+    const latencyMs = (this.#respondedAtMs ?? nowMs) - startedAtMs;
+    this.#path.record(this.#exchange, {
+      status,
+      reason,
+      durationMs: nowMs - startedAtMs,
+      latencyMs,
+    });
+  }
+}

@@ -1,0 +1,60 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { splitHostPort } from "../../shared/core/host-port.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../shared/core/instance.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
+import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
+
+/** The cache size; programs use few hosts. Evicting the oldest entry loses only its statistics. */
+const MAX_HOSTS = 200;
+
+const HTTP_PORT = 80;
+
+/** Cannot collide with a service's key, because names are never empty. */
+const OUTSIDE = "outside/" as ServiceKey;
+
+/** Timeouts and retries are left to the program that sends the request. */
+const SETTINGS: ServiceSettings = {
+  policy: "random",
+  connectTimeoutMs: 30_000,
+  requestTimeoutMs: Number.POSITIVE_INFINITY,
+  idleTimeoutMs: 3_600_000,
+  retryAttempts: 0,
+  maxConnectionsPerEndpoint: 10_000,
+};
+
+/** Hosts outside the mesh, each represented as a service whose only instance is the host itself. */
+export class OutsideHosts {
+  readonly #hosts = new Map<string, UpstreamService>();
+
+  /** @param authority `example.com`, `example.com:8080` or `[::1]:80`. */
+  get(authority: string): UpstreamService {
+    const known = this.#hosts.get(authority);
+    if (known !== undefined) return known;
+    const upstream = new UpstreamService(OUTSIDE, SETTINGS);
+    upstream.update([endpointAt(authority)]);
+    const [oldest] = this.#hosts.keys();
+    if (this.#hosts.size >= MAX_HOSTS && oldest !== undefined) this.#hosts.delete(oldest);
+    this.#hosts.set(authority, upstream);
+    return upstream;
+  }
+}
+
+function endpointAt(authority: string): Endpoint {
+  const { host, port } = splitHostPort(authority, HTTP_PORT);
+  return {
+    id: authority as InstanceId,
+    registrationId: "outside" as RegistrationId,
+    address: { kind: "hostname", value: host },
+    ports: [
+      { name: "http", port, protocol: "http1" },
+      { name: "tunnel", port, protocol: "tcp" },
+    ],
+    weight: 1,
+    priority: 0,
+    locality: NO_LOCALITY,
+    metadata: NO_METADATA,
+    state: "healthy",
+    hash: 0n,
+    operatorRevision: 0,
+  };
+}

@@ -1,0 +1,548 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { LoadReport } from "../../balancing/core/load-report.ts";
+import { drawFault, FAULT_TIMED_OUT, type Fault } from "../../routing/core/fault.ts";
+import type { RouteMatch } from "../../routing/core/match.ts";
+import { portNameFor } from "../../routing/core/port-choice.ts";
+import { pinnedKey } from "../../routing/core/same-place.ts";
+import type { Handling } from "../../routing/core/service-rules.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { formatAddress } from "../../shared/core/instance.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import type { Random } from "../../shared/core/random.ts";
+import {
+  parseRefusalCause,
+  type RequestResult,
+  SUCCESS,
+} from "../../shared/core/request-outcome.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
+import { type AttemptEnd, outcomeOfAttempt, outcomeOfStatus } from "../core/outcome.ts";
+import { publicMessage } from "../core/public-request.ts";
+import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../exchange.ts";
+import type { InvalidResponses } from "../telemetry/invalid-responses.ts";
+import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
+import {
+  mayBeDeadlineMiss,
+  TIMER_JITTER_MS,
+  type Verdict,
+  verdictOnAbandoned,
+  verdictOnConnection,
+  verdictOnFailure,
+} from "../upstream/attempt-verdict.ts";
+import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
+import type { Ejections, SuspectEndpoint } from "../upstream/ejections.ts";
+import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
+import { requestTimeoutOf } from "../upstream/service-settings.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import { whyNoEndpoint } from "../upstream/why-empty.ts";
+import type { AffinityKeys } from "./affinity-key.ts";
+import {
+  describeFailedRequest,
+  FAILURES,
+  type FailedEnd,
+  MAX_DESCRIBED_ATTEMPTS,
+  MAX_SILENCE_MS,
+  MAYBE_DEAD,
+} from "./failures.ts";
+import { recordSentRequest, type SentContext } from "./record-sent.ts";
+import type { RequestRouting } from "./request-routing.ts";
+import { type RetrySituation, staysInQueue, tryAcquireRetry } from "./retry-decision.ts";
+import type { Sessions } from "./sessions.ts";
+
+/** Shared by all requests of an agent. */
+export interface ProxiedRequestContext extends SentContext {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly ejections: Ejections;
+  readonly keys: AffinityKeys;
+  readonly invalidResponses: InvalidResponses;
+  /** Session affinity, used if the service's policy enables it. */
+  readonly sessions: Sessions | undefined;
+  /** Records request spans; `undefined` if tracing is off. */
+  readonly tracing: Tracer | undefined;
+  /** Called exactly once per request, at its end. */
+  ended(): void;
+}
+
+const NOTHING_TRIED: readonly EndpointLoad[] = [];
+
+/** One request through the agent, with all of its attempts. */
+export class ProxiedRequest implements AttemptListener {
+  /** Whether the client is outside the mesh. If so, errors omit instance names and addresses. */
+  isPublic = false;
+  /** The service that the client addressed, once resolved. Unset for hosts outside the mesh, which are not counted. */
+  called: UpstreamService | undefined;
+  readonly #context: ProxiedRequestContext;
+  readonly #exchange: Exchange;
+  readonly #startedAtMs: number;
+  readonly #route: RouteMatch | undefined;
+  readonly #trace: RequestTrace | undefined;
+  #service: UpstreamService | undefined;
+  #routing: RequestRouting<Exchange> | undefined;
+  /** The candidate endpoints for the current attempt; `undefined` means all endpoints. */
+  #choice: EndpointChoice | undefined;
+  /** The status of the response that was dropped for a retry, or 0. */
+  #droppedStatus = 0;
+  #deadlineAtMs = 0;
+  #attemptEndsAtMs = 0;
+  /** The endpoint of the client's session. */
+  #home: EndpointLoad | undefined;
+  #load: EndpointLoad | undefined;
+  #attemptAtMs = 0;
+  /** When the response began, for attempts that report it. */
+  #respondedAtMs: number | undefined;
+  #firstByteAtMs: number | undefined;
+  /** Set if the endpoint's agent refused the current attempt. */
+  #refusal: RequestResult | undefined;
+  #connection: MeteredConnection | undefined;
+  /** The attempt has been counted as a failure of its endpoint, although it has not ended. */
+  #wasSilent = false;
+  #attempts = 0;
+  #tried: EndpointLoad[] | undefined;
+  /** Describes the failed attempts, for the error message. */
+  #history = "";
+
+  /** @param route `undefined` for a request that matches no route. */
+  constructor(
+    context: ProxiedRequestContext,
+    exchange: Exchange,
+    route: RouteMatch | undefined,
+    nowMs: number,
+  ) {
+    this.#context = context;
+    this.#exchange = exchange;
+    this.#route = route;
+    this.#startedAtMs = nowMs;
+    this.#trace = context.tracing?.begin(exchange, "client", nowMs);
+    if (this.#trace && route) this.#trace.service = serviceKey(route.namespace, route.service);
+  }
+
+  /** Stores the routing decision of the service's rules, which may end the request before `start`. */
+  routed(routing: RequestRouting<Exchange>): void {
+    this.#routing = routing;
+    this.#service = routing.service;
+  }
+
+  /** Starts the first attempt. @param nowMs avoids a clock read, which costs more than picking an endpoint. */
+  start(service: UpstreamService, nowMs: number, routing?: RequestRouting<Exchange>): void {
+    this.#service = service;
+    this.#routing = routing;
+    const ofRule = this.#handling?.timeoutMs;
+    const { timeoutMs = ofRule ?? requestTimeoutOf(service.settings, this.#route) } =
+      this.#exchange;
+    // The deadline covers all attempts.
+    this.#deadlineAtMs = nowMs + Math.min(timeoutMs, ofRule ?? timeoutMs);
+    // Only requests add to the retry budget; retries do not.
+    service.retryBudget.deposit(nowMs);
+    const { session } = service.settings;
+    if (session !== undefined) {
+      const home = this.#context.sessions?.endpointOf(this.#exchange, service, session);
+      if (home !== undefined && routing?.keepsSessionEndpoint(home, nowMs) !== false)
+        this.#home = home;
+    }
+    this.#begin(service, nowMs);
+  }
+
+  get wantsReport(): boolean {
+    return this.#service?.readsReports === true;
+  }
+
+  get traceparent(): string | undefined {
+    return this.#trace?.traceparent;
+  }
+
+  reported(report: LoadReport): void {
+    if (this.#load === undefined) return;
+    this.#service?.reported(this.#load, report, this.#context.clock.nowMs(), this.#choice);
+  }
+
+  responseBegan(): void {
+    this.headReceived();
+    this.#respondedAtMs = this.#firstByteAtMs;
+  }
+
+  headReceived(): void {
+    if (this.#firstByteAtMs !== undefined || this.#load === undefined) return;
+    this.#firstByteAtMs = this.#context.clock.nowMs();
+    this.#load.responded(this.#firstByteAtMs);
+    this.#load.unanswered = 0;
+    if (this.#exchange.traffic !== "tcp") this.#load.answeredAtMs = this.#firstByteAtMs;
+  }
+
+  connectionOpened(connection: MeteredConnection): void {
+    this.#connection = connection;
+    const [service, load] = [this.#service, this.#load];
+    if (service === undefined || load === undefined) return;
+    service.stats.connectionOpened(load, connection);
+    // In a protocol without replies, an accepted connection is the only sign of life.
+    if (this.#exchange.traffic !== "tcp" || (!service.hasReplies && load.isUnproven))
+      service.answered(load, this.#attemptAtMs, this.#context.clock.nowMs());
+  }
+
+  replied(): void {
+    if (this.#service === undefined || this.#load === undefined) return;
+    this.#service.hasReplies = true;
+    this.#service.answered(this.#load, this.#attemptAtMs, this.#context.clock.nowMs());
+  }
+
+  /** Checks for a silent endpoint when the client closes, because a hanging instance may never end the attempt. */
+  clientEnded(): void {
+    const [service, load] = [this.#service, this.#load];
+    if (service === undefined || load === undefined) return;
+    const nowMs = this.#context.clock.nowMs();
+    if (this.#verdictOn(service, load, "client-gone", 0, "cancelled", nowMs) !== "silent") return;
+    this.#wasSilent = true;
+    this.#routing?.offerFallback(service, nowMs);
+    service.recordSilentAttempt(load, this.#attemptAtMs, nowMs);
+  }
+
+  keepsWaiting(): boolean {
+    if (this.#service === undefined || this.#load === undefined) return false;
+    return staysInQueue(this.#situationAt(this.#service), this.#load);
+  }
+
+  refusedBy(cause: string): void {
+    this.#refusal = parseRefusalCause(cause);
+  }
+
+  dropsResponse(status: number): boolean {
+    if (this.#routing === undefined || !this.#retriesStatus(status)) return false;
+    this.#droppedStatus = status;
+    return true;
+  }
+
+  attemptEnded(given: AttemptEnd, givenStatus: number, detail: string): void {
+    const dropped = this.#droppedStatus;
+    this.#droppedStatus = 0;
+    const end = dropped === 0 ? given : "responded";
+    const status = dropped || givenStatus;
+    const service = this.#service;
+    const load = this.#load;
+    if (service === undefined || load === undefined) return;
+    const nowMs = this.#context.clock.nowMs();
+    this.#trace?.attemptEnded(end, status, nowMs);
+    // The outcome is recorded before a retry, so that the retry's endpoint pick reflects it.
+    const { traffic } = this.#exchange;
+    const outcome = this.#outcomeOf(end, status, nowMs);
+    const verdict = this.#verdictOn(service, load, end, status, outcome, nowMs);
+    const told = this.#refusal;
+    const refusal = outcome === "client_error" ? told : undefined;
+    this.#record(service, load, outcome, verdict, nowMs);
+    if (dropped !== 0) {
+      this.#note(load, service, `status ${status}`);
+      this.#begin(service, nowMs);
+      return;
+    }
+    if (end === "responded") {
+      this.#answered(service, load);
+      this.#finish(status, undefined, nowMs, refusal);
+      return;
+    }
+    if (end === "protocol-error")
+      this.#context.invalidResponses.report(service.key, load.endpoint.id, detail, nowMs);
+    if (verdict !== "serving") this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
+    this.#note(load, service, detail);
+    if (this.#retries(end, service, nowMs)) this.#begin(service, nowMs);
+    else this.#giveUp(end, status, nowMs, told);
+  }
+
+  /** Ends the request with an error response from the agent. */
+  fail(status: number, reason: ReasonFlag, message: string, known?: RequestResult): void {
+    this.#chooseErrorPage(status, reason);
+    this.#exchange.reject(status, reason, this.isPublic ? publicMessage(status, reason) : message);
+    this.#finish(status, reason, this.#context.clock.nowMs(), known);
+  }
+
+  /** Ends the request with the response of a rule. */
+  respond(response: OwnResponse): void {
+    const { status, reason, by } = response;
+    // Public clients get a generic message, because the original names a rule or a limit of the mesh.
+    const message = this.isPublic && by ? publicMessage(status, reason) : response.message;
+    this.#chooseErrorPage(status, reason);
+    this.#exchange.respond({ ...response, message });
+    const nowMs = this.#context.clock.nowMs();
+    if (status < 400) this.#finish(status, undefined, nowMs, SUCCESS);
+    else this.#finish(status, reason, nowMs, by ? { outcome: "refused", cause: by } : undefined);
+  }
+
+  #chooseErrorPage(status: number, reason: ReasonFlag): void {
+    const pages = this.isPublic ? this.called?.rules?.errorPages : undefined;
+    if (pages !== undefined) this.#exchange.errorPage = pages(this.#exchange, status, reason);
+  }
+
+  #record(
+    service: UpstreamService,
+    load: EndpointLoad,
+    outcome: AttemptOutcome,
+    verdict: Verdict | undefined,
+    nowMs: number,
+  ): void {
+    const respondedAtMs = this.#respondedAtMs ?? nowMs;
+    const beganAtMs = this.#attemptAtMs;
+    const isRefused = outcome === "client_error" && this.#refusal !== undefined;
+    this.#refusal = undefined;
+    this.#countClose(service, load, nowMs);
+    if (outcome === "failure" || verdict === "silent") this.#routing?.offerFallback(service, nowMs);
+    service.end(
+      load,
+      outcome,
+      beganAtMs,
+      nowMs,
+      respondedAtMs,
+      this.#firstByteAtMs,
+      this.#choice,
+      verdict,
+    );
+    if (isRefused) service.stats.refusedByMesh(load);
+    this.#routing?.count(isRefused ? "failure" : outcome, respondedAtMs - beganAtMs);
+  }
+
+  #answered(service: UpstreamService, load: EndpointLoad): void {
+    if (load.ejection === undefined) return;
+    const { traffic } = this.#exchange;
+    this.#context.ejections.answered({ service, load, traffic }, this.#attemptAtMs);
+  }
+
+  #countClose({ stats }: UpstreamService, load: EndpointLoad, nowMs: number): void {
+    if (this.#connection === undefined) return;
+    // The relay cannot distinguish a connection that this process closed from a reset by the instance.
+    const reason = this.#wasCut
+      ? "mesh"
+      : closeReasonOf(this.#connection, nowMs - (this.#firstByteAtMs ?? nowMs));
+    stats.connectionClosed(load, this.#connection, reason);
+  }
+
+  get #isPinned(): boolean {
+    return this.#route?.destination?.instance !== undefined;
+  }
+
+  get #wasCut(): boolean {
+    return this.#load?.wasCut(this.#attemptAtMs, this.#isPinned) === true;
+  }
+
+  get #handling(): Handling | undefined {
+    return this.#routing?.decision.handling;
+  }
+
+  /** Begins an attempt. Faults are injected per attempt, so that attempt timeouts and retries apply to them. */
+  #begin(former: UpstreamService, nowMs: number): void {
+    const service =
+      (this.#tried && this.#routing?.rerouteForRetry(former, this.#tried, nowMs)) ?? former;
+    const handling = this.#handling;
+    this.#service = service;
+    this.#attempts += 1;
+    this.#attemptEndsAtMs = this.#deadlineAtMs;
+    if (handling?.attemptTimeoutMs !== undefined)
+      this.#attemptEndsAtMs = Math.min(this.#deadlineAtMs, nowMs + handling.attemptTimeoutMs);
+    if (handling?.fault === undefined) this.#send(service, nowMs);
+    else this.#inject(handling.fault, service, nowMs);
+  }
+
+  #inject(fault: Fault, service: UpstreamService, beganAtMs: number): void {
+    const { clock, random } = this.#context;
+    const { delayMs, status } = drawFault(fault, this.#attemptEndsAtMs - beganAtMs, random);
+    const proceed = (): void => {
+      const nowMs = clock.nowMs();
+      if (status === 0) return void this.#send(service, nowMs);
+      this.#routing?.count(
+        status === FAULT_TIMED_OUT ? "failure" : outcomeOfStatus(status),
+        delayMs,
+      );
+      const isRetried =
+        status === FAULT_TIMED_OUT
+          ? this.#retries("timed-out", service, nowMs)
+          : this.#retriesStatus(status);
+      const name = this.#routing?.decision.rule.name;
+      const message = `the rule ${name} injects this fault`;
+      if (isRetried) this.#begin(service, nowMs);
+      else if (status === FAULT_TIMED_OUT)
+        this.fail(504, "UT", `504: the rule ${name} delays it beyond its timeout.`);
+      else this.respond({ status, reason: "FI", message, headers: [], by: `rule:${name}` });
+    };
+    if (delayMs === 0) proceed();
+    else clock.after(delayMs, proceed);
+  }
+
+  #send(service: UpstreamService, nowMs: number): void {
+    const decision = this.#routing?.decision;
+    this.#choice = decision && service.choiceOf(decision.backend.subset);
+    const load = this.#choose(service, nowMs);
+    const target = load && this.#targetOf(service, load);
+    if (load === undefined || target === undefined) {
+      service.stats.unavailable += 1;
+      this.#attempts -= 1;
+      this.#routing?.count("failure", 0);
+      const why =
+        whyNoDestination(service, this.#route?.destination, load) ??
+        whyNoEndpoint(service, decision);
+      this.fail(503, "UH", `503: ${why}.`);
+      return;
+    }
+    // The attempt is counted before connecting, so that concurrent picks see the added load.
+    this.#load = load;
+    this.#attemptAtMs = nowMs;
+    this.#respondedAtMs = undefined;
+    this.#firstByteAtMs = undefined;
+    this.#wasSilent = false;
+    service.begin(load, nowMs);
+    this.#trace?.attemptBegan(load.endpoint.id, target, nowMs);
+    const { traffic } = this.#exchange;
+    // TCP needs no extra check, because each new connection already tests the endpoint.
+    if (nowMs - load.heardAtMs > MAX_SILENCE_MS && traffic !== "tcp") {
+      this.#context.ejections.suspected({ service, load, traffic });
+    }
+    const timeoutMs = this.#attemptEndsAtMs - nowMs;
+    const route = decision ?? this.#route ?? { path: this.#exchange.path, strippedPrefix: "" };
+    this.#exchange.attempt(target, service.limitsFor(load), route, timeoutMs, this);
+  }
+
+  #outcomeOf(end: AttemptEnd, status: number, nowMs: number): AttemptOutcome {
+    const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
+    if (mayBeDeadlineMiss(end, status) && this.#exchange.isDelayed) return "cancelled";
+    const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
+    return outcome === "failure" && this.#wasCut ? "cancelled" : outcome;
+  }
+
+  #verdictOn(
+    service: UpstreamService,
+    load: EndpointLoad,
+    end: AttemptEnd,
+    status: number,
+    outcome: AttemptOutcome,
+    nowMs: number,
+  ): Verdict | undefined {
+    const { traffic, isUploaded, isDelayed } = this.#exchange;
+    const beganAtMs = this.#attemptAtMs;
+    if (this.#wasCut) return undefined;
+    if (this.#wasSilent && !(this.#connection?.isAnswered ?? end === "responded")) return "unknown";
+    if (traffic === "tcp" && this.#connection !== undefined)
+      return verdictOnConnection(this.#connection, nowMs - beganAtMs, service.hasReplies);
+    if (outcome === "failure") {
+      const refusedBy = this.#refusal?.cause;
+      return verdictOnFailure({ end, status, refusedBy, beganAtMs, nowMs }, load, service);
+    }
+    const isAbandoned = end === "client-gone" && isUploaded === true && isDelayed !== true;
+    return isAbandoned ? verdictOnAbandoned(load, beganAtMs, nowMs) : undefined;
+  }
+
+  #targetOf(service: UpstreamService, { endpoint }: EndpointLoad) {
+    const { traffic } = this.#exchange;
+    const destination = this.#route?.destination;
+    const port =
+      this.#routing?.decision.port ??
+      this.#route?.port ??
+      (destination && portNameFor(endpoint, traffic, destination, service.settings.port));
+    const target = service.targetOf(endpoint, traffic, port);
+    return target && destination?.instance !== undefined
+      ? { ...target, key: pinnedKey(target.key) }
+      : target;
+  }
+
+  /** Picks an endpoint. Runs for every attempt, because health and load change. */
+  #choose(service: UpstreamService, nowMs: number): EndpointLoad | undefined {
+    const instance = this.#route?.destination?.instance;
+    if (instance !== undefined) {
+      const only = usableInstance(service, instance);
+      // Count the attempt for the pinned instance's version, not the version that the traffic split chose.
+      if (only !== undefined) this.#routing?.keepsSessionEndpoint(only, nowMs);
+      return only;
+    }
+    if (this.#home !== undefined && this.#tried === undefined) return this.#home;
+    const { random, sessions, keys } = this.#context;
+    const tried = this.#tried ?? NOTHING_TRIED;
+    const key = service.isHashing ? keys.hashOf(this.#exchange, service.settings.hashOn) : 0;
+    const load = service.pick(nowMs, random, key, tried, this.#choice);
+    const { session } = service.settings;
+    if (session !== undefined && load !== undefined) {
+      sessions?.begin(this.#exchange, service, session, load);
+    }
+    return load;
+  }
+
+  #retries(end: AttemptEnd, service: UpstreamService, nowMs: number): boolean {
+    return tryAcquireRetry(this.#situationAt(service), end, nowMs);
+  }
+
+  #retriesStatus(status: number): boolean {
+    if (this.#handling?.retries?.on?.includes(status) !== true || !this.#service) return false;
+    return this.#retries("responded", this.#service, this.#context.clock.nowMs());
+  }
+
+  #situationAt(service: UpstreamService): RetrySituation {
+    return {
+      exchange: this.#exchange,
+      service,
+      routing: this.#routing,
+      attempts: this.#attempts,
+      tried: this.#tried ?? NOTHING_TRIED,
+      isPinned: this.#isPinned,
+      attemptEndsAtMs: this.#attemptEndsAtMs,
+      deadlineAtMs: this.#deadlineAtMs,
+    };
+  }
+
+  /** Ejects or checks an endpoint after a failure that suggests its machine is down. */
+  #judge(
+    suspect: SuspectEndpoint,
+    end: FailedEnd,
+    outcome: AttemptOutcome,
+    detail: string,
+    nowMs: number,
+  ): void {
+    const { ejections } = this.#context;
+    const hadTime = nowMs + TIMER_JITTER_MS < this.#attemptEndsAtMs;
+    if (end === "connect-failed" && hadTime) ejections.connectFailed(suspect, detail);
+    else if (outcome === "failure" && MAYBE_DEAD.has(end)) ejections.suspected(suspect);
+  }
+
+  #note(load: EndpointLoad, service: UpstreamService, detail: string): void {
+    this.#tried ??= [];
+    this.#tried.push(load);
+    const port = this.#targetOf(service, load)?.port ?? 0;
+    const where = `${load.endpoint.id} at ${formatAddress(load.endpoint.address, port)}`;
+    if (this.#tried.length > MAX_DESCRIBED_ATTEMPTS) return;
+    this.#history += `${this.#history === "" ? "" : "; "}${where}: ${detail}`;
+  }
+
+  /** @param refusal set if the endpoint's agent refused, which a TCP client sees as a failed connection */
+  #giveUp(end: FailedEnd, status: number, nowMs: number, refusal?: RequestResult): void {
+    const failure = FAILURES[end];
+    // A connection that this agent closed on purpose counts as a success.
+    const wasCut = this.#connection !== undefined && this.#wasCut;
+    if (failure.status === 0)
+      return void this.#finish(status, failure.reason, nowMs, wasCut ? SUCCESS : undefined);
+    const outside = this.#route === undefined ? this.#exchange.host : undefined;
+    const story = { attempts: this.#attempts, history: this.#history, outside };
+    this.fail(
+      failure.status,
+      failure.reason,
+      describeFailedRequest(end, story, this.#routing?.decision),
+      refusal,
+    );
+  }
+
+  /** @param known the result, if it cannot be derived from the status */
+  #finish(
+    status: number,
+    reason: ReasonFlag | undefined,
+    nowMs: number,
+    known?: RequestResult,
+  ): void {
+    this.#context.ended();
+    this.#trace?.ended(status, reason, nowMs);
+    recordSentRequest(this.#context, this.#exchange, {
+      status,
+      reason,
+      known,
+      route: this.#route,
+      called: this.called,
+      chosen: this.#service,
+      decision: this.#routing?.decision,
+      endpointId: this.#load?.endpoint.id,
+      attempts: this.#attempts,
+      isPublic: this.isPublic,
+      durationMs: nowMs - this.#startedAtMs,
+      latencyMs: (this.#firstByteAtMs ?? nowMs) - this.#startedAtMs,
+    });
+  }
+}

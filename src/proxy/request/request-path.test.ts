@@ -1,0 +1,369 @@
+import { expect, test } from "vitest";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
+import { endpointAt } from "../../../test/support/proxy/proxy.ts";
+import { routeTable } from "../../routing/core/match.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import type { AttemptEnd } from "../core/outcome.ts";
+import type {
+  AttemptLimits,
+  AttemptListener,
+  Exchange,
+  OwnResponse,
+  RoutedPath,
+} from "../exchange.ts";
+import { AccessLog } from "../telemetry/access-log.ts";
+import { Ejections } from "../upstream/ejections.ts";
+import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
+import { TrustedProxies } from "./client-address.ts";
+import { createEdge } from "./edge-path.ts";
+import { OutsideHosts } from "./outside-hosts.ts";
+import { RequestPath, type RequestPathOptions } from "./request-path.ts";
+
+const SETTINGS: ServiceSettings = {
+  policy: "round_robin",
+  connectTimeoutMs: 100,
+  requestTimeoutMs: 1_000,
+  idleTimeoutMs: 1_000,
+  retryAttempts: 2,
+  maxConnectionsPerEndpoint: 4,
+};
+
+/** A prober that always fails, so ejected endpoints stay ejected. */
+const DEAD = { probe: async () => ({ ok: false, detail: "no answer" }) };
+
+/** Ends each attempt with the next scripted result, and repeats the last result. */
+class ScriptedExchange implements Exchange {
+  readonly traffic = "http";
+  host = "orders.weir";
+  readonly path = "/x";
+  clientAddress = "10.0.0.1";
+  headers: Readonly<Record<string, string>> = {};
+  canReplay = true;
+  readonly bytesRelayed = 0;
+  readonly isUploaded = undefined;
+  readonly hasLength = false;
+  readonly method: string;
+  readonly targets: string[] = [];
+  readonly timeouts: number[] = [];
+  rejected: { status: number; reason: string; message: string } | undefined;
+  onAttempt = (): void => {};
+  readonly #ends: readonly AttemptEnd[];
+
+  constructor(ends: readonly AttemptEnd[], method = "GET") {
+    this.#ends = ends;
+    this.method = method;
+  }
+
+  addHeader(): void {}
+  copy(): void {}
+  limitBody = () => true;
+  respond = ({ status, reason, message }: OwnResponse) => this.reject(status, reason, message);
+
+  attempt(
+    target: AttemptTarget,
+    _limits: AttemptLimits,
+    _route: RoutedPath,
+    timeoutMs: number,
+    listener: AttemptListener,
+  ): void {
+    const end = this.#ends[this.targets.length] ?? this.#ends.at(-1) ?? "responded";
+    this.targets.push(target.key);
+    this.timeouts.push(timeoutMs);
+    this.onAttempt();
+    listener.attemptEnded(end, end === "responded" ? 200 : 0, end === "responded" ? "" : "why");
+  }
+
+  header(name: string): string {
+    return this.headers[name] ?? "";
+  }
+
+  reject(status: number, reason: string, message: string): void {
+    this.rejected = { status, reason, message };
+  }
+}
+
+function pathTo(endpointCount: number, settings: Partial<ServiceSettings> = {}) {
+  const service = new UpstreamService(serviceKey("default", "orders"), {
+    ...SETTINGS,
+    ...settings,
+  });
+  service.update(Array.from({ length: endpointCount }, (_, i) => endpointAt(`o-${i}`, 80 + i)));
+  const clock = new FakeClock();
+  const build = (options: Partial<RequestPathOptions> = {}) =>
+    new RequestPath({
+      clock,
+      random: seededRandom(1),
+      table: { lookup: () => service, waitFor: async () => service },
+      routes: routeTable("default", []),
+      accessLog: new AccessLog({ debug() {}, info() {}, warn() {}, error() {} }),
+      ejections: new Ejections({
+        clock,
+        random: seededRandom(1),
+        prober: DEAD,
+        retirePool: () => undefined,
+      }),
+      ...options,
+    });
+  return { service, clock, build, path: build() };
+}
+
+test.each<{ ends: AttemptEnd[]; method: string; attempts: number; status: number | undefined }>([
+  { ends: ["responded"], method: "GET", attempts: 1, status: undefined },
+  { ends: ["connect-failed", "responded"], method: "POST", attempts: 2, status: undefined },
+  { ends: ["connect-failed"], method: "POST", attempts: 4, status: 502 },
+  { ends: ["pool-full", "responded"], method: "POST", attempts: 2, status: undefined },
+  { ends: ["pool-full"], method: "POST", attempts: 3, status: 503 },
+  { ends: ["client-invalid"], method: "POST", attempts: 1, status: 400 },
+  { ends: ["reset", "responded"], method: "GET", attempts: 2, status: undefined },
+  { ends: ["reset", "responded"], method: "DELETE", attempts: 2, status: undefined },
+  { ends: ["reset"], method: "POST", attempts: 1, status: 502 },
+  { ends: ["timed-out"], method: "GET", attempts: 1, status: 504 },
+  { ends: ["protocol-error"], method: "GET", attempts: 1, status: 502 },
+  { ends: ["client-slow"], method: "POST", attempts: 1, status: 408 },
+  { ends: ["client-gone"], method: "GET", attempts: 1, status: undefined },
+  { ends: ["truncated"], method: "GET", attempts: 1, status: undefined },
+])(
+  "a $method request with attempt results $ends makes $attempts attempts and gets error status $status",
+  (expected) => {
+    const { path, service } = pathTo(4);
+    const exchange = new ScriptedExchange(expected.ends, expected.method);
+    path.handle(exchange);
+    expect(exchange.targets).toHaveLength(expected.attempts);
+    expect(new Set(exchange.targets).size).toBe(expected.attempts);
+    expect(exchange.rejected?.status).toBe(expected.status);
+    expect(service.stats.inFlight).toBe(0);
+    expect(path.inFlight).toBe(0);
+  },
+);
+
+test("a service with 0 retries gets one attempt", () => {
+  const { path } = pathTo(3, { retryAttempts: 0 });
+  const exchange = new ScriptedExchange(["connect-failed"]);
+  path.handle(exchange);
+  expect(exchange.targets).toHaveLength(1);
+});
+
+test("a request whose body cannot be replayed is not retried", () => {
+  const { path } = pathTo(3);
+  const exchange = new ScriptedExchange(["connect-failed"], "PUT");
+  exchange.canReplay = false;
+  path.handle(exchange);
+  expect(exchange.targets).toHaveLength(1);
+});
+
+test("all attempts of a request share one deadline", () => {
+  const { path, clock } = pathTo(4);
+  const exchange = new ScriptedExchange(["connect-failed"]);
+  exchange.onAttempt = () => clock.advance(600);
+  path.handle(exchange);
+  expect(exchange.timeouts).toEqual([1_000, 400]);
+});
+
+test("retries stop when the retry budget is exhausted", () => {
+  const retryBudget = { percent: 50, minPerSecond: 0, ttlMs: 10_000 };
+  const { path, service } = pathTo(4, { retryBudget });
+  for (let i = 0; i < 10; i++) path.handle(new ScriptedExchange(["reset"]));
+  // Each of the ten requests adds half a retry.
+  expect(service.stats.retries).toBe(5);
+  expect(service.stats.retriesRefused).toBeGreaterThan(0);
+});
+
+test("a retry after a failed connect costs no budget", () => {
+  const retryBudget = { percent: 0, minPerSecond: 0, ttlMs: 10_000 };
+  const { path, service } = pathTo(4, { retryBudget });
+  path.handle(new ScriptedExchange(["connect-failed", "responded"]));
+  expect(service.stats.retries).toBe(1);
+  expect(service.stats.retriesRefused).toBe(0);
+});
+
+test("a request to a service without endpoints gets a 503 that names the service", () => {
+  const { path, service } = pathTo(0);
+  const exchange = new ScriptedExchange([]);
+  path.handle(exchange);
+  expect(exchange.rejected).toMatchObject({ status: 503, reason: "UH" });
+  expect(exchange.rejected?.message).toContain("default/orders");
+  expect(service.stats.unavailable).toBe(1);
+});
+
+test("a request for an unknown port name gets a 503 that lists the existing ports", () => {
+  const { path } = pathTo(1, { port: "grpc" });
+  const exchange = new ScriptedExchange([]);
+  path.handle(exchange);
+  expect(exchange.rejected?.message).toContain('no port "grpc", only: http');
+});
+
+test("a request waits for the service lookup, and gets a 503 if the lookup times out", async () => {
+  const { build, service } = pathTo(1);
+  const known = new ScriptedExchange(["responded"]);
+  const never = new ScriptedExchange(["responded"]);
+  build({ table: { lookup: () => undefined, waitFor: async () => service } }).handle(known);
+  build({ table: { lookup: () => undefined, waitFor: async () => undefined } }).handle(never);
+  await waitUntil(() => expect(known.targets.length).toBe(1));
+  await waitUntil(() => expect(never.rejected).toMatchObject({ status: 503, reason: "NR" }));
+  expect(never.targets).toHaveLength(0);
+});
+
+test.each([
+  { hashOn: "ip", trusted: [], differs: false },
+  { hashOn: "ip", trusted: ["10.0.0.0/8"], differs: true },
+  { hashOn: "header:X-User", trusted: [], differs: true },
+  { hashOn: "cookie:session", trusted: [], differs: true },
+  { hashOn: "cookie:other", trusted: [], differs: true },
+])(
+  "source_hash on $hashOn with trusted proxies $trusted spreads requests: $differs",
+  (expected) => {
+    const { build } = pathTo(16, { policy: "source_hash", hashOn: expected.hashOn });
+    const path = build({ trustedProxies: new TrustedProxies(expected.trusted) });
+    const targets = Array.from({ length: 20 }, (_, i) => {
+      const exchange = new ScriptedExchange(["responded"]);
+      exchange.headers = {
+        "x-forwarded-for": `192.0.2.${i}`,
+        "x-user": `user-${i}`,
+        cookie: `theme=dark; session=${i}`,
+      };
+      path.handle(exchange);
+      return exchange.targets[0];
+    });
+    expect(new Set(targets).size > 1).toBe(expected.differs);
+  },
+);
+
+test("source_hash uses the machine's address for a loopback caller", () => {
+  const path = pathTo(16, { policy: "source_hash" }).build({});
+  const targetOf = (clientAddress: string) => {
+    const exchange = Object.assign(new ScriptedExchange(["responded"]), { clientAddress });
+    path.handle(exchange);
+    return exchange.targets[0];
+  };
+  for (const machine of ["10.0.0.1", "10.0.0.2", "10.0.0.3"]) {
+    path.keys.machineAddress = machine;
+    expect(["127.0.0.1", "::1", ""].map(targetOf)).toEqual(Array(3).fill(targetOf(machine)));
+  }
+});
+
+/** An exchange whose attempts never end. */
+class HangingExchange extends ScriptedExchange {
+  override attempt(target: AttemptTarget): void {
+    this.targets.push(target.key);
+  }
+}
+
+test("a hanging service uses at most half of the in-flight limit, so other services stay reachable", () => {
+  const hanging = new UpstreamService(serviceKey("default", "hangs"), SETTINGS);
+  const healthy = new UpstreamService(serviceKey("default", "orders"), SETTINGS);
+  for (const service of [hanging, healthy]) service.update([endpointAt("o-1", 80)]);
+  const { build } = pathTo(1);
+  const lookup = (_namespace: string, name: string) => (name === "hangs" ? hanging : healthy);
+  const path = build({ maxInFlight: 100, table: { lookup, waitFor: async () => undefined } });
+  const exchanges = Array.from({ length: 200 }, () => {
+    const exchange = new HangingExchange([]);
+    exchange.host = "hangs.weir";
+    path.handle(exchange);
+    return exchange;
+  });
+  expect(exchanges.filter(({ targets }) => targets.length === 1)).toHaveLength(50);
+  expect(exchanges.at(-1)?.rejected).toMatchObject({ status: 503, reason: "UO" });
+  const other = new ScriptedExchange(["responded"]);
+  path.handle(other);
+  expect(other.targets).toHaveLength(1);
+  expect(path.inFlight).toBe(50);
+});
+
+test("an endpoint that answers no requests is probed, and ejected if the probe fails", async () => {
+  const { path, service, clock } = pathTo(2);
+  const hanging = new HangingExchange([]);
+  path.handle(hanging);
+  const silent = hanging.targets[0];
+  const targetsOf = (count: number) =>
+    Array.from({ length: count }, () => {
+      const exchange = new HangingExchange([]);
+      path.handle(exchange);
+      return exchange.targets[0];
+    });
+  clock.advance(2_000);
+  expect(targetsOf(2)).toContain(silent);
+  expect(service.stats.ejections).toBe(0);
+  clock.advance(1);
+  expect(targetsOf(2)).toContain(silent);
+  await waitUntil(() => expect(service.stats.ejections).toBe(1));
+  expect(targetsOf(4)).not.toContain(silent);
+});
+
+test.each([
+  {
+    client: "a local program",
+    clientAddress: "127.0.0.1",
+    isForAnyHost: true,
+    isPassedOn: true,
+  },
+  { client: "another machine", clientAddress: "10.0.0.1", isForAnyHost: true, isPassedOn: false },
+  {
+    client: "a client that takes the agent for the host itself",
+    clientAddress: "127.0.0.1",
+    isForAnyHost: false,
+    isPassedOn: false,
+  },
+])(
+  "$client reaches a host outside the mesh through the agent: $isPassedOn",
+  ({ isPassedOn, ...client }) => {
+    const path = pathTo(1).build({ outside: new OutsideHosts() });
+    const exchange = new ScriptedExchange(["responded"]);
+    Object.assign(exchange, client, { host: "example.com:8080" });
+    path.handle(exchange);
+    expect(exchange.targets).toEqual(isPassedOn ? ["outside//example.com:8080/outside"] : []);
+    expect(exchange.rejected?.reason).toBe(isPassedOn ? undefined : "NR");
+    expect(path.inFlight).toBe(0);
+  },
+);
+
+test("a shed request is rejected, and reaches no endpoint", () => {
+  const { path } = pathTo(2);
+  const exchange = Object.assign(new ScriptedExchange(["responded"]), { isShed: true });
+  path.handle(exchange);
+  expect(exchange.rejected).toMatchObject({ status: 503, reason: "UO" });
+  expect([exchange.targets, path.inFlight]).toEqual([[], 0]);
+});
+
+test.each([
+  { afterMs: 100, responds: true, ejections: 0 },
+  { afterMs: 100, responds: false, ejections: 1 },
+  { afterMs: 1, responds: true, ejections: 1 },
+])(
+  "a connect that fails after $afterMs ms causes $ejections ejections (other responses: $responds)",
+  (expected) => {
+    const { path, service, clock } = pathTo(2);
+    const exchange = new ScriptedExchange(["connect-failed", "responded"]);
+    exchange.onAttempt = () => {
+      clock.advance(expected.afterMs);
+      if (expected.responds) for (const load of service.loads) load.responded(clock.nowMs());
+    };
+    path.handle(exchange);
+    expect(exchange.targets).toHaveLength(2);
+    expect(service.stats.ejections).toBe(expected.ejections);
+  },
+);
+
+test("a timeout caused by an overloaded caller does not count against the instance, but counts as a failure for rollouts", () => {
+  const { path, service } = pathTo(1);
+  path.handle(Object.assign(new ScriptedExchange(["timed-out"]), { isDelayed: true }));
+  expect(service.stats).toMatchObject({ failed: 0, cancelled: 1 });
+  expect(service.stats.requests.take()).toMatchObject([
+    { endpoint: "o-0", outcome: "no_response", count: 1 },
+  ]);
+});
+
+test("a gateway rejects a shed request instead of redirecting it to HTTPS", () => {
+  const handler = createEdge(pathTo(1).path).handler(
+    { namespace: "default", service: "orders" },
+    443,
+  );
+  const statuses = [false, true].map((isShed) => {
+    const exchange = Object.assign(new ScriptedExchange([]), { host: "example.com", isShed });
+    handler.handle(exchange);
+    return exchange.rejected?.status;
+  });
+  expect(statuses).toEqual([308, 503]);
+});

@@ -1,0 +1,326 @@
+import type { HashOn } from "../../balancing/core/balancing.ts";
+import {
+  matchHost,
+  matchName,
+  matchRoute,
+  matchVia,
+  type RouteMatch,
+  type RouteTable,
+} from "../../routing/core/match.ts";
+import type { NamedService } from "../../routing/core/upstream.ts";
+import type { Protocol } from "../../shared/core/instance.ts";
+import { splitServiceKey } from "../../shared/core/names.ts";
+import type { Random } from "../../shared/core/random.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import type { Exchange, ExchangeHandler, OwnResponse, RejectedRequest } from "../exchange.ts";
+import type { FilterRuntime } from "../filters/filter.ts";
+import { FilterChain } from "../filters/filter-chain.ts";
+import type { RequestOrigins } from "../limits/service-limits.ts";
+import type { AccessLog } from "../telemetry/access-log.ts";
+import { InvalidResponses } from "../telemetry/invalid-responses.ts";
+import type { Tracer } from "../telemetry/request-trace.ts";
+import { portForNewConnection } from "../upstream/destination.ts";
+import type { Ejections } from "../upstream/ejections.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import { AffinityKeys } from "./affinity-key.ts";
+import { clientAddressOf, TrustedProxies } from "./client-address.ts";
+import type { OutsideHosts } from "./outside-hosts.ts";
+import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
+import {
+  OVERLOADED,
+  tooManyInFlightMessage,
+  unknownServiceMessage,
+  unroutedResponse,
+} from "./refusals.ts";
+import { type RoutedServices, Router } from "./router.ts";
+import { type RuledContext, RuledRequests } from "./ruled-requests.ts";
+import type { Sessions } from "./sessions.ts";
+import type { UndeclaredNames } from "./undeclared-names.ts";
+
+/** Finds services by name. */
+export interface ServiceLookup extends RoutedServices {
+  /** Waits for a service's endpoints, subscribing if needed. Resolves with `undefined` on timeout. */
+  waitFor(
+    namespace: string,
+    service: string,
+    timeoutMs: number,
+  ): Promise<UpstreamService | undefined>;
+}
+
+/** Bounds the memory of each process when endpoints hang or requests wait: 10,000 requests with 64 KiB of body are 640 MB. */
+export const DEFAULT_MAX_IN_FLIGHT = 10_000;
+
+/** How long a service's first request waits for its endpoints: two round trips and a reconnect. */
+export const SERVICE_WAIT_MS = 2_000;
+
+type FilterOptions = Pick<FilterRuntime, "deps" | "log" | "newId">;
+
+export interface RequestPathOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly table: ServiceLookup;
+  readonly routes: RouteTable;
+  readonly accessLog: AccessLog;
+  readonly ejections: Ejections;
+  /** Returns the service name under which this process makes calls, for rules that match by caller. Default: none. */
+  readonly caller?: () => string;
+  /** Limit for the whole agent, including requests that wait. Default: 10,000. */
+  readonly maxInFlight?: number;
+  /** Proxies whose X-Forwarded-For is trusted. Default: none. */
+  readonly trustedProxies?: TrustedProxies;
+  /** Session affinity. Default: policies balance without sessions. */
+  readonly sessions?: Sessions | undefined;
+  /** Logs the causes of invalid responses. Default: no logging. */
+  readonly log?: Log | undefined;
+  /** Records request spans. Default: no tracing. */
+  readonly tracing?: Tracer | undefined;
+  /** Forwards requests of local programs to hosts outside the mesh. Default: such requests are rejected. */
+  readonly outside?: OutsideHosts | undefined;
+  /** Detects host names that are mesh services although no setting declares them. Default: no detection. */
+  readonly undeclared?: UndeclaredNames | undefined;
+  /** Default: no filters are applied, and guarded rules fail. */
+  readonly filters?: FilterOptions | undefined;
+}
+
+/** Local programs can reach the network themselves, so forwarding their requests gives them no new access. */
+const THIS_MACHINE = new TrustedProxies(["127.0.0.0/8", "::1/128"]);
+
+/**
+ * The entry point for outbound requests: finds the route and service, and enforces the in-flight limit.
+ * `ProxiedRequest` then picks an endpoint, sends, records the outcome and retries.
+ */
+export class RequestPath implements ExchangeHandler, ProxiedRequestContext, RuledContext {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly accessLog: AccessLog;
+  readonly ejections: Ejections;
+  trustedProxies: TrustedProxies;
+  readonly sessions: Sessions | undefined;
+  readonly tracing: Tracer | undefined;
+  readonly invalidResponses: InvalidResponses;
+  readonly caller: () => string;
+  readonly origins: RequestOrigins;
+  readonly keys = new AffinityKeys(this);
+  readonly #table: ServiceLookup;
+  readonly #ruled: RuledRequests;
+  #routes: RouteTable;
+  readonly #maxInFlight: number;
+  readonly #outside: OutsideHosts | undefined;
+  readonly #undeclared: UndeclaredNames | undefined;
+  #inFlight = 0;
+  /** Requests in flight whose service is not known yet. */
+  #waiting = 0;
+
+  constructor(options: RequestPathOptions) {
+    this.clock = options.clock;
+    this.random = options.random;
+    this.invalidResponses = new InvalidResponses(options.log);
+    this.accessLog = options.accessLog;
+    this.ejections = options.ejections;
+    this.trustedProxies = options.trustedProxies ?? new TrustedProxies([]);
+    this.sessions = options.sessions;
+    this.tracing = options.tracing;
+    this.#table = options.table;
+    const { table, random, caller = () => "" } = options;
+    this.caller = caller;
+    const stickyKey = (exchange: Exchange, field: string): string =>
+      this.keys.keyOf(exchange, field as HashOn);
+    const filters = options.filters && this.#filterChain(options.filters);
+    // Requests made by filters bypass filters, so that a filter cannot wait for itself.
+    const appliesFilters = filters && (({ isOwn }: Exchange) => isOwn !== true);
+    const takesCookies = ({ traffic, isOwn }: Exchange): boolean => traffic === "http" && !isOwn;
+    const router = new Router({ table, random, caller, stickyKey, appliesFilters, takesCookies });
+    this.#ruled = new RuledRequests(this, router, filters);
+    const addressOf = (exchange: Exchange): string =>
+      clientAddressOf(exchange, this.trustedProxies);
+    this.origins = { place: "callers", callerOf: caller, addressOf };
+    this.#routes = options.routes;
+    this.#outside = options.outside;
+    this.#undeclared = options.undeclared;
+    this.#maxInFlight = options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT;
+  }
+
+  /** Requests that were accepted and have not ended. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  reconfigure(routes: RouteTable, trustedProxies: TrustedProxies): void {
+    this.#routes = routes;
+    this.trustedProxies = trustedProxies;
+  }
+
+  handle(exchange: Exchange, via?: string): void {
+    this.#inFlight += 1;
+    const { traffic, host, path, isForAnyHost } = exchange;
+    const routes = this.#routes;
+    if (via !== undefined) this.#route(exchange, matchVia(routes, via, host, path), true);
+    else if (isForAnyHost === true && this.#mayLeave(exchange)) {
+      const isService = this.#undeclared?.isService(host) ?? false;
+      if (typeof isService === "boolean") this.#leave(exchange, isService);
+      else void isService.then((isSo) => this.#leave(exchange, isSo));
+    } else if (traffic === "tcp") this.#route(exchange, matchHost(routes, host));
+    else this.#route(exchange, matchRoute(routes, host, path));
+  }
+
+  rejected(request: RejectedRequest): void {
+    this.accessLog.rejected(request, false);
+  }
+
+  #route(exchange: Exchange, route: RouteMatch | undefined, isAtLocalPort = false): void {
+    const nowMs = this.clock.nowMs();
+    const request = new ProxiedRequest(this, exchange, route, nowMs);
+    if (route !== undefined) this.#enter(request, exchange, route, nowMs);
+    else request.fail(...unroutedResponse(this.#routes, exchange, isAtLocalPort));
+  }
+
+  /** Handles an unconfigured host: routes by name if the host is a service, or else forwards outside the mesh. */
+  #leave(exchange: Exchange, isService: boolean): void {
+    const { host, path } = exchange;
+    const outside = isService ? undefined : this.#outside?.get(host);
+    if (outside === undefined) {
+      this.#route(exchange, matchName(this.#routes, host, path));
+      return;
+    }
+    const nowMs = this.clock.nowMs();
+    const request = new ProxiedRequest(this, exchange, undefined, nowMs);
+    if (exchange.isShed) request.fail(503, "UO", OVERLOADED);
+    else if (this.#hasRoom(outside.stats.inFlight)) request.start(outside, nowMs);
+    else request.fail(503, "UO", `Too many requests to ${host} are in flight: retry later.`);
+  }
+
+  /** Returns a public port's Route rules, which also apply to responses that a gateway sends before routing. */
+  rulesOf({ namespace, service }: NamedService): UpstreamService["rules"] {
+    return this.#table.lookup(namespace, service)?.rules;
+  }
+
+  /** Handles a request on a public port, where only the Route's rules forward. @param route or a direct response */
+  handleAtEdge(exchange: Exchange, route: RouteMatch | OwnResponse): void {
+    const nowMs = this.clock.nowMs();
+    this.#inFlight += 1;
+    const request = new ProxiedRequest(
+      this,
+      exchange,
+      "status" in route ? undefined : route,
+      nowMs,
+    );
+    request.isPublic = true;
+    if ("status" in route) request.respond(route);
+    else this.#enter(request, exchange, route, nowMs);
+  }
+
+  #enter(request: ProxiedRequest, exchange: Exchange, route: RouteMatch, nowMs: number): void {
+    // The first request to an unknown service subscribes to it, so later requests do not wait.
+    const service = this.#table.lookup(route.namespace, route.service);
+
+    // The in-flight limit is checked before waiting, because waiting requests also use memory.
+    const ownInFlight = service === undefined ? this.#waiting : service.stats.inFlight;
+    if (exchange.isShed || !this.#hasRoom(ownInFlight)) {
+      request.called = service;
+      exchange.ownHeaders = service?.rules?.ownHeaders;
+      request.fail(
+        503,
+        "UO",
+        exchange.isShed
+          ? OVERLOADED
+          : tooManyInFlightMessage(route, ownInFlight, this.#maxInFlight),
+      );
+      return;
+    }
+
+    if (service !== undefined) this.#admit(request, exchange, route, service, nowMs);
+    else {
+      this.wait(request, route, (found) =>
+        this.#admit(request, exchange, route, found, this.clock.nowMs()),
+      );
+    }
+  }
+
+  #admit(
+    request: ProxiedRequest,
+    exchange: Exchange,
+    route: RouteMatch,
+    called: UpstreamService,
+    nowMs: number,
+  ): void {
+    request.called = called;
+    const refusal = called.limits?.refusal(exchange, route.path, this.origins, nowMs);
+    if (refusal === undefined && called.rules === undefined && !request.isPublic)
+      request.start(called, nowMs);
+    else this.#ruled.start({ request, exchange, route, called, refusal }, nowMs);
+  }
+
+  #filterChain({ deps, ...rest }: FilterOptions): FilterChain {
+    const call: FilterRuntime["call"] = (to, own) =>
+      new Promise((resolve) => {
+        const exchange = deps.exchangeFor(own, resolve);
+        if (exchange === undefined) return;
+        this.#inFlight += 1;
+        this.#route(exchange, { ...to, path: own.path, strippedPrefix: "" });
+      });
+    return new FilterChain({ ...rest, deps, clock: this.clock, call });
+  }
+
+  async protocolOf(host: string, fallback: Protocol = "http1"): Promise<Protocol | undefined> {
+    const route =
+      matchHost(this.#routes, host) ??
+      ((await this.#undeclared?.isService(host)) ? matchName(this.#routes, host) : undefined);
+    if (route === undefined) return undefined;
+    const { namespace, service } = route;
+    const found =
+      this.#table.lookup(namespace, service) ??
+      (await this.#table.waitFor(namespace, service, SERVICE_WAIT_MS));
+    // HTTP for unknown services: HTTP clients show the error message, while most hide why a tunnel was refused.
+    return (found && portForNewConnection(found, route.destination)?.protocol) ?? fallback;
+  }
+
+  hasLeft(host: string): boolean {
+    return matchHost(this.#routes, host) === undefined && this.#undeclared?.hasLeft(host) === true;
+  }
+
+  /** Whether a request may leave the mesh. Precedes path prefixes, which do not apply to forward-proxy requests. */
+  #mayLeave({ host, clientAddress }: Exchange): boolean {
+    if (this.#outside === undefined || matchHost(this.#routes, host) !== undefined) return false;
+    return THIS_MACHINE.trusts(clientAddress);
+  }
+
+  ended(): void {
+    this.#inFlight -= 1;
+  }
+
+  /**
+   * A service may have as many requests in flight as the agent has free slots. A hanging service therefore uses at most
+   * half of the slots, a second uses a quarter, and other services always have room.
+   * Source: Choudhury and Hahne, Dynamic queue length thresholds for shared-memory packet switches, 1998.
+   */
+  #hasRoom(ownInFlight: number): boolean {
+    return ownInFlight <= this.#maxInFlight - this.#inFlight;
+  }
+
+  whyFull({ key, stats }: UpstreamService): string | undefined {
+    if (this.#hasRoom(stats.inFlight)) return undefined;
+    return tooManyInFlightMessage(splitServiceKey(key), stats.inFlight, this.#maxInFlight);
+  }
+
+  wait(
+    request: ProxiedRequest,
+    route: NamedService,
+    start: (service: UpstreamService) => void,
+  ): void {
+    this.#waiting += 1;
+    const found = this.#table.waitFor(route.namespace, route.service, SERVICE_WAIT_MS);
+    found
+      .finally(() => {
+        this.#waiting -= 1;
+      })
+      .then(
+        (service) => {
+          if (service === undefined)
+            request.fail(503, "NR", unknownServiceMessage(route, SERVICE_WAIT_MS));
+          else start(service);
+        },
+        (error: unknown) => request.fail(503, "UH", `The service cannot be looked up: ${error}.`),
+      );
+  }
+}

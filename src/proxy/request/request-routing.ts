@@ -1,0 +1,144 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { Decision } from "../../routing/core/decide.ts";
+import { isInSubset } from "../../routing/core/label-subset.ts";
+import { combineMessageChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
+import type { RouteRequest } from "../../routing/core/request-match.ts";
+import type { RoutedTarget } from "../../routing/core/rule-choice.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import { selectsWithoutRollout } from "../../routing/core/split.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import type { Router } from "./router.ts";
+
+/** The routing decision for one request. Exists only for requests to services that have rules. */
+export class RequestRouting<Request extends RouteRequest> {
+  decision: Decision;
+  readonly #router: Router<Request>;
+  readonly #called: UpstreamService;
+  readonly #rules: ServiceRules;
+  readonly #request: Request;
+  readonly #target: RoutedTarget | undefined;
+  #ofFilters: MessageChanges | undefined;
+
+  /** @param target `undefined` for a connection */
+  constructor(
+    router: Router<Request>,
+    called: UpstreamService,
+    rules: ServiceRules,
+    request: Request,
+    target: RoutedTarget | undefined,
+    nowMs: number,
+  ) {
+    this.#router = router;
+    this.#called = called;
+    this.#rules = rules;
+    this.#request = request;
+    this.#target = target;
+    this.decision = router.decide(called, rules, request, target, nowMs);
+  }
+
+  /** The service that the rules chose; `undefined` until its endpoints are known. */
+  get service(): UpstreamService | undefined {
+    return this.#router.serviceOf(this.decision.backend.service, this.#called);
+  }
+
+  /** Adds the changes that the rule's filters made to the request to the routing decision. */
+  applyFilterChanges(changes: MessageChanges | undefined): void {
+    this.#ofFilters = changes;
+    this.#take(this.decision);
+  }
+
+  #take(decision: Decision): void {
+    const changes = combineMessageChanges(decision.handling.changes, this.#ofFilters);
+    this.decision = changes === decision.changes ? decision : { ...decision, changes };
+  }
+
+  /**
+   * Prepares a retry. Keeps the backend if it has an untried endpoint, and otherwise routes as if it were empty.
+   * @returns the service of the next attempt
+   */
+  rerouteForRetry(
+    service: UpstreamService,
+    tried: readonly EndpointLoad[],
+    nowMs: number,
+  ): UpstreamService {
+    if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return service;
+    const next = this.#alternative(tried, nowMs);
+    if (next === undefined) return service;
+    this.#take(next.decision);
+    return next.service;
+  }
+
+  /** Whether a retry would find a usable endpoint besides `tried`, in this backend or in another one. */
+  canRetry(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): boolean {
+    if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return true;
+    const next = this.#alternative(tried, nowMs);
+    return next?.service.choiceOf(next.decision.backend.subset).canServe(tried) === true;
+  }
+
+  /** Sets `service.fallback`, so that the service may eject all its endpoints. Call before recording a failure. */
+  offerFallback(service: UpstreamService, nowMs: number): void {
+    const next = this.#alternative([], nowMs, service);
+    if (next === undefined || next.service === service) return;
+    const { subset } = next.decision.backend;
+    service.fallback = () => next.service.choiceOf(subset).usable;
+  }
+
+  #alternative(
+    tried: readonly EndpointLoad[],
+    nowMs: number,
+    avoided?: UpstreamService,
+  ): { readonly decision: Decision; readonly service: UpstreamService } | undefined {
+    const [router, called] = [this.#router, this.#called];
+    const next = router.decide(
+      called,
+      this.#rules,
+      this.#request,
+      this.#target,
+      nowMs,
+      tried,
+      avoided,
+    );
+    const service = router.serviceOf(next.backend.service, called);
+    // Avoid the whole-service backend while a rule's backend is healthy: it includes versions that get no traffic.
+    const isWorse = next.backend === next.rules.whole && this.#hasHealthy();
+    const isResponse = (next.redirect ?? next.backend.status) !== undefined;
+    if (service === undefined || isResponse || isWorse) return undefined;
+    return hasSameFilters(this.decision, next) ? { decision: next, service } : undefined;
+  }
+
+  /** Whether a session may keep its endpoint: true if a backend of the rule contains it, or its sessions are draining. */
+  keepsSessionEndpoint({ endpoint }: EndpointLoad, nowMs: number): boolean {
+    const { backend: chosen, rule, rules } = this.decision;
+    const own = [chosen, ...rule.split.backends].filter(
+      ({ service }) => service === chosen.service,
+    );
+    let backend = own.find(({ subset }) => isInSubset(endpoint.metadata, subset));
+    if (
+      backend === undefined &&
+      this.service?.replacedSessions?.keepsSessions(endpoint.id, nowMs)
+    ) {
+      const successor = own.find((one) => selectsWithoutRollout(one, endpoint.metadata));
+      // A retry goes to the successor, but the route statistics must not count the request for the new version.
+      backend = successor && { ...successor, name: rules.whole.name };
+    }
+    if (backend !== undefined) this.decision = { ...this.decision, backend };
+    return backend !== undefined;
+  }
+
+  count(outcome: AttemptOutcome, latencyMs: number): void {
+    this.#router.count(this.decision, this.#called, outcome, latencyMs);
+  }
+
+  #hasHealthy(): boolean {
+    return this.decision.rule.split.backends.some(({ service, subset }) =>
+      this.#router.serviceOf(service, this.#called)?.choiceOf(subset).canServe([]),
+    );
+  }
+}
+
+/** Filters do not run again on a retry, so the retry's rule must have the same filters as the first attempt's. */
+function hasSameFilters({ handling: first }: Decision, { handling: second }: Decision): boolean {
+  const [passed = [], needed = []] = [first.filters, second.filters];
+  return passed.length === needed.length && passed.every((use, i) => use === needed[i]);
+}

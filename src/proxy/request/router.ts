@@ -1,0 +1,146 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import {
+  type Decision,
+  decideRoute,
+  mirrorBackend,
+  type RoutingFacts,
+} from "../../routing/core/decide.ts";
+import type { RouteRequest } from "../../routing/core/request-match.ts";
+import { fieldOf } from "../../routing/core/request-match.ts";
+import { withoutQuery } from "../../routing/core/request-target.ts";
+import type { RoutedTarget } from "../../routing/core/rule-choice.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import type { Backend } from "../../routing/core/split.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
+import type { Random } from "../../shared/core/random.ts";
+import { REDIRECTED } from "../telemetry/route-stats.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+
+/** Looks up the services that routing rules refer to. */
+export interface RoutedServices {
+  /** @returns `undefined` until the service's endpoints are known. */
+  lookup(namespace: string, service: string): UpstreamService | undefined;
+  subscribe?(namespace: string, service: string): unknown;
+}
+
+export interface RouterOptions<Request> {
+  readonly table: RoutedServices;
+  readonly random: Random;
+  /** Returns the service name under which this process makes calls, or `""` if unknown. */
+  readonly caller: () => string;
+  readonly stickyKey: RoutingFacts<Request>["stickyKey"];
+  readonly appliesFilters?: RoutingFacts<Request>["appliesFilters"];
+  readonly takesCookies?: RoutingFacts<Request>["takesCookies"];
+}
+
+/** A request that a program sends directly, without a proxy. */
+export interface OwnRequest extends RouteRequest {
+  readonly path: string;
+  /** If set, overrides every sticky key. */
+  readonly key?: string | undefined;
+}
+
+/** Creates a router for a program's own requests. @param identity replaces the client address in sticky keys */
+export function createInProcessRouter(
+  options: Omit<RouterOptions<OwnRequest>, "stickyKey" | "appliesFilters">,
+  identity: string,
+): Router<OwnRequest> {
+  const stickyKey = (request: OwnRequest, field: string): string => {
+    if (field === "path") return request.key ?? withoutQuery(request.path);
+    return request.key ?? (field === "ip" ? identity : fieldOf(request, field));
+  };
+  return new Router({ ...options, stickyKey });
+}
+
+const NOTHING_TRIED: readonly EndpointLoad[] = [];
+
+/** Routes requests using the rules of the services in a table and this process's view of their endpoints. */
+export class Router<Request extends RouteRequest> implements RoutingFacts<Request> {
+  readonly random: Random;
+  readonly caller: () => string;
+  readonly stickyKey: RoutingFacts<Request>["stickyKey"];
+  readonly appliesFilters: RoutingFacts<Request>["appliesFilters"];
+  readonly takesCookies: RoutingFacts<Request>["takesCookies"];
+  readonly #table: RoutedServices;
+  /** The called service of the decision in progress. */
+  #called: UpstreamService | undefined;
+  #tried = NOTHING_TRIED;
+  #avoided: UpstreamService | undefined;
+  #nowMs = 0;
+  /** Caches the last parsed service key, because one request looks up its backend's service several times. */
+  #latest = { key: "", namespace: "", service: "" };
+
+  constructor(options: RouterOptions<Request>) {
+    const { table, random, caller, stickyKey, appliesFilters, takesCookies } = options;
+    this.takesCookies = takesCookies;
+    this.appliesFilters = appliesFilters;
+    this.#table = table;
+    this.random = random;
+    this.caller = caller;
+    this.stickyKey = stickyKey;
+  }
+
+  /**
+   * @param rules the rules of `called`
+   * @param tried endpoints that failed this request. A backend without other endpoints counts as empty.
+   * @param avoided a service whose backends count as empty
+   */
+  decide(
+    called: UpstreamService,
+    rules: ServiceRules,
+    request: Request,
+    target: RoutedTarget | undefined,
+    nowMs: number,
+    tried = NOTHING_TRIED,
+    avoided?: UpstreamService,
+  ): Decision {
+    this.#avoided = avoided;
+    this.#called = called;
+    this.#tried = tried;
+    this.#nowMs = nowMs;
+    return decideRoute(rules, request, target, this);
+  }
+
+  /** Selects the mirror backend that receives the copy of a request. */
+  mirrorOf(mirror: Backend, request: Request): Backend {
+    this.#tried = NOTHING_TRIED;
+    this.#avoided = undefined;
+    return mirrorBackend(mirror, request, this);
+  }
+
+  /** Looks up a service. If the service is not known yet, subscribes to it and returns `undefined`. */
+  serviceOf(key: ServiceKey, called?: UpstreamService): UpstreamService | undefined {
+    if (key === called?.key) return called;
+    if (key !== this.#latest.key) this.#latest = { key, ...splitServiceKey(key) };
+    const { namespace, service } = this.#latest;
+    const found = this.#table.lookup(namespace, service);
+    if (found === undefined) this.#table.subscribe?.(namespace, service);
+    return found;
+  }
+
+  rulesOf(service: ServiceKey): ServiceRules | undefined {
+    return this.serviceOf(service)?.rules;
+  }
+
+  canServe({ service, subset }: Backend): boolean {
+    const upstream = this.serviceOf(service, this.#called);
+    if (upstream === undefined || upstream === this.#avoided) return false;
+    upstream.reviewEjections(this.#nowMs);
+    return upstream.choiceOf(subset).canServe(this.#tried);
+  }
+
+  /** Counts an attempt for each rule that took part in its decision. */
+  count(
+    decision: Decision,
+    called: UpstreamService,
+    outcome: AttemptOutcome,
+    latencyMs: number,
+  ): void {
+    for (let step: Decision | undefined = decision; step !== undefined; step = step.earlier) {
+      const backend = step.redirect === undefined ? step.backend.name : REDIRECTED;
+      const stats = this.serviceOf(step.rules.service, called)?.stats.routes;
+      stats?.of(step.rule.name, backend).add(outcome, latencyMs);
+    }
+  }
+}

@@ -1,0 +1,151 @@
+import type { RouteMatch } from "../../routing/core/match.ts";
+import type { NamedService } from "../../routing/core/upstream.ts";
+import { splitServiceKey } from "../../shared/core/names.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { outcomeOfStatus } from "../core/outcome.ts";
+import type { Claims } from "../core/token-claims.ts";
+import type { Exchange, OwnResponse } from "../exchange.ts";
+import { FilterContext } from "../filters/filter.ts";
+import type { FilterChain } from "../filters/filter-chain.ts";
+import type { RequestOrigins } from "../limits/service-limits.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import type { TrustedProxies } from "./client-address.ts";
+import type { ProxiedRequest } from "./proxied-request.ts";
+import { RequestRouting } from "./request-routing.ts";
+import type { Router } from "./router.ts";
+import { directResponseOfRule, isUnmatched } from "./rule-responses.ts";
+import { ShadowCopies } from "./shadow-copies.ts";
+
+/** A request whose service is known. */
+export interface CalledRequest {
+  readonly request: ProxiedRequest;
+  readonly exchange: Exchange;
+  readonly route: RouteMatch;
+  readonly called: UpstreamService;
+  /** The response to send if a limit of the called service rejected the request. */
+  readonly refusal: OwnResponse | undefined;
+}
+
+/** State shared by all requests of a process. */
+export interface RuledContext {
+  readonly clock: Clock;
+  readonly trustedProxies: TrustedProxies;
+  readonly origins: RequestOrigins;
+  /** Waits for a service's endpoints and calls `start`. Fails the request on timeout. */
+  wait(request: ProxiedRequest, named: NamedService, start: () => void): void;
+  /** Returns an error message if the service has reached its in-flight limit, otherwise `undefined`. */
+  whyFull(service: UpstreamService): string | undefined;
+}
+
+/** Applies a service's rules to a request: selects a backend, runs the filters and checks the backend's limits. */
+export class RuledRequests {
+  readonly #context: RuledContext;
+  readonly #router: Router<Exchange>;
+  readonly #filters: FilterChain | undefined;
+  readonly #copies: ShadowCopies;
+
+  constructor(context: RuledContext, router: Router<Exchange>, filters: FilterChain | undefined) {
+    this.#context = context;
+    this.#router = router;
+    this.#filters = filters;
+    this.#copies = new ShadowCopies(router, context.clock);
+  }
+
+  start(asked: CalledRequest, nowMs: number): void {
+    const { request, exchange, route, called, refusal } = asked;
+    const { rules } = called;
+    if (rules === undefined) {
+      if (refusal !== undefined || request.isPublic) refuse(asked);
+      else request.start(called, nowMs);
+      return;
+    }
+    exchange.ownHeaders = rules.ownHeaders;
+    const target = exchange.traffic === "tcp" ? undefined : route;
+    const routing = new RequestRouting(this.#router, called, rules, exchange, target, nowMs);
+    const { decision } = routing;
+    const isRefused = refusal !== undefined || (request.isPublic && isUnmatched(decision));
+    if (!isRefused) request.routed(routing);
+    if (!isRefused && routing.service === undefined) {
+      // The backend's service may have its own rules, so route again once that service is known.
+      const again = (): void => this.start(asked, this.#context.clock.nowMs());
+      this.#context.wait(request, splitServiceKey(decision.backend.service), again);
+    } else if (target && decision.handling.filters && this.#router.appliesFilters?.(exchange))
+      this.#filter(asked, routing, isRefused);
+    else if (isRefused) refuse(asked);
+    else this.#send(asked, routing, undefined, nowMs);
+  }
+
+  #filter(asked: CalledRequest, routing: RequestRouting<Exchange>, isRefused: boolean): void {
+    const { request, exchange, route, called } = asked;
+    const { clock, origins, trustedProxies } = this.#context;
+    const { changes, handling, backend } = routing.decision;
+    const filterContext = new FilterContext(exchange, trustedProxies, changes?.response?.added);
+    const isClosed = isRefused || backend.why !== undefined;
+    this.#filters?.run(handling.filters ?? [], filterContext, isClosed, (verdict) => {
+      const nowMs = clock.nowMs();
+      const { claims } = filterContext;
+      const limited =
+        claims && called.limits?.refusal(exchange, route.path, origins, nowMs, claims);
+      const response = limited ?? verdict;
+      if (response !== undefined) {
+        if (!isRefused) routing.count(outcomeOfStatus(response.status), 0);
+        request.respond(response);
+      } else if (isRefused) refuse(asked);
+      else {
+        routing.applyFilterChanges(filterContext.changes);
+        this.#send(asked, routing, claims, nowMs);
+      }
+    });
+  }
+
+  #send(
+    asked: CalledRequest,
+    routing: RequestRouting<Exchange>,
+    claims: Claims | undefined,
+    nowMs: number,
+  ): void {
+    const { request, exchange, called } = asked;
+    const { decision, service } = routing;
+    const response = directResponseOfRule(decision);
+    if (response !== undefined) {
+      routing.count(outcomeOfStatus(response.status), 0);
+      request.respond(response);
+    } else if (service === undefined) {
+      request.fail(
+        503,
+        "UH",
+        `503: ${decision.backend.service} has ended while the request waited.`,
+      );
+    } else if (service === called || this.#enters(asked, service, decision.path, claims, nowMs)) {
+      this.#copies.offer(exchange, decision);
+      request.start(service, nowMs, routing);
+    }
+  }
+
+  /** Checks the in-flight and rate limits of a backend in another service. Rejects the request if one is exceeded. */
+  #enters(
+    { request, exchange }: CalledRequest,
+    service: UpstreamService,
+    path: string,
+    claims: Claims | undefined,
+    nowMs: number,
+  ): boolean {
+    const whyFull = this.#context.whyFull(service);
+    if (whyFull !== undefined) {
+      request.fail(503, "UO", whyFull);
+      return false;
+    }
+    const { origins } = this.#context;
+    const refusal =
+      (claims && service.limits?.refusal(exchange, path, origins, nowMs, claims)) ??
+      service.limits?.refusal(exchange, path, origins, nowMs);
+    if (refusal !== undefined) request.respond(refusal);
+    return refusal === undefined;
+  }
+}
+
+/** Rejects a request that exceeds a limit, or that arrived on a public port and matches no rule. */
+function refuse({ request, refusal }: CalledRequest): void {
+  if (refusal === undefined) request.fail(404, "NR", "");
+  else request.respond(refusal);
+}

@@ -1,0 +1,120 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { fieldOf } from "../../routing/core/request-match.ts";
+import { serviceCookie } from "../../routing/core/session-cookie.ts";
+import type { Exchange } from "../exchange.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+
+/** Computes a keyed hash that is safe in cookies and headers. Agents with the same key get the same result. */
+export type Signer = (text: string) => string;
+
+/** The format of a session token. Only request values in this format are copied into a response. */
+const TOKEN = /^[\w-]{16}$/;
+
+/** The name of the backup cookie that keeps a token when the shared cookie is overwritten. */
+const displaced = (name: string): string => `${name}.previous`;
+
+/** A two-way mapping between a service's endpoint ids and their session tokens. */
+interface Tokens {
+  readonly byId: Map<string, string>;
+  readonly ids: Map<string, string>;
+  /** The candidates array for which all tokens were computed. The service replaces the array on every change. */
+  knownAsOf: readonly EndpointLoad[] | undefined;
+}
+
+/**
+ * Session affinity: keeps each client on the endpoint that first served it. The client sends back an opaque token that
+ * only agents can create. The token identifies the instance, not the process, so sessions survive a restart.
+ *
+ * With `cookie:home` the token is stored in two cookies: `home`, the only one that older agents use, and a per-service
+ * cookie, which other services behind the same host do not overwrite.
+ */
+export class Sessions {
+  readonly #sign: Signer;
+  readonly #services = new WeakMap<UpstreamService, Tokens>();
+
+  constructor(sign: Signer) {
+    this.#sign = sign;
+  }
+
+  /** @returns the session's endpoint; `undefined` for a new client, an invalid token or an unavailable endpoint. */
+  endpointOf(
+    exchange: Exchange,
+    service: UpstreamService,
+    field: string,
+  ): EndpointLoad | undefined {
+    const shared = fieldOf(exchange, field);
+    // The shared cookie takes precedence, because an older agent that moves a session updates only that cookie.
+    const load = this.#homeOf(service, shared);
+    if (!field.startsWith("cookie:")) return load;
+    const own = fieldOf(exchange, serviceCookie(field, service.key));
+    const home =
+      load ??
+      this.#homeOf(service, own) ??
+      this.#homeOf(service, fieldOf(exchange, displaced(field)));
+    if (home !== undefined && this.#tokenOf(service, home.endpoint.id) !== own) {
+      this.begin(exchange, service, field, home);
+    }
+    return home;
+  }
+
+  /** Adds the endpoint's session token to the response. */
+  begin(exchange: Exchange, service: UpstreamService, field: string, load: EndpointLoad): void {
+    const token = this.#tokenOf(service, load.endpoint.id);
+    const [kind, name = ""] = field.split(":", 2);
+    if (kind === "header") {
+      exchange.addHeader(name.toLowerCase(), [token]);
+      return;
+    }
+    const cookies = [`${name}=${token}`, `${serviceCookie(name, service.key)}=${token}`];
+    const former = fieldOf(exchange, field);
+    if (this.#mayBeOnlyCopy(exchange, service, former))
+      cookies.push(`${displaced(name)}=${former}`);
+    exchange.addHeader(
+      "set-cookie",
+      cookies.map((cookie) => `${cookie}; Path=/; HttpOnly`),
+    );
+  }
+
+  /** Whether the shared cookie may hold the only copy of another service's token, set by an older agent. */
+  #mayBeOnlyCopy(exchange: Exchange, service: UpstreamService, token: string): boolean {
+    if (!TOKEN.test(token) || this.#tokensOf(service).ids.has(token)) return false;
+    const cookies = exchange.header("cookie");
+    return cookies.indexOf(token) === cookies.lastIndexOf(token);
+  }
+
+  #homeOf(service: UpstreamService, token: string): EndpointLoad | undefined {
+    if (token === "") return undefined;
+    const id = this.#tokensOf(service).ids.get(token) ?? this.#search(service, token);
+    const load = id === undefined ? undefined : service.loadOf(id);
+    return load !== undefined && service.takesSessions(load) ? load : undefined;
+  }
+
+  /** Finds the endpoint id for a token that is not cached: it was issued by another agent, or is forged. */
+  #search(service: UpstreamService, token: string): string | undefined {
+    const tokens = this.#tokensOf(service);
+    if (tokens.knownAsOf === service.candidates) return undefined;
+    tokens.byId.clear();
+    tokens.ids.clear();
+    for (const { endpoint } of service.loads) this.#tokenOf(service, endpoint.id);
+    tokens.knownAsOf = service.candidates;
+    return tokens.ids.get(token);
+  }
+
+  #tokenOf(service: UpstreamService, id: string): string {
+    const { byId, ids } = this.#tokensOf(service);
+    const known = byId.get(id);
+    if (known !== undefined) return known;
+    const token = this.#sign(`${service.key}/${id}`);
+    byId.set(id, token);
+    ids.set(token, id);
+    return token;
+  }
+
+  #tokensOf(service: UpstreamService): Tokens {
+    const known = this.#services.get(service);
+    if (known !== undefined) return known;
+    const tokens = { byId: new Map(), ids: new Map(), knownAsOf: undefined };
+    this.#services.set(service, tokens);
+    return tokens;
+  }
+}

@@ -1,0 +1,74 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { Decision } from "../../routing/core/decide.ts";
+import { combineMessageChanges, headerChanges } from "../../routing/core/message-changes.ts";
+import type { Backend } from "../../routing/core/split.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { outcomeOfAttempt } from "../core/outcome.ts";
+import type { Exchange, RequestCopy } from "../exchange.ts";
+import type { Router } from "./router.ts";
+
+/** The most mirrored requests in flight. A slow mirror thus holds at most 64 MB of bodies, and no client slots. */
+const MAX_COPIES = 1_000;
+
+const MARKED = {
+  host: undefined,
+  request: headerChanges({ set: { "x-weir-shadow": "true" } }),
+  response: undefined,
+};
+
+const NOTHING_TRIED: readonly EndpointLoad[] = [];
+
+const ignore = (): void => undefined;
+
+/** Mirrors requests to healthy instances of a rule's mirror backend, without retries, and discards the responses. */
+export class ShadowCopies {
+  readonly #router: Router<Exchange>;
+  readonly #clock: Clock;
+  #inFlight = 0;
+
+  constructor(router: Router<Exchange>, clock: Clock) {
+    this.#router = router;
+    this.#clock = clock;
+  }
+
+  /** Mirrors the request if the rule samples it. Call before the request's first attempt. */
+  offer(exchange: Exchange, decision: Decision): void {
+    const { mirror } = decision.handling;
+    if (mirror === undefined || this.#router.random() >= mirror.share) return;
+    exchange.copy((copy) => this.#send(copy, exchange, decision, mirror.backend));
+  }
+
+  #send(copy: RequestCopy, exchange: Exchange, decision: Decision, backend: Backend): void {
+    const service = this.#router.serviceOf(backend.service);
+    const choice = service?.choiceOf(this.#router.mirrorOf(backend, exchange).subset);
+    if (!service || !choice?.canServe(NOTHING_TRIED) || this.#inFlight >= MAX_COPIES) return;
+    const { random } = this.#router;
+    const startedAtMs = this.#clock.nowMs();
+    const load = service.pick(startedAtMs, random, random() * 2 ** 32, NOTHING_TRIED, choice);
+    const target = load && service.targetOf(load.endpoint, exchange.traffic, backend.port);
+    if (load === undefined || target === undefined) return;
+    const { path, strippedPrefix, handling, rules, rule } = decision;
+    const route = {
+      path,
+      strippedPrefix,
+      changes: combineMessageChanges(decision.changes, MARKED),
+    };
+    const timeoutMs = handling.timeoutMs ?? service.settings.requestTimeoutMs;
+    this.#inFlight += 1;
+    service.begin(load, startedAtMs);
+    copy.attempt(target, service.settings, route, timeoutMs, {
+      wantsReport: false,
+      reported: ignore,
+      responseBegan: ignore,
+      attemptEnded: (end, status) => {
+        const nowMs = this.#clock.nowMs();
+        const result = outcomeOfAttempt(end, status, timeoutMs, 0);
+        const outcome = result === "failure" && load.wasCut(startedAtMs) ? "cancelled" : result;
+        this.#inFlight -= 1;
+        service.end(load, outcome, startedAtMs, nowMs, nowMs, nowMs, choice);
+        const stats = this.#router.serviceOf(rules.service)?.stats.routes;
+        stats?.of(rule.name, `mirror ${backend.name}`).add(outcome, nowMs - startedAtMs);
+      },
+    });
+  }
+}

@@ -1,0 +1,144 @@
+import { hostName } from "../../routing/core/request-match.ts";
+import { type NamedService, serviceOfName } from "../../routing/core/upstream.ts";
+import { portOf } from "../../shared/core/host-port.ts";
+import { CONDITION_KEY, UNSELECTED } from "../../shared/core/kubernetes-metadata.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { NameResolver } from "../../shared/network/name-resolver.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import type { ServiceTable } from "../upstream/service-table.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+
+/** Bounds the cache of decisions, because clients choose the host names. */
+const MAX_NAMES = 1_000;
+
+/** The age at which a cached decision is refreshed. The stale decision is used during the refresh. */
+const REVIEW_AFTER_MS = 2_000;
+
+export interface UndeclaredNamesOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly resolver: NameResolver;
+  readonly namespace: string;
+  readonly isInPod: boolean;
+  /** Checks whether a service exists. Resolves with `undefined` if the control plane does not respond in time. */
+  readonly exists: (named: NamedService) => Promise<boolean | undefined>;
+  /** Returns this agent's cached state of a service. */
+  readonly known: (named: NamedService) => Pick<UpstreamService, "rules" | "loads"> | undefined;
+}
+
+export function serviceLookupsFor(
+  table: ServiceTable,
+  waitMs: number,
+): Pick<UndeclaredNamesOptions, "exists" | "known"> {
+  return {
+    known: ({ namespace, service }) => table.lookup(namespace, service),
+    async exists({ namespace, service }) {
+      const found = await table.waitFor(namespace, service, waitMs);
+      return found && table.entry(found.key)?.exists;
+    },
+  };
+}
+
+interface Decision {
+  isService: boolean | undefined;
+  atMs: number;
+  pending: Promise<void> | undefined;
+  wasReported: boolean;
+}
+
+/**
+ * Decides whether a proxied host name that is not a declared upstream refers to a mesh service. In a pod, a Service's
+ * DNS names do, unless the Service selects only pods outside the mesh. On a machine, a short name does unless it
+ * resolves in DNS, since that host may have other ports.
+ */
+export class UndeclaredNames {
+  readonly #options: UndeclaredNamesOptions;
+  readonly #decisions = new Map<string, Decision>();
+
+  constructor(options: UndeclaredNamesOptions) {
+    this.#options = options;
+  }
+
+  /** @returns a cached result, or a promise that never rejects on the first request for a name */
+  isService(host: string): boolean | Promise<boolean> {
+    const { clock, namespace, isInPod } = this.#options;
+    const name = hostName(host);
+    const named = isInPod || !name.includes(".") ? serviceOfName(name, namespace) : undefined;
+    if (named === undefined || name === "localhost") return false;
+    const decision = this.#decisionOf(name);
+    if (clock.nowMs() - decision.atMs >= REVIEW_AFTER_MS)
+      decision.pending ??= this.#review(decision, named, host);
+    const decided = (): boolean => decision.isService === true && !this.#isVacated(named);
+    return decision.isService === undefined
+      ? Promise.resolve(decision.pending).then(decided)
+      : decided();
+  }
+
+  hasLeft(host: string): boolean {
+    const named = serviceOfName(hostName(host), this.#options.namespace);
+    return named !== undefined && this.#isVacated(named);
+  }
+
+  /** Whether a Service has no mesh pods left. Not cached, so requests use the mesh as soon as an instance appears. */
+  #isVacated(named: NamedService): boolean {
+    const service = this.#options.isInPod ? this.#options.known(named) : undefined;
+    if (service === undefined || service.rules !== undefined) return false;
+    for (const { endpoint } of service.loads)
+      if (endpoint.metadata.get(CONDITION_KEY) !== UNSELECTED) return false;
+    return true;
+  }
+
+  #decisionOf(name: string): Decision {
+    const known = this.#decisions.get(name);
+    if (known !== undefined) return known;
+    if (this.#decisions.size >= MAX_NAMES) this.#decisions.clear();
+    const decision = {
+      isService: undefined,
+      atMs: -Infinity,
+      pending: undefined,
+      wasReported: false,
+    };
+    this.#decisions.set(name, decision);
+    return decision;
+  }
+
+  async #review(decision: Decision, named: NamedService, host: string): Promise<void> {
+    const { clock, isInPod, exists } = this.#options;
+    const name = hostName(host);
+    const isDomain =
+      isInPod && name.split(".").length === 2 && !(await this.#resolves(`${name}.svc`));
+    if (isDomain) decision.isService = false;
+    else if (!isInPod && (await this.#resolves(name))) {
+      decision.isService = false;
+      void exists(named).then((isSo) => isSo && this.#report(decision, host, RESOLVES));
+    } else {
+      const isSo = await exists(named);
+      decision.isService = isSo ?? decision.isService ?? false;
+      if (isInPod && isSo === undefined && !decision.isService)
+        this.#report(decision, host, UNKNOWN);
+    }
+    decision.atMs = clock.nowMs();
+    decision.pending = undefined;
+  }
+
+  #resolves(name: string): Promise<boolean> {
+    return this.#options.resolver.addresses(name).then(
+      (found) => found.length > 0,
+      () => false,
+    );
+  }
+
+  #report(decision: Decision, host: string, why: string): void {
+    if (decision.wasReported) return;
+    decision.wasReported = true;
+    const upstream = `${hostName(host)}:${portOf(host) ?? 80}`;
+    const how = this.#options.isInPod ? "the annotation weir.mesh/upstream:" : "--upstream";
+    this.#options.log.warn(
+      {},
+      `calls to ${upstream} go around the mesh, ${why}; to call the service, add ${how} ${upstream}`,
+    );
+  }
+}
+
+const RESOLVES = "because that name is a host as well as a service";
+const UNKNOWN = "because no control plane has said whether that name is a service";

@@ -1,0 +1,117 @@
+import type { Socket } from "node:net";
+import { errorText } from "../../shared/network/error-text.ts";
+import { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
+import type { ConnectionUser, EndpointConnection } from "../connections/endpoint-connection.ts";
+import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
+import { isDisconnected, resetSocket } from "../connections/reset-socket.ts";
+import { readTunnel } from "../connections/socket-reader.ts";
+import { isFull, writeBorrowedBytes } from "../connections/socket-writer.ts";
+import type { AttemptEnd } from "../core/outcome.ts";
+
+/** How long an endpoint has to read the remaining data after the client has closed gracefully. */
+const MAX_FINAL_READ_MS = 30_000;
+
+/** The idle timeout for a client that still has unread data after the endpoint has closed the connection. */
+const MAX_UNREAD_MS = 300_000;
+
+/** How often a half-closed connection is checked for an endpoint that has closed it completely. */
+const HALF_CLOSED_CHECK_MS = 2_000;
+
+export type RelayEnd = Extract<AttemptEnd, "responded" | "truncated" | "client-gone">;
+
+/** Copies bytes in both directions, each until its sender closes it. A failure of one side is passed to the other. */
+export class ByteRelay implements ConnectionUser {
+  readonly meter = new ConnectionMeter();
+  readonly #client: Socket;
+  readonly #connection: EndpointConnection;
+  readonly #ended: (end: RelayEnd, detail: string) => void;
+  #isOver = false;
+  #halfClosedCheck: NodeJS.Timeout | undefined;
+
+  /** @param ended is called once, when no more bytes can reach the endpoint. */
+  constructor(
+    client: Socket,
+    connection: EndpointConnection,
+    ended: (end: RelayEnd, detail: string) => void,
+  ) {
+    this.#client = client;
+    this.#connection = connection;
+    this.#ended = ended;
+    connection.user = this;
+    // Database connections may be silent for hours, so there is no idle timeout.
+    client.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+    readTunnel(client, (bytes) => {
+      this.meter.sent(bytes);
+      return connection.write("", bytes);
+    });
+    if (client.readableEnded) this.#clientEnded();
+    else client.on("end", () => this.#clientEnded());
+    client.on("drain", () => connection.resume());
+    client.on("close", (hasFailed) => this.#clientClosed(hasFailed));
+    client.resume();
+  }
+
+  received(bytes: Buffer): boolean {
+    this.meter.received(bytes);
+    // A TLS client that has closed its sending side receives nothing more.
+    if (!this.#client.writable) return true;
+    writeBorrowedBytes(this.#client, "", bytes);
+    return !isFull(this.#client);
+  }
+
+  drained(): void {
+    this.#client.resume();
+  }
+
+  endpointEnded(): void {
+    this.meter.closing("instance");
+    this.#client.end();
+    // An idle client pool keeps its half-closed socket, which would block drains and use up the connection limit.
+    this.#halfClosedCheck ??= setInterval(() => {
+      if (!isDisconnected(this.#connection.socket)) return;
+      this.#connection.destroy();
+      this.closed(undefined);
+      this.#client.destroySoon();
+    }, HALF_CLOSED_CHECK_MS).unref();
+  }
+
+  closed(error: Error | undefined): void {
+    this.meter.closing(error === undefined ? "instance" : "reset");
+    if (error === undefined) {
+      this.#client.setTimeout(MAX_UNREAD_MS, () => this.#client.destroy());
+      this.#end("responded", "");
+      return;
+    }
+    this.#end("truncated", errorText(error));
+    resetSocket(this.#client);
+  }
+
+  #clientEnded(): void {
+    this.meter.closing("client");
+    this.#connection.end();
+  }
+
+  #clientClosed(hasFailed: boolean): void {
+    if (this.#isOver) return;
+    const { readableEnded, writableFinished } = this.#client;
+    if (hasFailed || !readableEnded || !writableFinished) {
+      this.#connection.reset();
+      // A client may close at once after its last bytes, without waiting for the endpoint's.
+      if (readableEnded) this.#end("responded", "");
+      else this.#end("client-gone", "the client cut the connection");
+      return;
+    }
+    // Both directions have closed gracefully, but the endpoint may still have to read the last bytes.
+    setTimeout(() => {
+      if (!this.#isOver) this.#connection.reset();
+      this.#end("responded", "");
+    }, MAX_FINAL_READ_MS).unref();
+  }
+
+  #end(end: RelayEnd, detail: string): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    clearInterval(this.#halfClosedCheck);
+    this.#ended(end, detail);
+  }
+}

@@ -1,0 +1,22 @@
+import type { TunnelProber } from "../../shared/probe/prober.ts";
+import { settleProbe } from "../../shared/probe/settle-probe.ts";
+import { type ConnectionOwner, EndpointConnection } from "../connections/endpoint-connection.ts";
+import type { PoolTls } from "../connections/endpoint-socket.ts";
+import { TunnelDenied } from "./tunnel-status.ts";
+
+/** Creates a prober that passes when the endpoint's agent reports that the application has accepted a connection. */
+export function tunnelProber(tls: PoolTls): TunnelProber {
+  return (target, timeoutMs, signal) =>
+    settleProbe(timeoutMs, signal, ({ settle, fail }) => {
+      const owner: ConnectionOwner = {
+        connected: () => settle(true, "connection accepted"),
+        closed(_connection, error) {
+          // A denied probe passes: more probes would also be denied, and would show up as access rule violations.
+          if (error instanceof TunnelDenied) settle(true, error.message);
+          else fail(error ?? new Error("it closed the connection"));
+        },
+      };
+      const connection = new EndpointConnection(target, timeoutMs, owner, { tls, isTunnel: true });
+      return () => connection.destroy();
+    });
+}

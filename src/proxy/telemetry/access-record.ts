@@ -1,0 +1,79 @@
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { RequestOutcome, RequestResult } from "../../shared/core/request-outcome.ts";
+import { grpcStatusName } from "../core/grpc-status.ts";
+import { outcomeOfStatus } from "../core/outcome.ts";
+import type { Exchange, ReasonFlag } from "../exchange.ts";
+
+/** The access log entry of a finished request. */
+export interface AccessRecord {
+  /** Whether the request came from another machine to a local instance. */
+  readonly isInbound: boolean;
+  readonly method: string;
+  readonly host: string;
+  /** Displayed without the query string, which may contain secrets. */
+  readonly path: string;
+  /** `undefined` when no route matched. */
+  readonly service: ServiceKey | undefined;
+  /** The last endpoint's id; `undefined` when none was picked. */
+  readonly endpoint: string | undefined;
+  /** The status sent to the client; 0 if the client disconnected first. */
+  readonly status: number;
+  readonly bytes: number;
+  readonly durationMs: number;
+  readonly attempts: number;
+  /** Why no response was relayed; `undefined` if a response was relayed. */
+  readonly reason: ReasonFlag | undefined;
+  /** The client's `traceparent` header; `""` if absent. */
+  readonly traceparent: string;
+  /** The client's address, taken from X-Forwarded-For behind trusted proxies. */
+  readonly clientAddress?: string | undefined;
+  /** The caller's verified SPIFFE ID for an inbound request; otherwise this process's service name. */
+  readonly caller?: string | undefined;
+  /** The name of the matching Route rule. */
+  readonly rule?: string | undefined;
+  /** The name of the gRPC status code. */
+  readonly grpcCode?: string | undefined;
+  readonly operation?: string | undefined;
+  readonly outcome?: RequestOutcome | undefined;
+  readonly refusedBy?: string | undefined;
+  readonly userAgent?: string | undefined;
+  /** The id that the rule's filter assigned, or else the client's `x-request-id`. */
+  readonly requestId?: string | undefined;
+}
+
+/** Client-supplied header values are truncated to this length. */
+const MAX_HEADER_LENGTH = 256;
+
+/** Returns the access record fields that come from the request and its result. */
+export function accessRecordFields(exchange: Exchange, { outcome, cause }: RequestResult) {
+  const { method, host, path, bytesRelayed: bytes, traffic, grpcStatus } = exchange;
+  const header = (name: string) => exchange.header(name).slice(0, MAX_HEADER_LENGTH) || undefined;
+  const isCall = traffic === "grpc" && grpcStatus !== undefined && outcome !== "abandoned";
+  return {
+    method,
+    host,
+    path,
+    bytes,
+    outcome,
+    traceparent: exchange.header("traceparent"),
+    grpcCode: isCall ? grpcStatusName(grpcStatus) : undefined,
+    refusedBy: outcome === "refused" ? cause : undefined,
+    userAgent: header("user-agent"),
+    requestId: exchange.requestId ?? header("x-request-id"),
+  };
+}
+
+/** Added to the flags of a request that was tried more than once. */
+const RETRIED = "RX";
+
+/** Returns a record's flags, separated by commas, or `""` if there are none. */
+export function flagsOf({ reason, attempts }: AccessRecord): string {
+  const flags = reason === undefined ? [] : [reason as string];
+  if (attempts > 1) flags.push(RETRIED);
+  return flags.join(",");
+}
+
+/** Whether a request ended with a flag or a 5xx status. */
+export function hasFailed(status: number, reason: ReasonFlag | undefined): boolean {
+  return reason !== undefined || outcomeOfStatus(status) === "failure";
+}

@@ -1,0 +1,29 @@
+import type { Decision } from "../../routing/core/decide.ts";
+import type { RequestResult } from "../../shared/core/request-outcome.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+
+export interface EndedRequest {
+  /** The service that the caller named. */
+  readonly called: UpstreamService;
+  /** The service that the routing rules chose, if any. */
+  readonly chosen: UpstreamService | undefined;
+  readonly decision: Decision | undefined;
+  readonly operation: string;
+  /** The endpoint of the last attempt; `""` if there was no attempt. */
+  readonly endpointId: string;
+  readonly result: RequestResult;
+  readonly latencyMs: number;
+}
+
+/** Counts a request that this process sent. */
+export function countRequest(request: EndedRequest): void {
+  const { called, chosen = called, decision, result, latencyMs } = request;
+  chosen.stats.requests.add(request.operation, request.endpointId, result, latencyMs);
+  // Also count for the called service, or a service that only forwards would show only its refused requests.
+  if (decision !== undefined && chosen !== called)
+    called.stats.requests.add(firstRuleOf(decision), "", result, latencyMs);
+}
+
+function firstRuleOf({ earlier, rule }: Decision): string {
+  return earlier === undefined ? `rule ${rule.name}` : firstRuleOf(earlier);
+}

@@ -1,0 +1,21 @@
+import { RepeatedMessages } from "../../shared/core/repeated-messages.ts";
+import type { Log } from "../../shared/log/log.ts";
+
+/** Logs why responses could not be forwarded, because a gateway's clients see only the reason flag. */
+export class InvalidResponses {
+  readonly #log: Log | undefined;
+  readonly #reported = new RepeatedMessages();
+
+  constructor(log: Log | undefined) {
+    this.#log = log;
+  }
+
+  /** Logs the problem, at most once per minute for each service. */
+  report(service: string, endpoint: string, problem: string, nowMs: number): void {
+    if (!this.#reported.isDue(service, nowMs)) return;
+    this.#log?.warn(
+      { service, endpoint, problem },
+      "an instance sent a response that cannot be forwarded, so the request fails with 502 (UP)",
+    );
+  }
+}

@@ -1,0 +1,63 @@
+import {
+  ABANDONED,
+  NO_INSTANCE,
+  type RequestResult,
+  SUCCESS,
+  TIMED_OUT,
+} from "../../shared/core/request-outcome.ts";
+import { CLIENT_CLOSED_REQUEST } from "../core/grpc-status.ts";
+import { resultOfCall, resultOfStatus } from "../core/outcome.ts";
+import type { Exchange, ReasonFlag } from "../exchange.ts";
+
+/** A client that half-closes only because it has finished sending does so within this time of its request. */
+const MAX_HALF_CLOSE_MS = 400;
+
+/** A cancel after this share of the timeout counts as a timeout, because the client's deadline includes connecting. */
+const DEADLINE_SHARE = 0.8;
+
+const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {
+  NR: "unknown service",
+  UH: NO_INSTANCE.cause,
+  UF: "no connection",
+  UR: "reset",
+  UT: TIMED_OUT.cause,
+  UP: "invalid response",
+  UA: "no authentication",
+};
+
+/**
+ * Classifies a request that no rule or limit refused.
+ * @param status sent to the client, or 0. @param reason why no complete response was relayed
+ */
+export function classifyRequestResult(
+  exchange: Exchange,
+  status: number,
+  reason: ReasonFlag | undefined,
+  durationMs: number,
+): RequestResult {
+  // A late half-close means that the client left. Many servers continue, but no caller receives the result.
+  if (durationMs - (exchange.halfClosedForMs ?? durationMs) > MAX_HALF_CLOSE_MS) return ABANDONED;
+  if (reason === undefined) return resultOfResponse(exchange, status);
+  if (reason === "DC") return resultOfLeaving(exchange, status, durationMs);
+  if (reason === "UO") return { outcome: "refused", cause: "overload" };
+  if (status >= 400 && status < 500) return resultOfStatus(status);
+  return { outcome: "no_response", cause: NO_RESPONSE[reason] ?? "" };
+}
+
+function resultOfResponse(exchange: Exchange, status: number): RequestResult {
+  const ofWeb = status === 200 ? exchange.webStatus : undefined;
+  const code = exchange.traffic === "grpc" ? exchange.grpcStatus : ofWeb;
+  const result = code === undefined ? resultOfStatus(status) : resultOfCall(code);
+  if (result !== ABANDONED) return result;
+  // The service itself returned "cancelled" to a caller that was still connected.
+  return { outcome: "client_error", cause: code === undefined ? String(status) : "CANCELLED" };
+}
+
+function resultOfLeaving(exchange: Exchange, status: number, durationMs: number): RequestResult {
+  const { timeoutMs = Number.POSITIVE_INFINITY, bytesRelayed, hasLength, traffic } = exchange;
+  // gRPC clients cancel at their deadline.
+  if (durationMs >= DEADLINE_SHARE * timeoutMs) return TIMED_OUT;
+  if (bytesRelayed === 0 || hasLength === true) return ABANDONED;
+  // Disconnecting is the normal way for a caller to end an event stream.
+  return traffic === "grpc" || status === CLIENT_CLOSED_REQUEST ? SUCCESS : resultOfStatus(status);
+}

@@ -1,0 +1,136 @@
+import { withoutQuery } from "../../routing/core/request-target.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import { isAnswered } from "../../shared/core/request-outcome.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { TAP_ENDS_AFTER_MS } from "../../telemetry/core/tap/tap.ts";
+import {
+  detailsOf,
+  type TappedRequest,
+  type TappedRequests,
+} from "../../telemetry/core/tap/tapped-requests.ts";
+import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
+
+/** The buffer size for failed requests, and for other requests. A person reads fewer between two polls. */
+const MAX_KEPT = 100;
+
+/** Longer paths are truncated, so that a poll response stays below half a megabyte. */
+const MAX_PATH_LENGTH = 2_000;
+
+/** The most active tap filters. Each filter costs one comparison per request. */
+const MAX_WATCHED = 20;
+
+/** Selects the requests that a tap client receives. */
+export interface TapFilter {
+  readonly service: ServiceKey;
+  readonly onlyFailed: boolean;
+}
+
+/** Buffers recent requests for clients that poll for them. Records nothing while no client is polling. */
+export class RequestTap {
+  readonly #clock: Clock;
+  /** One buffer per filter. Clients with the same filter share a buffer. */
+  readonly #watched = new Map<string, WatchedRequests>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Whether requests must be recorded. */
+  get isOpen(): boolean {
+    return this.#watched.size > 0;
+  }
+
+  record(entry: AccessRecord): void {
+    this.#forgetSilent();
+    // Check the outcome too, because another agent's refusal arrives as a plain 403 or 429.
+    const isFailed =
+      entry.outcome !== "success" &&
+      (hasFailed(entry.status, entry.reason) || !isAnswered(entry.outcome ?? "success"));
+    for (const watched of this.#watched.values()) {
+      if (watched.service !== entry.service || (watched.onlyFailed && !isFailed)) continue;
+      watched.add(tappedRequest(entry, isFailed, this.#clock.wallMs()));
+    }
+  }
+
+  /**
+   * @param after the `sequence` of the previous poll; if omitted, starts at the current position
+   * @throws MeshError LIMIT_REACHED
+   */
+  poll({ service, onlyFailed }: TapFilter, after: number | undefined): TappedRequests {
+    this.#forgetSilent();
+    const key = `${service} ${onlyFailed}`;
+    const watched = this.#watched.get(key) ?? new WatchedRequests(service, onlyFailed);
+    if (!this.#watched.has(key) && this.#watched.size >= MAX_WATCHED) {
+      const message = `this agent shows the requests of ${MAX_WATCHED} services already: end another tap first`;
+      throw new MeshError("LIMIT_REACHED", message);
+    }
+    this.#watched.set(key, watched);
+    watched.lookedAtMs = this.#clock.nowMs();
+    return watched.since(after);
+  }
+
+  #forgetSilent(): void {
+    const nowMs = this.#clock.nowMs();
+    for (const [key, { lookedAtMs }] of this.#watched) {
+      if (nowMs - lookedAtMs > TAP_ENDS_AFTER_MS) this.#watched.delete(key);
+    }
+  }
+}
+
+/** A buffer of recent, numbered requests. Failed requests are stored separately, so successes cannot evict them. */
+class WatchedRequests implements TapFilter {
+  readonly service: ServiceKey;
+  readonly onlyFailed: boolean;
+  lookedAtMs = 0;
+  readonly #failed: Numbered[] = [];
+  readonly #others: Numbered[] = [];
+  #count = 0;
+
+  constructor(service: ServiceKey, onlyFailed: boolean) {
+    this.service = service;
+    this.onlyFailed = onlyFailed;
+  }
+
+  add(request: TappedRequest): void {
+    this.#count += 1;
+    const kept = request.isFailed ? this.#failed : this.#others;
+    kept.push({ number: this.#count, request });
+    if (kept.length > MAX_KEPT) kept.shift();
+  }
+
+  since(after = this.#count): TappedRequests {
+    // After an agent restart, sequence numbers start from 0 again.
+    const seen = after > this.#count ? 0 : after;
+    const found = [...this.#failed, ...this.#others]
+      .filter(({ number }) => number > seen)
+      .sort((a, b) => a.number - b.number);
+    return {
+      sequence: this.#count,
+      leftOut: this.#count - seen - found.length,
+      requests: found.map(({ request }) => request),
+    };
+  }
+}
+
+interface Numbered {
+  readonly number: number;
+  readonly request: TappedRequest;
+}
+
+function tappedRequest(entry: AccessRecord, isFailed: boolean, atMs: number): TappedRequest {
+  const { isInbound, method, endpoint = "", status, durationMs, attempts } = entry;
+  return {
+    atMs,
+    direction: isInbound ? "in" : "out",
+    method,
+    path: withoutQuery(entry.path).slice(0, MAX_PATH_LENGTH),
+    endpoint,
+    status,
+    durationMs,
+    attempts,
+    flags: flagsOf(entry),
+    isFailed,
+    ...detailsOf(entry),
+  };
+}

@@ -1,0 +1,67 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { AttemptCounter } from "../../telemetry/core/attempt-counter.ts";
+import type { CloseReason } from "../../telemetry/core/connection-counts.ts";
+import type { MeteredConnection } from "../../telemetry/core/connection-meter.ts";
+import { ConnectionTracker } from "../../telemetry/core/connection-tracker.ts";
+import { RequestCounter } from "../../telemetry/core/request-counter.ts";
+import { RouteStats } from "./route-stats.ts";
+
+/** Attempt counters for one endpoint or for a whole service. */
+export class AttemptStats extends AttemptCounter {
+  /** Attempts begun. In flight is `begun - succeeded - failed - cancelled`. */
+  begun = 0;
+  /** Created on the first metered connection, because most services have none. */
+  connections: ConnectionTracker | undefined;
+
+  get inFlight(): number {
+    return this.begun - this.ended;
+  }
+
+  begin(): void {
+    this.begun += 1;
+  }
+}
+
+/** This agent's counters for one service. They never decrease, even when endpoints are removed. */
+export class ServiceStats extends AttemptStats {
+  /** The number of attempts beyond each request's first. */
+  retries = 0;
+  /** The number of retries that the retry budget denied. */
+  retriesRefused = 0;
+  /** The number of requests that found no endpoint. */
+  unavailable = 0;
+  /** How often an endpoint was ejected because connecting to it failed. */
+  ejections = 0;
+  readonly routes = new RouteStats();
+  readonly requests = new RequestCounter();
+  readonly #byEndpoint = new WeakMap<EndpointLoad, AttemptStats>();
+
+  /** Reclassifies the last 4xx attempt as a failure, because the mesh refused it. */
+  refusedByMesh(load: EndpointLoad): void {
+    for (const stats of [this, this.of(load)]) {
+      stats.succeeded -= 1;
+      stats.clientErrors -= 1;
+      stats.failed += 1;
+    }
+  }
+
+  connectionOpened(load: EndpointLoad, connection: MeteredConnection): void {
+    for (const stats of [this, this.of(load)]) {
+      stats.connections ??= new ConnectionTracker();
+      stats.connections.opened(connection);
+    }
+  }
+
+  connectionClosed(load: EndpointLoad, connection: MeteredConnection, reason: CloseReason): void {
+    for (const stats of [this, this.of(load)]) stats.connections?.closed(connection, reason);
+  }
+
+  /** Returns one endpoint's counters, which are garbage-collected with `load`. */
+  of(load: EndpointLoad): AttemptStats {
+    const known = this.#byEndpoint.get(load);
+    if (known !== undefined) return known;
+    const stats = new AttemptStats();
+    this.#byEndpoint.set(load, stats);
+    return stats;
+  }
+}

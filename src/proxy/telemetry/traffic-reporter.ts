@@ -1,0 +1,116 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { LocalInstance } from "../../client/local-instance.ts";
+import { splitServiceKey } from "../../shared/core/names.ts";
+import { AttemptCounter } from "../../telemetry/core/attempt-counter.ts";
+import { type ConnectionCounts, connectionsSince } from "../../telemetry/core/connection-counts.ts";
+import { RequestRows } from "../../telemetry/core/request-rows.ts";
+import type { ServedCounter } from "../../telemetry/core/served-counter.ts";
+import {
+  type EndpointTraffic,
+  SERVED_NOTHING,
+  type ServiceTraffic,
+} from "../../telemetry/core/traffic-report.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import type { AttemptStats, ServiceStats } from "./service-stats.ts";
+
+interface ReportedServiceCounts {
+  ended: number;
+  retries: number;
+  unavailable: number;
+  /** The endpoints at the last report. Some may have been removed since, with requests still to report. */
+  readonly loads: ReadonlySet<EndpointLoad>;
+}
+
+/** Reports traffic since the previous report as deltas of existing counters, so it adds no per-request cost. */
+export class TrafficReporter {
+  readonly #services = new WeakMap<UpstreamService, ReportedServiceCounts>();
+  readonly #endpoints = new WeakMap<AttemptStats, AttemptCounter>();
+  readonly #connections = new WeakMap<AttemptStats, ConnectionCounts>();
+
+  /**
+   * @param source the service on whose behalf the requests were sent; `""` if unknown
+   * @returns the traffic of services with new or in-flight requests
+   */
+  take(services: Iterable<UpstreamService>, source: string): ServiceTraffic[] {
+    const report: ServiceTraffic[] = [];
+    for (const service of services) {
+      const traffic = this.#of(service, source);
+      if (traffic !== undefined) report.push(traffic);
+    }
+    return report;
+  }
+
+  #of(service: UpstreamService, source: string): ServiceTraffic | undefined {
+    const { stats, key } = service;
+    const former = this.#services.get(service) ?? NOTHING;
+    const { retries, unavailable, ended } = stats;
+    const routes = service.rules && [...stats.routes.all()].flatMap((one) => one.takeNew() ?? []);
+    const isIdle =
+      ended === former.ended && stats.inFlight === 0 && unavailable === former.unavailable;
+    const requests = stats.requests.take();
+    if (isIdle && !routes?.length && requests.length === 0) return undefined;
+    const loads = new Set([...service.loads, ...service.retired]);
+    this.#services.set(service, { ended, retries, unavailable, loads });
+    return {
+      ...splitServiceKey(key),
+      isServed: false,
+      seconds: 1,
+      source,
+      endpoints: this.#endpointsOf(new Set([...loads, ...former.loads]), stats),
+      requests,
+      hadInstances: stats.begun > 0,
+      routes: routes ?? [],
+      retries: retries - former.retries,
+      unavailable: unavailable - former.unavailable,
+      isEncrypted: isEncrypted(service),
+    };
+  }
+
+  #endpointsOf(loads: ReadonlySet<EndpointLoad>, stats: ServiceStats): EndpointTraffic[] {
+    return [...loads].flatMap((load) => this.#endpoint(load, stats.of(load)) ?? []);
+  }
+
+  #endpoint(load: EndpointLoad, stats: AttemptStats): EndpointTraffic | undefined {
+    const reported = this.#endpoints.get(stats) ?? new AttemptCounter();
+    this.#endpoints.set(stats, reported);
+    const isSilent = stats.ended === reported.ended;
+    if (isSilent && load.inFlight === 0 && load.ejection === undefined) return undefined;
+    const counts = stats.since(reported);
+    reported.add(counts);
+    const reading = stats.connections?.read();
+    const connections = connectionsSince(reading, this.#connections.get(stats));
+    if (reading !== undefined) this.#connections.set(stats, reading);
+    return {
+      id: load.endpoint.id,
+      ...counts,
+      connections,
+      inFlight: load.inFlight,
+      ejectedBy: load.ejection === undefined ? 0 : 1,
+    };
+  }
+}
+
+/** Returns the traffic that a local instance served since the last call, as zero or one report. */
+export function servedTraffic(
+  { instance }: LocalInstance,
+  counter: ServedCounter,
+): ServiceTraffic[] {
+  const { namespace, service, id } = instance;
+  const served = counter.take(id);
+  const requests = counter.requests.take().map((row) => ({ ...row, endpoint: id }));
+  if (served === undefined && requests.length === 0) return [];
+  return [{ ...SERVED_NOTHING, namespace, service, endpoints: served ? [served] : [], requests }];
+}
+
+/** Removes the breakdown by operation from a report. Used when the `operations` setting is off. */
+export function withoutOperations(traffic: ServiceTraffic): ServiceTraffic {
+  const rows = new RequestRows();
+  for (const row of traffic.requests) rows.add({ ...row, operation: "" });
+  return { ...traffic, requests: rows.all };
+}
+
+function isEncrypted({ candidates, transport }: UpstreamService): boolean {
+  return candidates.length > 0 && candidates.every(({ endpoint }) => transport.tlsOf(endpoint));
+}
+
+const NOTHING: ReportedServiceCounts = { ended: 0, retries: 0, unavailable: 0, loads: new Set() };

@@ -1,0 +1,58 @@
+import { choosePort, protocolToUse, type Traffic } from "../../routing/core/port-choice.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { Transport } from "./transport.ts";
+
+/**
+ * Returns the connection pool key for one process of an endpoint. Retire the pool when the endpoint drains or is
+ * removed. The key is unambiguous, because names contain no slash.
+ */
+export function poolKey(service: ServiceKey, id: string, registrationId: string): string {
+  // Unlike a template, `join` gives a flat string, which a Map compares without a call into the runtime.
+  return [service, id, registrationId].join("/");
+}
+
+type CachedTarget = AttemptTarget & {
+  readonly transportVersion: number;
+  readonly portName: string | undefined;
+};
+
+/** Cached targets. A changed endpoint is a new object, so only an entry's TLS settings can become stale. */
+const targets: Readonly<Record<Traffic, WeakMap<Endpoint, CachedTarget>>> = {
+  http: new WeakMap(),
+  grpc: new WeakMap(),
+  tcp: new WeakMap(),
+};
+
+/**
+ * @param portName from the service's settings. If omitted, the traffic type selects the port.
+ * @returns `undefined` when the endpoint has no such port.
+ */
+export function targetOf(
+  service: ServiceKey,
+  endpoint: Endpoint,
+  portName: string | undefined,
+  traffic: Traffic,
+  transport: Transport,
+): AttemptTarget | undefined {
+  const known = targets[traffic].get(endpoint);
+  if (known?.transportVersion === transport.version && known.portName === portName) return known;
+  const port = choosePort(endpoint.ports, traffic, portName);
+  if (port === undefined) return undefined;
+  const key = poolKey(service, endpoint.id, endpoint.registrationId);
+  const protocol = protocolToUse(port, traffic);
+  const tls = transport.tlsOf(endpoint, port);
+  const { address } = endpoint;
+  const target = {
+    address,
+    port: port.port,
+    protocol,
+    key,
+    tls,
+    transportVersion: transport.version,
+    portName,
+  };
+  targets[traffic].set(endpoint, target);
+  return target;
+}

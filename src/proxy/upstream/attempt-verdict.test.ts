@@ -1,0 +1,68 @@
+import { expect, test } from "vitest";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
+import { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { verdictOnAbandoned, verdictOnConnection, verdictOnFailure } from "./attempt-verdict.ts";
+
+const TIMEOUTS = { quickConnectMs: 250, settings: { connectTimeoutMs: 1_000 } };
+
+test.each([
+  ["connect-failed", 1, { respondedAtMs: 1 }, undefined],
+  ["connect-failed", 250, { respondedAtMs: 100 }, "serving"],
+  ["connect-failed", 250, { respondedAtMs: -100 }, undefined],
+  ["connect-failed", 1_000, { respondedAtMs: -100 }, "serving"],
+  ["connect-failed", 1_000, { respondedAtMs: -1_100 }, undefined],
+  ["pool-full", 100, { respondedAtMs: -100 }, "serving"],
+  ["pool-full", 1_000, {}, "unknown"],
+  ["timed-out", 1_000, { succeededAtMs: 100 }, "slow"],
+  ["timed-out", 1_000, { shedAtMs: -100 }, "slow"],
+  ["timed-out", 1_000, { succeededAtMs: -100, respondedAtMs: 100 }, undefined],
+  ["reset", 1_000, { succeededAtMs: 100, respondedAtMs: 100, shedAtMs: 100 }, undefined],
+] as const)(
+  "an attempt that ends with %s after %d ms, on an endpoint with %o, has the verdict %s",
+  (end, nowMs, times, verdict) => {
+    const load = Object.assign(new EndpointLoad(endpointNamed("a")), times);
+    const attempt = { end, status: 0, refusedBy: undefined, beganAtMs: 0, nowMs };
+    expect(verdictOnFailure(attempt, load, TIMEOUTS)).toBe(verdict);
+  },
+);
+
+test.each([
+  [2_000, -1, "silent"],
+  [2_000, 500, undefined],
+  [500, -1, undefined],
+] as const)(
+  "a request abandoned after %d ms, on an endpoint that last responded at %d, has the verdict %s",
+  (ms, respondedAtMs, verdict) => {
+    const load = Object.assign(new EndpointLoad(endpointNamed("a")), { respondedAtMs });
+    expect(verdictOnAbandoned(load, 0, ms)).toBe(verdict);
+  },
+);
+
+test.each([
+  ["a served connection that is reset", "asked answered", "reset", 5, true, "serving"],
+  ["an unused connection that is reset", "", "reset", 60_000, true, "unknown"],
+  ["a check that only connects", "", "client", 5, true, "unknown"],
+  ["a request that the instance closes", "asked", "instance", 5, true, "silent"],
+  ["a request that the client gives up", "asked", "client", 2_000, true, "silent"],
+  ["a farewell without a reply", "asked", "client", 5, true, "unknown"],
+  ["a connection that is closed at once", "", "instance", 5, false, "silent"],
+  ["a reset before any reply", "asked", "reset", 5, false, "silent"],
+  ["one-way traffic that the client ends", "asked", "client", 60_000, false, "serving"],
+  ["one-way traffic that the instance ends", "asked", "instance", 5, false, undefined],
+] as const)(
+  "verdictOnConnection classifies %s",
+  (_, events, closeEvent, durationMs, hasReplies, verdict) => {
+    const [isAsked, isAnswered] = [events.includes("asked"), events.includes("answered")];
+    const connection = { sentBytes: 0, receivedBytes: 0, isAsked, isAnswered, closeEvent };
+    expect(verdictOnConnection(connection, durationMs, hasReplies)).toBe(verdict);
+  },
+);
+
+test("requests abandoned at the same time do not complete a run of consecutive failures", () => {
+  const row = { failuresInARow: 4, failedAtMs: 2_000 };
+  const load = Object.assign(new EndpointLoad(endpointNamed("a")), row);
+  expect([2_010, 2_200].map((ms) => verdictOnAbandoned(load, 0, ms))).toEqual([
+    undefined,
+    "silent",
+  ]);
+});

@@ -1,0 +1,125 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { OUTLIER_FAILURES } from "../../balancing/core/outlier-evidence.ts";
+import { isBehindAgent } from "../../shared/core/agent-labels.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
+import type { AttemptEnd } from "../core/outcome.ts";
+
+/**
+ * What an attempt shows about its endpoint's health, where that differs from the outcome in the statistics:
+ * - `serving`: the attempt failed, but the application works: it was at capacity, or broke a connection that it had
+ *   served. Ejecting an overloaded instance would shift its load to the others.
+ * - `slow`: the attempt missed its deadline while other requests succeeded. Lowers the success rate only.
+ * - `silent`: the application sent no response before the connection closed. Counts as a failure.
+ * - `unknown`: the attempt did not test the application.
+ */
+export type Verdict = "serving" | "slow" | "silent" | "unknown";
+
+/** The minimum wait before an endpoint counts as silent. A client that leaves sooner may just be impatient. */
+const MIN_SILENCE_MS = 1_000;
+
+/** Requests that are abandoned within this time may belong to one client that has exited. */
+const SAME_EVENT_MS = 100;
+
+/** An overloaded process with a low CPU limit can be silent for this long. */
+const MAX_PAUSE_MS = 2_000;
+
+/** Timers may fire this much too early. */
+export const TIMER_JITTER_MS = 5;
+
+interface FailedAttempt {
+  readonly end: AttemptEnd;
+  readonly status: number;
+  /** The cause, if the endpoint's agent refused the request. */
+  readonly refusedBy: string | undefined;
+  readonly beganAtMs: number;
+  readonly nowMs: number;
+}
+
+interface ConnectTimeouts {
+  readonly quickConnectMs: number;
+  readonly settings: { readonly connectTimeoutMs: number };
+}
+
+/** Whether an attempt may have ended because of a deadline. */
+export function mayBeDeadlineMiss(end: AttemptEnd, status: number): boolean {
+  return status === 504 || end === "timed-out" || end === "client-gone";
+}
+
+/** The outcome by which balancing and ejection score an endpoint. */
+export function scoredOutcome(
+  outcome: AttemptOutcome,
+  verdict: Verdict | undefined,
+): AttemptOutcome {
+  if (verdict === "silent") return "failure";
+  if (verdict === "unknown") return "cancelled";
+  // Like a 4xx response, `client_error` lowers the endpoint's share of requests without ejecting it.
+  return verdict === "serving" && outcome === "failure" ? "client_error" : outcome;
+}
+
+/** Judges a fully sent request whose client left before the response. Many clients leave before the timeout. */
+export function verdictOnAbandoned(
+  { respondedAtMs, failedAtMs, failuresInARow }: EndpointLoad,
+  beganAtMs: number,
+  nowMs: number,
+): Verdict | undefined {
+  const isSilent =
+    nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
+  // Requests abandoned together must not complete a run of consecutive failures.
+  const isSameEvent = failuresInARow >= OUTLIER_FAILURES - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
+  return isSilent && !isSameEvent ? "silent" : undefined;
+}
+
+/** Judges a closed TCP connection. @param hasReplies whether the service's protocol is known to have replies */
+export function verdictOnConnection(
+  connection: MeteredConnection,
+  durationMs: number,
+  hasReplies: boolean,
+): Verdict | undefined {
+  // A database may reset all connections of a pool at once, which must not move its clients to a standby.
+  if (connection.isAnswered) return "serving";
+  const { isAsked, closeEvent } = connection;
+  const reason = closeReasonOf(connection, durationMs);
+  if (reason === "dropped")
+    return hasReplies || !isAsked || closeEvent === "reset" ? "silent" : undefined;
+  if (!hasReplies) return "serving";
+  const hasWaited = durationMs + TIMER_JITTER_MS >= MIN_SILENCE_MS;
+  return reason === "unanswered" && hasWaited ? "silent" : "unknown";
+}
+
+/** Distinguishes an overloaded endpoint from a broken one. Updates `load.shedAtMs` if the request was shed. */
+export function verdictOnFailure(
+  attempt: FailedAttempt,
+  load: EndpointLoad,
+  timeouts: ConnectTimeouts,
+): Verdict | undefined {
+  const { end, status, refusedBy, beganAtMs, nowMs } = attempt;
+  if (refusedBy === "overload") {
+    load.shedAtMs = nowMs;
+    return "serving";
+  }
+  if (!mayBeDeadlineMiss(end, status)) {
+    if (foundNoRoom(attempt, load, timeouts)) return "serving";
+    // A full pool proves nothing, because a slow service also fills it. The pending requests reveal a hang.
+    return end === "pool-full" ? "unknown" : undefined;
+  }
+  const { shedAtMs, succeededAtMs, endpoint } = load;
+  // An agent can pause at the start of an overload, before it has shed anything.
+  const workedAtMs = isBehindAgent(endpoint) ? Math.max(shedAtMs, succeededAtMs) : shedAtMs;
+  return succeededAtMs > beganAtMs || nowMs - workedAtMs < MAX_PAUSE_MS ? "slow" : undefined;
+}
+
+function foundNoRoom(
+  { end, beganAtMs, nowMs }: FailedAttempt,
+  { respondedAtMs }: EndpointLoad,
+  { quickConnectMs, settings }: ConnectTimeouts,
+): boolean {
+  const hasResponded = respondedAtMs > beganAtMs;
+  const isAlive = hasResponded || nowMs - respondedAtMs < MAX_PAUSE_MS;
+  if (end !== "connect-failed") return end === "pool-full" && isAlive;
+  const waitedMs = nowMs - beganAtMs + TIMER_JITTER_MS;
+  // A fast connect failure is not overload: a stopping endpoint refuses connections while finishing its requests.
+  if (waitedMs < quickConnectMs) return false;
+  // A dead machine fails at the shorter TCP connect timeout. A longer wait means the process was slow to accept.
+  return waitedMs >= settings.connectTimeoutMs ? isAlive : hasResponded;
+}

@@ -1,0 +1,198 @@
+import { expect, test } from "vitest";
+import { endpoint } from "../../../test/support/client/endpoint-updates.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { ChannelMesh } from "../../../test/support/mesh/channel-mesh.ts";
+import { LONGEST_RESPONSE_MS } from "../../balancing/core/endpoint-load.ts";
+import type { PolicyName } from "../../balancing/core/policy.ts";
+import { FIRST_ANSWER_MS } from "./channel-balancer.ts";
+import type { ChannelEndpoint, ChannelService } from "./channel-balancing.ts";
+
+function opened(policy: PolicyName = "round_robin") {
+  const clock = new FakeClock();
+  const mesh = new ChannelMesh(policy, clock);
+  const service = mesh.services.open(undefined, "orders");
+  if (service === undefined) throw new Error("no room");
+  let changes = 0;
+  service.subscribe(() => {
+    changes += 1;
+  });
+  return { clock, mesh, service, changeCount: () => changes };
+}
+
+function ids(endpoints: Iterable<ChannelEndpoint>): string[] {
+  return Array.from(endpoints, ({ id }) => id);
+}
+
+function only(service: ChannelService): ChannelEndpoint {
+  const [first] = service.endpoints();
+  if (first === undefined) throw new Error("no endpoint is registered");
+  return first;
+}
+
+const DRAINING = { state: "draining", revision: 1 } as const;
+
+test("a channel's service is waiting at first, overdue after 5 s, and known once its endpoints arrive", () => {
+  const { clock, mesh, service, changeCount } = opened();
+  expect(mesh.asked).toEqual(["default/orders"]);
+  expect(service.state).toBe("waiting");
+  clock.advance(FIRST_ANSWER_MS);
+  expect(service.state).toBe("overdue");
+  expect(changeCount()).toBe(1);
+  mesh.setEndpoints([endpoint("a")]);
+  expect(service.state).toBe("known");
+  expect(changeCount()).toBe(2);
+  expect(ids(service.endpoints())).toEqual(["a"]);
+});
+
+test("a service that another channel uses is known immediately, and starts no timer", () => {
+  const { clock, mesh } = opened();
+  mesh.setEndpoints([endpoint("a")]);
+  const second = mesh.services.open("default", "orders");
+  expect(second?.state).toBe("known");
+  expect(ids(second?.endpoints() ?? [])).toEqual(["a"]);
+  let changes = 0;
+  second?.subscribe(() => {
+    changes += 1;
+  });
+  clock.advance(2 * FIRST_ANSWER_MS);
+  expect(changes).toBe(0);
+});
+
+test("opening a channel service with an invalid name returns undefined", () => {
+  expect(opened().mesh.services.open(undefined, "Orders")).toBeUndefined();
+});
+
+test("a channel endpoint object is reused while its process and address stay the same", () => {
+  const { mesh, service } = opened();
+  mesh.setEndpoints([endpoint("a")]);
+  const first = only(service);
+  mesh.setEndpoints([endpoint("a", { weight: 7 }), endpoint("b")]);
+  expect(only(service)).toBe(first);
+  mesh.setEndpoints([endpoint("a", { port: 81 })]);
+  expect(only(service)).not.toBe(first);
+  expect(first.isLeaving).toBe(true);
+  const second = only(service);
+  mesh.setEndpoints([endpoint("a", { port: 81, process: "a-2" })]);
+  expect(only(service)).not.toBe(second);
+  expect(second.isLeaving).toBe(true);
+});
+
+test("a draining endpoint gets no calls unless it is the only one left", () => {
+  const { mesh, service } = opened();
+  mesh.setEndpoints([endpoint("a"), endpoint("b")]);
+  const [a] = service.endpoints();
+  mesh.setEndpoints([endpoint("a", DRAINING), endpoint("b")]);
+  expect(a).toMatchObject({ isLeaving: true, isWanted: false });
+  expect(service.pick([])?.id).toBe("b");
+  mesh.setEndpoints([endpoint("a", DRAINING)]);
+  expect(a).toMatchObject({ isLeaving: false, isWanted: true });
+  expect(service.pick([])).toBe(a);
+  mesh.setEndpoints([endpoint("a", { ...DRAINING, revision: 2, state: "unhealthy" })]);
+  expect(a).toMatchObject({ isLeaving: false, isWanted: false });
+  expect(service.pick([])).toBeUndefined();
+  expect(service.whyEmpty()).toMatch(/1 unhealthy/);
+});
+
+test("an unreachable endpoint is picked only when there is no other", () => {
+  const { mesh, service } = opened();
+  mesh.setEndpoints([endpoint("a"), endpoint("b")]);
+  const [a, b] = [...service.endpoints()];
+  const unreachable = a === undefined ? [] : [a];
+  for (let i = 0; i < 10; i++) expect(service.pick(unreachable)).toBe(b);
+  expect(service.pick([...service.endpoints()])).toBeDefined();
+});
+
+test("a hashing policy sends all channels of a process to one endpoint", () => {
+  const { mesh, service } = opened("source_hash");
+  mesh.setEndpoints(["a", "b", "c", "d"].map((id) => endpoint(id)));
+  const other = mesh.services.open(undefined, "orders");
+  const picked = [service, other, service, other].map((channel) => channel?.pick([])?.id);
+  expect(new Set(picked).size).toBe(1);
+});
+
+test("source_hash on a header follows the call's metadata, and spreads calls without it", () => {
+  const { mesh, service } = opened("source_hash");
+  mesh.setEndpoints(["a", "b", "c", "d"].map((id) => endpoint(id)));
+  for (const upstream of mesh.table.upstreams())
+    upstream.setSettings({ ...upstream.settings, hashOn: "header:x-user" });
+  const reached = (userOf: (i: number) => string) => {
+    const pick = (_: unknown, i: number) =>
+      service.pick([], { path: "/", header: () => userOf(i) });
+    return new Set(Array.from({ length: 100 }, pick)).size;
+  };
+  expect([reached(() => "ann"), reached(String), reached(() => "")]).toEqual([1, 4, 4]);
+});
+
+test.each([
+  { what: "a quick answer", respondsMs: 5, endsMs: 5, outcome: "success", observedMs: 5 },
+  { what: "a long stream", respondsMs: 5, endsMs: 7_200_000, outcome: "success", observedMs: 5 },
+  { what: "a watch that ends", respondsMs: 5, endsMs: 50_000, outcome: "cancelled", observedMs: 5 },
+  {
+    what: "a slow answer",
+    respondsMs: undefined,
+    endsMs: 900,
+    outcome: "success",
+    observedMs: 900,
+  },
+  {
+    what: "a stream without events",
+    respondsMs: undefined,
+    endsMs: LONGEST_RESPONSE_MS + 1,
+    outcome: "success",
+    observedMs: 0,
+  },
+  {
+    what: "a call without answer",
+    respondsMs: undefined,
+    endsMs: LONGEST_RESPONSE_MS + 1,
+    outcome: "failure",
+    observedMs: 0,
+  },
+] as const)(
+  "the latency recorded for $what is $observedMs ms",
+  ({ respondsMs, endsMs, outcome, observedMs }) => {
+    const { clock, mesh, service } = opened("peak_ewma");
+    mesh.setEndpoints([endpoint("a")]);
+    clock.advance(1_000);
+    const a = only(service);
+    const beganAtMs = a.begin();
+    expect(mesh.inFlight()).toEqual({ a: 1 });
+    clock.advance(endsMs);
+    a.end(outcome, beganAtMs, respondsMs === undefined ? undefined : beganAtMs + respondsMs);
+    expect(mesh.inFlight()).toEqual({ a: 0 });
+    const [load] = mesh.upstream().loads;
+    expect(load?.ewmaMs).toBe(observedMs);
+  },
+);
+
+test("a closed channel gets no updates, but its open calls can still finish", () => {
+  const { clock, mesh, service, changeCount } = opened();
+  mesh.setEndpoints([endpoint("a")]);
+  const a = only(service);
+  const beganAtMs = a.begin();
+  service.close();
+  mesh.setEndpoints([endpoint("b")]);
+  clock.advance(2 * FIRST_ANSWER_MS);
+  expect(changeCount()).toBe(1);
+  a.end("success", beganAtMs, undefined);
+  expect(mesh.idle).toEqual(["a"]);
+});
+
+test.each([
+  [undefined, ["b"]],
+  ["overload", ["a", "b"]],
+])(
+  "after repeated call failures with the cause %s, the endpoints %o are not ejected",
+  (cause, inUse) => {
+    const { mesh, service } = opened();
+    mesh.setEndpoints([endpoint("a"), endpoint("b")]);
+    const first = only(service);
+    for (let i = 0; i < 6; i++) {
+      const beganAtMs = first.begin();
+      first.failed?.(503, cause);
+      first.end("failure", beganAtMs, undefined);
+    }
+    const kept = [...service.endpoints()].filter((one) => !Reflect.get(one, "load").ejection);
+    expect(ids(kept)).toEqual(inUse);
+  },
+);

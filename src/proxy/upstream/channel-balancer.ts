@@ -1,0 +1,208 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { operationOf, operationOfRule } from "../../routing/core/operation.ts";
+import type { RouteRequest } from "../../routing/core/request-match.ts";
+import { isSameConnectionTarget } from "../../routing/core/same-place.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import type { Random } from "../../shared/core/random.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { hashOfKey, keyInRequest } from "../request/affinity-key.ts";
+import { RequestRouting } from "../request/request-routing.ts";
+import { createInProcessRouter, type OwnRequest, type Router } from "../request/router.ts";
+import { countRequest } from "../telemetry/count-request.ts";
+import type {
+  CallRequest,
+  CallRoute,
+  ChannelEndpoint,
+  ChannelService,
+  ChannelServiceState,
+  ChannelServices,
+  EndedCall,
+} from "./channel-balancing.ts";
+import { BalancedEndpoint } from "./channel-endpoint.ts";
+import { type CalledService, RoutedCall } from "./routed-call.ts";
+import { RoutedEntries } from "./routed-entries.ts";
+import type { ServiceEntry, ServiceTable } from "./service-table.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+/** The timeout for a service's first update. A running control plane needs milliseconds, a starting one seconds. */
+export const FIRST_ANSWER_MS = 5_000;
+
+export interface ChannelBalancerOptions {
+  readonly table: ServiceTable;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Default for services named without a namespace. */
+  readonly namespace: string;
+  /** Returns the service name under which this process makes calls. Default: none. */
+  readonly caller?: () => string;
+}
+
+/** Balances gRPC channel calls across the endpoints of the services in a table. */
+export class ChannelBalancer implements ChannelServices {
+  readonly #options: ChannelBalancerOptions;
+  /**
+   * Replaces the client's address in hashing policies. A process is one client, so all of its channels
+   * use the same endpoint.
+   */
+  readonly #clientKey: number;
+
+  constructor(options: ChannelBalancerOptions) {
+    this.#options = options;
+    this.#clientKey = Math.floor(options.random() * 2 ** 32);
+  }
+
+  open(namespace: string | undefined, service: string): ChannelService | undefined {
+    const { table } = this.#options;
+    const entry = table.subscribe(namespace ?? this.#options.namespace, service);
+    if (entry === undefined) return undefined;
+    return new BalancedService(entry, this.#options, this.#clientKey);
+  }
+}
+
+const NOTHING_TRIED: readonly EndpointLoad[] = [];
+
+/** One channel's view of a service. Load and policy are shared by the whole process. */
+class BalancedService implements ChannelService, CalledService {
+  readonly key: ServiceKey;
+  readonly #entry: ServiceEntry;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly #clientKey: number;
+  readonly #router: Router<OwnRequest>;
+  readonly #listeners = new Set<() => void>();
+  readonly #entries: RoutedEntries;
+  readonly #cancelTimer: () => void;
+  #isOverdue = false;
+  #byLoad = new Map<EndpointLoad, BalancedEndpoint>();
+
+  constructor(entry: ServiceEntry, options: ChannelBalancerOptions, clientKey: number) {
+    this.key = entry.key;
+    this.#entry = entry;
+    const { table, clock, random, caller = () => "" } = options;
+    this.clock = clock;
+    this.random = random;
+    this.#clientKey = clientKey;
+    this.#router = createInProcessRouter({ table, random, caller }, String(clientKey));
+    this.#entries = new RoutedEntries(table, entry, () => this.#changed());
+    this.#cancelTimer = peerTimeout(clock, FIRST_ANSWER_MS, () => this.#overdue());
+    if (this.state === "known") this.#cancelTimer();
+    this.#refresh();
+  }
+
+  get state(): ChannelServiceState {
+    if (this.#entry.origin !== "waiting") return "known";
+    return this.#isOverdue ? "overdue" : "waiting";
+  }
+
+  endpoints(): Iterable<ChannelEndpoint> {
+    return this.#byLoad.values();
+  }
+
+  subscribe(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  pick(
+    unreachable: readonly ChannelEndpoint[],
+    request?: CallRequest,
+  ): ChannelEndpoint | undefined {
+    const tried = unreachable.length === 0 ? NOTHING_TRIED : this.#loadsOf(unreachable);
+    const { upstream } = this.#entry;
+    const load = upstream.pick(
+      this.clock.nowMs(),
+      this.random,
+      this.hashOf(upstream, request),
+      tried,
+    );
+    return load === undefined ? undefined : this.#byLoad.get(load);
+  }
+
+  route(request: RouteRequest, path: string): CallRoute | undefined {
+    const { upstream } = this.#entry;
+    const { rules } = upstream;
+    if (rules === undefined) return undefined;
+    const own = { ...request, path };
+    const target = { path, strippedPrefix: "" };
+    return new RoutedCall(
+      () => new RequestRouting(this.#router, upstream, rules, own, target, this.clock.nowMs()),
+      this,
+      own,
+    );
+  }
+
+  hashOf({ isHashing, settings }: UpstreamService, request: CallRequest | undefined): number {
+    const { hashOn = "ip" } = settings;
+    if (!isHashing || hashOn === "ip" || request === undefined) return this.#clientKey;
+    return hashOfKey(keyInRequest(request, hashOn), this.random);
+  }
+
+  callEnded({ path, ...ended }: EndedCall, route: CallRoute | undefined): void {
+    const called = this.#entry.upstream;
+    const decision = route?.decision;
+    const chosen = decision && this.#router.serviceOf(decision.backend.service, called);
+    const operation =
+      (decision && operationOfRule(decision)) ?? operationOf("grpc", "", decision?.path ?? path);
+    countRequest({ ...ended, called, chosen, decision, operation });
+  }
+
+  endpointOf(load: EndpointLoad): BalancedEndpoint | undefined {
+    return this.#byLoad.get(load);
+  }
+
+  whyEmpty(): string {
+    return this.#entry.upstream.whyEmpty();
+  }
+
+  nowMs(): number {
+    return this.clock.nowMs();
+  }
+
+  close(): void {
+    this.#entries.stop();
+    this.#cancelTimer();
+    this.#listeners.clear();
+  }
+
+  #loadsOf(endpoints: readonly ChannelEndpoint[]): EndpointLoad[] {
+    const wanted = new Set(endpoints);
+    const loads: EndpointLoad[] = [];
+    for (const [load, endpoint] of this.#byLoad) if (wanted.has(endpoint)) loads.push(load);
+    return loads;
+  }
+
+  #overdue(): void {
+    this.#isOverdue = true;
+    this.#tell();
+  }
+
+  #changed(): void {
+    this.#cancelTimer();
+    this.#refresh();
+    this.#tell();
+  }
+
+  /** Rebuilds the endpoint map. Reuses objects whose address is unchanged, because connections are tied to them. */
+  #refresh(): void {
+    const former = this.#byLoad;
+    this.#byLoad = new Map();
+    for (const { upstream } of this.#entries.entries()) {
+      for (const load of upstream.loads) {
+        const target = upstream.targetOf(load.endpoint, "grpc");
+        if (target === undefined) continue;
+        const known = former.get(load);
+        const stays = known !== undefined && isSameConnectionTarget(known, target);
+        const endpoint = stays ? known : new BalancedEndpoint(load, target, upstream, this.clock);
+        this.#byLoad.set(load, endpoint);
+      }
+    }
+    for (const [load, endpoint] of former) {
+      if (this.#byLoad.get(load) !== endpoint) endpoint.hasLeft = true;
+    }
+  }
+
+  #tell(): void {
+    for (const listener of [...this.#listeners]) listener();
+  }
+}

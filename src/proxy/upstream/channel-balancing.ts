@@ -1,0 +1,146 @@
+import type { LoadReport } from "../../balancing/core/load-report.ts";
+import type { Decision } from "../../routing/core/decide.ts";
+import type { RouteRequest } from "../../routing/core/request-match.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import type { Address } from "../../shared/core/instance.ts";
+import type { EndpointTls } from "../../shared/core/mesh-tls.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { RequestResult } from "../../shared/core/request-outcome.ts";
+
+/**
+ * Balancing for clients that keep a connection to each endpoint: the mesh lists the endpoints and picks
+ * one for each call; the client reports when a call begins and ends.
+ */
+
+/** One process of an endpoint, at one address. The object stays the same until the process is removed. */
+export interface ChannelEndpoint {
+  /** The instance id, for display. */
+  readonly id: string;
+  readonly address: Address;
+  /** 0 for a unix socket. */
+  readonly port: number;
+  /** Defaults to the channel's credentials. */
+  readonly tls?: EndpointTls | undefined;
+  /** Whether to keep a connection open, because the endpoint may be picked now or when other endpoints fail. */
+  readonly isWanted: boolean;
+  /** Whether the endpoint is draining or removed. A call that picked it but has not started should pick again. */
+  readonly isLeaving: boolean;
+
+  /** Counts a call in flight. @returns the current time, to be passed to exactly one `end`. */
+  begin(): number;
+
+  /**
+   * Registers a running call. `breakOff` must abort the call when the endpoint's long-lived connections are closed.
+   * @returns a function to call when the call has ended.
+   */
+  track(breakOff: (why: string) => void): () => void;
+
+  /** Records that the endpoint's agent rejected the call that just ended as `refused`. */
+  refusedByMesh(): void;
+
+  /**
+   * Records details of a failed call, which may merely indicate overload. Call it just before `end`.
+   * @param status the HTTP equivalent of the call's status code
+   * @param refusedBy the cause, if the endpoint's agent rejected the call
+   */
+  failed?(status: number, refusedBy: string | undefined): void;
+
+  /** Records the load report from a response. Call it before `end`. */
+  reported(report: LoadReport): void;
+
+  /**
+   * @param beganAtMs the result of `begin`.
+   * @param respondedAtMs when the first part of the response arrived, by the service's `nowMs`;
+   *   `undefined` when none did. Streams may last for hours, so only their first response measures the
+   *   endpoint's speed.
+   */
+  end(outcome: AttemptOutcome, beganAtMs: number, respondedAtMs: number | undefined): void;
+}
+
+/** The parts of a call that a hashing policy may use. */
+export interface CallRequest extends Pick<RouteRequest, "header"> {
+  readonly path: string;
+}
+
+/** The routing decision and state for one call, shared by all of its attempts. */
+export interface CallRoute {
+  readonly decision: Decision;
+  /** Whether the call is routed to another service whose endpoints are not yet known. */
+  readonly isWaiting: boolean;
+
+  /** Like `ChannelService.pick`. @param mayLeave treats a backend whose endpoints are all unreachable as empty */
+  pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined;
+  whyEmpty(): string;
+
+  /** Randomly selects the fault to inject into one attempt, if any. See `drawFault`. */
+  drawFault(): { readonly delayMs: number; readonly status: number } | undefined;
+  /** Counts an attempt that an injected fault ended. */
+  injected(outcome: AttemptOutcome, delayMs: number): void;
+
+  /** For a routed call, use `reported` and `end` instead of the endpoint's methods of the same names. */
+  reported(endpoint: ChannelEndpoint, report: LoadReport): void;
+  end(
+    endpoint: ChannelEndpoint,
+    outcome: AttemptOutcome,
+    beganAtMs: number,
+    respondedAtMs?: number,
+  ): void;
+}
+
+/** Whether a service's endpoints are known. `waiting`: not yet. `overdue`: still unknown after the callers' timeout. */
+export type ChannelServiceState = "waiting" | "overdue" | "known";
+
+export interface EndedCall {
+  readonly path: string;
+  /** The endpoint of the last attempt; `""` if there was no attempt. */
+  readonly endpointId: string;
+  readonly result: RequestResult;
+  readonly latencyMs: number;
+}
+
+/** One channel's subscription to a service. */
+export interface ChannelService {
+  readonly key: ServiceKey;
+  readonly state: ChannelServiceState;
+
+  /** Returns all registered endpoints in any state, including those of services that the routing rules refer to. */
+  endpoints(): Iterable<ChannelEndpoint>;
+
+  /** Calls `listener` synchronously when `state` or the endpoints changed. @returns a function that unsubscribes. */
+  subscribe(listener: () => void): () => void;
+
+  /**
+   * Picks the endpoint of a call.
+   *
+   * @param unreachable endpoints that are picked only when no other is usable.
+   * @param request for a policy that hashes a header or the path.
+   * @returns `undefined` when no endpoint can take the call; see `whyEmpty`.
+   */
+  pick(unreachable: readonly ChannelEndpoint[], request?: CallRequest): ChannelEndpoint | undefined;
+
+  /** @returns `undefined` if the service has no routing rules; use `pick` in that case */
+  route(request: RouteRequest, path: string): CallRoute | undefined;
+
+  /** Counts a call after its last attempt. */
+  callEnded(call: EndedCall, route: CallRoute | undefined): void;
+
+  /** Returns a human-readable explanation of why no endpoint is available, and what to do. */
+  whyEmpty(): string;
+
+  /** The monotonic time used to measure calls. */
+  nowMs(): number;
+
+  /** Unsubscribes. Calls in flight still report their end to their endpoint. */
+  close(): void;
+}
+
+/** The services of one mesh. */
+export interface ChannelServices {
+  /**
+   * Subscribes to a service.
+   *
+   * @param namespace defaults to the mesh's own.
+   * @returns `undefined` for an invalid name, or when the mesh has reached its limit of services.
+   */
+  open(namespace: string | undefined, service: string): ChannelService | undefined;
+}

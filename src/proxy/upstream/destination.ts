@@ -1,0 +1,62 @@
+/** Applies the port and the instance that an upstream selects to the endpoints of a service. */
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { choosePort, type Destination, portNameFor } from "../../routing/core/port-choice.ts";
+import type { Port } from "../../shared/core/instance.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+/** Returns an instance regardless of weight and priority, unless it is unhealthy, or draining and not a candidate. */
+export function usableInstance(service: UpstreamService, id: string): EndpointLoad | undefined {
+  const load = service.loadOf(id);
+  if (load === undefined || !service.allows(load.endpoint)) return undefined;
+  const { state } = load.endpoint;
+  return state === "unhealthy" || (state === "draining" && !service.candidates.includes(load))
+    ? undefined
+    : load;
+}
+
+/** Whether an instance with the selected port can accept a new connection. */
+export function canReach(service: UpstreamService, { instance, targetPort }: Destination): boolean {
+  const loads = instance === undefined ? service.candidates : [usableInstance(service, instance)];
+  return loads.some((load) =>
+    load?.endpoint.ports.some(({ name }) => name === (targetPort ?? name)),
+  );
+}
+
+/** Returns the port for a connection of unknown protocol, even from an unusable instance; `undefined` without instances. */
+export function portForNewConnection(
+  service: UpstreamService,
+  destination: Destination = {},
+): Port | undefined {
+  const [any] = service.loads;
+  const { endpoint } =
+    service.loadOf(destination.instance ?? "") ?? service.candidates[0] ?? any ?? {};
+  return (
+    endpoint &&
+    choosePort(
+      endpoint.ports,
+      "http",
+      portNameFor(endpoint, "http", destination, service.settings.port),
+    )
+  );
+}
+
+/** Why the selected instance or port cannot be used; `undefined` if the selection is not the cause. */
+export function whyNoDestination(
+  service: UpstreamService,
+  { instance, targetPort }: Destination = {},
+  picked?: EndpointLoad,
+): string | undefined {
+  const { key } = service;
+  if (instance !== undefined && usableInstance(service, instance) === undefined) {
+    const { endpoint } = service.loadOf(instance) ?? {};
+    if (endpoint === undefined)
+      return `${key} has no instance ${instance}; start it, or correct the upstream`;
+    return service.allows(endpoint)
+      ? `the instance ${instance} of ${key} is ${endpoint.state}`
+      : undefined;
+  }
+  const names = picked?.endpoint.ports.map(({ name }) => name);
+  if (targetPort === undefined || names === undefined || names.includes(targetPort))
+    return undefined;
+  return `the instance ${picked?.endpoint.id} of ${key} has no port "${targetPort}", only: ${names.join(", ")}; correct the upstream`;
+}

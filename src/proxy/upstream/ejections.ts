@@ -1,0 +1,221 @@
+import { countConsecutiveFailures, ejectionMs } from "../../balancing/core/ejection-time.ts";
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { Traffic } from "../../routing/core/port-choice.ts";
+import { isBehindAgent } from "../../shared/core/agent-labels.ts";
+import type { Random } from "../../shared/core/random.ts";
+import type {
+  ProbeResult,
+  Prober,
+  TcpProbeTarget,
+  TunnelProber,
+} from "../../shared/probe/prober.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { poolKey } from "./attempt-target.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+/** Rate-limits the probes of a suspected endpoint, because every request to a slow service raises a suspicion. */
+const SUSPICION_INTERVAL_MS = 5_000;
+
+/** A health check detects a dead application within this time, even with three checks that are 15 s apart. */
+export const HEALTH_PROOF_MS = 60_000;
+
+export interface EjectionsDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly prober: Prober<TcpProbeTarget>;
+  /** Asks a TCP endpoint's agent to connect to its application. The library omits it, having no TCP ports. */
+  readonly tunnelProber?: TunnelProber | undefined;
+  /** Replaces the connections to one process of an endpoint; `key` comes from `poolKey`. */
+  readonly retirePool: (key: string) => void;
+}
+
+/** An endpoint that may be down, and the traffic type that failed, which selects the port to probe. */
+export interface SuspectEndpoint {
+  readonly service: UpstreamService;
+  readonly load: EndpointLoad;
+  readonly traffic: Traffic;
+}
+
+interface History {
+  /** The number of consecutive failures. */
+  failures: number;
+  /** When the endpoint last became reachable; -Infinity if never. */
+  returnedAtMs: number;
+  /** When the endpoint was last probed because of a suspicion. */
+  checkedAtMs: number;
+  /** When the endpoint's health check last substituted for a trial request. */
+  trustedAtMs: number;
+}
+
+/**
+ * Ejects endpoints that this agent cannot connect to, regardless of their state in the control plane. One failed
+ * connect is enough, because the agent then probes in the background, without risking requests. Source of the idea:
+ * Envoy, outlier detection; HAProxy, `observe layer4`.
+ */
+export class Ejections {
+  readonly #deps: EjectionsDependencies;
+  readonly #histories = new WeakMap<EndpointLoad, History>();
+  /** Cancels the timer or the probe of an endpoint. */
+  readonly #pending = new Map<EndpointLoad, () => void>();
+  /** Cancels the wait for an endpoint's trial request. */
+  readonly #awaitedTrials = new Map<EndpointLoad, () => void>();
+  #isStopped = false;
+
+  constructor(deps: EjectionsDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Ejects an endpoint to which an attempt failed to connect, unless it is the only endpoint. */
+  connectFailed(suspect: SuspectEndpoint, why: string): void {
+    const { service, load } = suspect;
+    if (this.#isStopped || load.isUnreachable || !service.hasOthers(load)) return;
+    this.#eject(suspect, why);
+  }
+
+  /** Probes an endpoint after an ambiguous failure: a dead machine, a slow service or an impatient client. */
+  suspected(suspect: SuspectEndpoint): void {
+    const { service, load } = suspect;
+    if (this.#isStopped || this.#pending.has(load) || !service.hasOthers(load)) return;
+    const nowMs = this.#deps.clock.nowMs();
+    const history = this.#historyOf(load);
+    if (nowMs - history.checkedAtMs < SUSPICION_INTERVAL_MS) return;
+    history.checkedAtMs = nowMs;
+    this.#probe(suspect);
+  }
+
+  /** Restores an unreachable endpoint that responded. @param beganAtMs requests from before the ejection are ignored. */
+  answered(suspect: SuspectEndpoint, beganAtMs: number): void {
+    const { ejection } = suspect.load;
+    if (ejection !== undefined && suspect.load.isUnreachable && beganAtMs > ejection.sinceMs)
+      this.#return(suspect);
+  }
+
+  /** Cancels all timers and probes, and prevents new ones. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const timers of [this.#pending, this.#awaitedTrials]) {
+      for (const cancel of timers.values()) cancel();
+      timers.clear();
+    }
+  }
+
+  #eject(suspect: SuspectEndpoint, why: string): void {
+    const { service, load } = suspect;
+    const nowMs = this.#deps.clock.nowMs();
+    const history = this.#historyOf(load);
+    history.failures = countConsecutiveFailures(history.failures, nowMs - history.returnedAtMs);
+    service.eject(load, { why, sinceMs: nowMs });
+    this.#probeLater(suspect);
+  }
+
+  #probeLater(suspect: SuspectEndpoint): void {
+    const { clock, random } = this.#deps;
+    const { failures } = this.#historyOf(suspect.load);
+    this.#pending.get(suspect.load)?.();
+    const cancel = clock.after(ejectionMs(failures, random), () => this.#probe(suspect));
+    this.#pending.set(suspect.load, cancel);
+  }
+
+  #probe(suspect: SuspectEndpoint): void {
+    const { service, load, traffic } = suspect;
+    const { clock, prober, tunnelProber } = this.#deps;
+    this.#pending.get(load)?.();
+    this.#pending.delete(load);
+    const target = service.targetOf(load.endpoint, traffic);
+    if (target === undefined || !service.hasOthers(load)) {
+      service.restore(load);
+      return;
+    }
+    const { address, port } = target;
+    // A Unix socket accepts or refuses immediately, so a real request can serve as the probe.
+    if (address.kind === "unix") {
+      this.#return(suspect);
+      return;
+    }
+    const abort = new AbortController();
+    this.#pending.set(load, () => abort.abort());
+    const { connectTimeoutMs } = service.settings;
+    const beganAtMs = clock.nowMs();
+    const probe = { kind: "tcp", host: address.value, port } as const;
+    // Probe through a tunnel: a standby's clients may never reconnect, so failback cannot wait for a trial request.
+    const isTunnel = load.isUnreachable && traffic === "tcp" && target.tls?.kind === "mesh";
+    const tunnel = isTunnel ? tunnelProber?.(target, connectTimeoutMs, abort.signal) : undefined;
+    const reachesApplication = tunnel !== undefined || !isBehindAgent(load.endpoint);
+    void (tunnel ?? prober.probe(probe, connectTimeoutMs, abort.signal)).then((result) => {
+      if (!abort.signal.aborted) this.#probed(suspect, result, beganAtMs, reachesApplication);
+    });
+  }
+
+  #probed(
+    suspect: SuspectEndpoint,
+    { ok, detail, isUnsent, isRefused }: ProbeResult,
+    beganAtMs: number,
+    reachesApplication: boolean,
+  ): void {
+    const { service, load } = suspect;
+    const tookMs = this.#deps.clock.nowMs() - beganAtMs;
+    // A flooded port ignores connection requests, but serves its open connections.
+    const isOnlyBusy = !isRefused && load.respondedAtMs > beganAtMs;
+    this.#pending.delete(load);
+    if (ok) {
+      if (tookMs > service.quickConnectMs) load.isFar = true;
+      if (!load.isUnreachable) return;
+      const { id, registrationId } = load.endpoint;
+      // The machine may have rebooted, in which case the old connections would never get a response.
+      this.#deps.retirePool(poolKey(service.key, id, registrationId));
+      this.#return(suspect, reachesApplication);
+    } else if (isUnsent || isOnlyBusy) {
+      if (load.isUnreachable) this.#probeLater(suspect);
+    } else if (!load.isUnreachable) this.#eject(suspect, detail);
+    else {
+      this.#historyOf(load).failures++;
+      this.#probeLater(suspect);
+    }
+  }
+
+  #return(suspect: SuspectEndpoint, isProven = true): void {
+    const { service, load, traffic } = suspect;
+    this.#pending.get(load)?.();
+    this.#pending.delete(load);
+    this.#historyOf(load).returnedAtMs = this.#deps.clock.nowMs();
+    const wereAllEjected = service.candidates[0]?.ejection !== undefined;
+    if (isProven) service.restore(load);
+    else this.#offerTrial(suspect);
+    if (!wereAllEjected) return;
+    // This agent's network was probably at fault. Probe the other endpoints, so that one does not get all requests.
+    for (const other of service.loads) {
+      if (other.isUnreachable) this.#probe({ service, load: other, traffic });
+    }
+  }
+
+  /**
+   * Offers an endpoint a trial request. Clients with long-lived connections to a backup never send one, so after a
+   * timeout a passing health check counts instead. This happens once per outage, so that a missing health check cannot
+   * cause repeated failbacks.
+   */
+  #offerTrial({ service, load }: SuspectEndpoint): void {
+    const { clock } = this.#deps;
+    const history = this.#historyOf(load);
+    const offeredAtMs = clock.nowMs();
+    service.offerTrial(load);
+    this.#awaitedTrials.get(load)?.();
+    const cancel = clock.after(HEALTH_PROOF_MS, () => {
+      this.#awaitedTrials.delete(load);
+      const isUntried = load.isOnTrial && load.failedAtMs <= offeredAtMs;
+      const wasRefuted = history.trustedAtMs > Math.max(load.answeredAtMs, load.respondedAtMs);
+      if (!isUntried || wasRefuted || load.endpoint.state !== "healthy") return;
+      history.trustedAtMs = clock.nowMs();
+      service.skipTrial(load, history.trustedAtMs);
+    });
+    this.#awaitedTrials.set(load, cancel);
+  }
+
+  #historyOf(load: EndpointLoad): History {
+    const known = this.#histories.get(load);
+    if (known !== undefined) return known;
+    const never = Number.NEGATIVE_INFINITY;
+    const history = { failures: 0, returnedAtMs: never, checkedAtMs: never, trustedAtMs: never };
+    this.#histories.set(load, history);
+    return history;
+  }
+}

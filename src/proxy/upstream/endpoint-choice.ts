@@ -1,0 +1,72 @@
+import { isUsable, selectLevels } from "../../balancing/core/candidates.ts";
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { Picker, PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
+import { type Subset, withSubsets } from "../../balancing/core/subset.ts";
+import { pickUntried } from "../../balancing/core/untried.ts";
+import { mix32 } from "../../shared/core/hash.ts";
+import type { Random } from "../../shared/core/random.ts";
+
+/** How often the policy is asked for an untried endpoint before a direct search. Enough unless most were tried. */
+const MAX_REDRAWS = 4;
+
+/** Balances across a service's endpoints, or the subset that a route selects. Load state is shared per service. */
+export class EndpointChoice {
+  readonly policies: PolicyByLevel;
+  /** Endpoints that new requests may go to. */
+  candidates: readonly EndpointLoad[] = [];
+  /** The version of the service's endpoint list at the last selection. */
+  version = -1;
+  #loads: readonly EndpointLoad[] = [];
+  #usable: readonly EndpointLoad[] | undefined;
+  #picker: Picker;
+  #isHealthy = false;
+
+  constructor(policies: PolicyByLevel) {
+    this.policies = policies;
+    this.#picker = policies;
+  }
+
+  /** @param limit restricts the number of endpoints that this agent uses */
+  select(loads: readonly EndpointLoad[], limit: Subset | undefined): void {
+    const all = selectLevels(loads);
+    const levels = limit === undefined ? all : withSubsets(all, limit);
+    this.#loads = loads;
+    this.#usable = undefined;
+    // `flatMap` copies one item at a time.
+    this.candidates = ([] as EndpointLoad[]).concat(...levels.map((level) => level.loads));
+    this.#isHealthy = this.candidates.some(isUsable);
+    this.#picker = this.policies.update(levels);
+  }
+
+  /** The endpoints that are not a last resort, including those that get no requests at present. Candidates come first. */
+  get usable(): readonly EndpointLoad[] {
+    this.#usable ??= [...new Set([...this.candidates, ...this.#loads])].filter(isUsable);
+    return this.#usable;
+  }
+
+  /** Whether a usable endpoint exists that is not in `tried`. */
+  canServe(tried: readonly EndpointLoad[]): boolean {
+    if (tried.length === 0) return this.#isHealthy;
+    return this.usable.some((load) => !tried.includes(load));
+  }
+
+  /** See `UpstreamService.pick`. */
+  pick(
+    nowMs: number,
+    random: Random,
+    key: number,
+    tried: readonly EndpointLoad[],
+  ): EndpointLoad | undefined {
+    if (tried.length === 0) return this.#picker.pick(nowMs, random, key);
+    for (let draw = 1; draw <= MAX_REDRAWS; draw++) {
+      // A hashing policy picks another endpoint only for another key.
+      const load = this.#picker.pick(nowMs, random, mix32(key + tried.length * MAX_REDRAWS + draw));
+      if (load === undefined || !tried.includes(load)) return load;
+    }
+    return (
+      pickUntried(this.candidates, tried, random) ??
+      pickUntried(this.usable, tried, random) ??
+      this.#picker.pick(nowMs, random, key)
+    );
+  }
+}

@@ -1,0 +1,168 @@
+import { expect, test } from "vitest";
+import {
+  EMPTY_SNAPSHOT,
+  EPOCH,
+  endpoint,
+  snapshot,
+} from "../../../test/support/client/endpoint-updates.ts";
+import { FakeLog } from "../../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import type { CloseOccasion } from "../../balancing/core/unwanted-connections.ts";
+import type { Endpoint, RemovalReason } from "../../shared/core/endpoint.ts";
+import { LongConnections, REQUEST_GRACE_MS } from "./long-connections.ts";
+import { ServiceTable } from "./service-table.ts";
+
+const MASTER = endpoint("master");
+const BACKUP = { ...endpoint("backup", { port: 2 }), priority: 1 };
+const changed = (from: Endpoint, to: object): Endpoint => ({
+  ...from,
+  ...to,
+  hash: from.hash + 1n,
+});
+const SICK = changed(MASTER, { state: "unhealthy" });
+
+function database(closeConnectionsOn: readonly CloseOccasion[], endpoints: Endpoint[]) {
+  const clock = new FakeClock();
+  const log = new FakeLog();
+  const cut: string[] = [];
+  const cutPool = (key: string) => void cut.push(key.split("/")[2] ?? "");
+  const limits = { connectTimeoutMs: 1, requestTimeoutMs: 1, idleTimeoutMs: 1, retryAttempts: 0 };
+  const table = new ServiceTable({
+    clock,
+    log,
+    wantsAll: true,
+    isPolicyFixed: () => true,
+    onSubscribe() {},
+    onForget() {},
+    onIdle() {},
+    onChange() {},
+    settingsOf: () => ({
+      policy: "round_robin",
+      ...limits,
+      maxConnectionsPerEndpoint: 1,
+      closeConnectionsOn,
+    }),
+    longConnections: new LongConnections({ clock, log, cutPool }),
+  });
+  let version = 0;
+  const has = (now: Endpoint[], removed?: Endpoint, reason: RemovalReason = "evicted") => {
+    const removals = removed
+      ? [{ id: removed.id, registrationId: removed.registrationId, reason }]
+      : [];
+    table.apply({ ...snapshot(now), removals, version: ++version }, EPOCH);
+  };
+  has(endpoints);
+  const service = table.lookup(EMPTY_SNAPSHOT.namespace, EMPTY_SNAPSHOT.service);
+  const load = service?.candidates[0];
+  if (service === undefined || load === undefined) throw new Error("no endpoint takes connections");
+  service.begin(load, clock.nowMs());
+  return { clock, cut, has, service, load };
+}
+
+const BOTH = ["unhealthy", "failback"] as const;
+
+test.each([
+  { on: [], reason: "evicted", cut: ["master"] },
+  { on: [], reason: "deregistered", cut: [] },
+  { on: ["failback"], reason: "expired", cut: [] },
+  { on: ["unhealthy"], reason: "expired", cut: ["master"] },
+  { on: ["unhealthy"], reason: "deregistered", cut: ["master"] },
+] as const)(
+  "with closeConnectionsOn $on, when the master is $reason, connections are closed to $cut",
+  ({ on, reason, cut }) => {
+    const db = database(on, [MASTER, BACKUP]);
+    db.has([BACKUP], MASTER, reason);
+    expect(db.cut).toEqual(cut);
+  },
+);
+
+test.each([
+  { on: [], before: [MASTER, BACKUP], after: [SICK, BACKUP], cut: [] },
+  { on: ["unhealthy"], before: [MASTER, BACKUP], after: [SICK, BACKUP], cut: ["master"] },
+  { on: ["unhealthy"], before: [SICK, BACKUP], after: [MASTER, BACKUP], cut: [] },
+  { on: ["failback"], before: [SICK, BACKUP], after: [MASTER, BACKUP], cut: ["backup"] },
+  { on: ["failback"], before: [BACKUP], after: [MASTER, BACKUP], cut: ["backup"] },
+  { on: BOTH, before: [BACKUP], after: [SICK, BACKUP], cut: [] },
+  {
+    on: BOTH,
+    before: [MASTER, BACKUP],
+    after: [changed(MASTER, { state: "draining" }), BACKUP],
+    cut: [],
+  },
+  {
+    on: BOTH,
+    before: [MASTER, BACKUP],
+    after: [changed(MASTER, { state: "suspect" }), BACKUP],
+    cut: [],
+  },
+] as const)(
+  "case %#: with closeConnectionsOn $on, the connections to $cut are closed exactly once",
+  ({ on, before, after, cut }) => {
+    const db = database(on, [...before]);
+    db.has([...after]);
+    db.service.selectAgain();
+    expect(db.cut).toEqual(cut);
+  },
+);
+
+test("a backup keeps its connections while too few masters are healthy", () => {
+  const second = endpoint("second", { port: 3 });
+  const db = database(BOTH, [SICK, changed(second, { state: "unhealthy" }), BACKUP]);
+  db.has([SICK, second, BACKUP]);
+  expect(db.cut).toEqual([]);
+});
+
+test("the backup's connections are closed when this agent can reach the master again", () => {
+  const { service, load, cut } = database(BOTH, [MASTER, BACKUP]);
+  service.eject(load, { why: "refused", sinceMs: 0 });
+  for (const backup of service.candidates) service.begin(backup, 0);
+  expect(cut).toEqual([]);
+  service.restore(load);
+  expect(cut).toEqual(["backup"]);
+});
+
+test("connections survive a re-registration of the same instance, and close when it is evicted", () => {
+  const db = database(BOTH, [MASTER, BACKUP]);
+  const again = changed(MASTER, { registrationId: "again" });
+  db.has([again, BACKUP]);
+  expect(db.cut).toEqual([]);
+  const plain = database([], [MASTER, BACKUP]);
+  plain.has([again, BACKUP]);
+  plain.has([BACKUP], again);
+  expect(plain.cut).toEqual(["master"]);
+});
+
+test("a failback gives calls a grace period, and marks only unpinned attempts as cut", () => {
+  const { clock, has, load } = database(BOTH, [BACKUP]);
+  const broken: string[] = [];
+  const short = () => void broken.push("short");
+  load.calls = new Set([short, () => void broken.push("stream")]);
+  const startedAtMs = clock.nowMs();
+  has([MASTER, BACKUP]);
+  load.calls.delete(short);
+  load.calls.add(() => void broken.push("later"));
+  clock.advance(REQUEST_GRACE_MS - 1);
+  expect(broken).toEqual([]);
+  clock.advance(1);
+  expect(broken).toEqual(["stream"]);
+  expect([load.wasCut(startedAtMs), load.wasCut(startedAtMs, true)]).toEqual([true, false]);
+});
+
+test.each([
+  { outcome: "success", cut: ["backup"] },
+  { outcome: "failure", cut: [] },
+] as const)(
+  "a failback waits for a trial request to the master: $outcome closes the connections to $cut",
+  ({ outcome, cut }) => {
+    const { service, load, clock, ...db } = database(BOTH, [MASTER, BACKUP]);
+    service.eject(load, { why: "refused", sinceMs: 0 });
+    for (const backup of service.candidates) service.begin(backup, 0);
+    service.offerTrial(load);
+    clock.advance(60_000);
+    service.selectAgain();
+    expect(db.cut).toEqual([]);
+    service.begin(load, clock.nowMs());
+    service.end(load, outcome, clock.nowMs(), clock.nowMs());
+    expect(db.cut).toEqual(cut);
+  },
+);

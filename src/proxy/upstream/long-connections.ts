@@ -1,0 +1,83 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { FAILBACK, reasonToCloseConnections } from "../../balancing/core/unwanted-connections.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { poolKey } from "./attempt-target.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+/** The grace period for in-flight requests. Anything that runs longer is treated as a stream and aborted. */
+export const REQUEST_GRACE_MS = 5_000;
+
+/**
+ * Closes the TCP connections and WebSockets to one process of an endpoint immediately, and aborts remaining requests
+ * after `graceMs`. Later requests use new connections. @param key from `poolKey`
+ */
+export type CutPool = (key: string, why: string, graceMs: number, sparesPinned?: boolean) => void;
+
+export interface LongConnectionsDependencies {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly cutPool: CutPool;
+}
+
+/** Closes long-lived connections and streams to instances that should not serve their clients any more. */
+export class LongConnections {
+  readonly #deps: LongConnectionsDependencies;
+  /** The reason why each endpoint was cut. Kept while it applies, because sessions may still send new requests. */
+  readonly #unwanted = new WeakMap<EndpointLoad, string>();
+  readonly #cancels = new Set<() => void>();
+
+  constructor(deps: LongConnectionsDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Cuts the connections to evicted instances and their earlier processes. Call after updating the endpoints. */
+  evicted(service: UpstreamService, ids: readonly string[]): void {
+    if (ids.length === 0) return;
+    for (const load of service.retired) {
+      if (!ids.includes(load.endpoint.id)) continue;
+      this.#unwanted.delete(load);
+      this.#cut(service, load, "an operator evicted the instance");
+    }
+  }
+
+  /** Cuts the connections that the settings or strict mode forbid. Call whenever the candidates are reselected. */
+  review(service: UpstreamService): void {
+    const { closeConnectionsOn = [] } = service.settings;
+    if (closeConnectionsOn.length === 0 && !service.transport.isStrict) return;
+    for (const load of [...service.loads, ...service.retired]) {
+      const why = service.transport.refuses(load.endpoint)
+        ? "strict mode allows no plaintext"
+        : reasonToCloseConnections(load, service, closeConnectionsOn);
+      if (why === "") this.#unwanted.delete(load);
+      else this.#cut(service, load, why);
+    }
+  }
+
+  stop(): void {
+    for (const cancel of this.#cancels) cancel();
+    this.#cancels.clear();
+  }
+
+  #cut(service: UpstreamService, load: EndpointLoad, why: string): void {
+    const former = this.#unwanted.get(load);
+    this.#unwanted.set(load, why);
+    // Cut only once, except after a failback, which spares the connections that are pinned to this instance.
+    if (former !== undefined && (former !== FAILBACK || why === FAILBACK)) return;
+    if (load.inFlight === 0) return;
+    const { clock, log, cutPool } = this.#deps;
+    const { id, registrationId } = load.endpoint;
+    const fields = { service: service.key, instance: id, open: load.inFlight, reason: why };
+    log.info(fields, "closing the connections and streams to an instance");
+    load.cutAtMs = clock.nowMs();
+    if (why !== FAILBACK) load.pinnedCutAtMs = load.cutAtMs;
+    cutPool(poolKey(service.key, id, registrationId), why, REQUEST_GRACE_MS, why === FAILBACK);
+    const calls = [...(load.calls ?? [])];
+    if (calls.length === 0) return;
+    const cancel = clock.after(REQUEST_GRACE_MS, () => {
+      this.#cancels.delete(cancel);
+      for (const breakOff of calls) if (load.calls?.has(breakOff)) breakOff(why);
+    });
+    this.#cancels.add(cancel);
+  }
+}

@@ -1,0 +1,49 @@
+import type { ResourcesPosition } from "../../shared/core/resource.ts";
+import type { RecordContent, ServiceRecord } from "./service-record.ts";
+
+/**
+ * How long older resources are held back. A replica catches up with JetStream within seconds after a partition. If it
+ * is still behind after this time, the store may have been restored from a backup.
+ */
+export const HOLD_MS = 120_000;
+
+/** A service record whose resources are held back because they are older than the current ones. */
+export interface HeldRecord {
+  readonly content: RecordContent;
+  readonly epoch: number;
+  readonly untilMs: number;
+}
+
+/** Prevents an agent that switches to a lagging replica from reverting a change, such as a new Access. */
+export class ResourceRollbackGuard<Entry extends ServiceRecord> {
+  readonly #held = new Map<Entry, HeldRecord>();
+  /** The epoch of the replica that sent the active resources. A rollback within that epoch is an operator's decision. */
+  readonly #sources = new WeakMap<Entry, number>();
+
+  /** @returns whether the record's resources should be applied. If so, stores their position in the entry. */
+  admit(entry: Entry, content: RecordContent, epoch: number, nowMs: number): boolean {
+    const untilMs = this.#held.get(entry)?.untilMs ?? nowMs + HOLD_MS;
+    const isBack = isOlder(content, entry.resourcesPosition);
+    if (isBack && this.#sources.get(entry) !== epoch && nowMs < untilMs) {
+      this.#held.set(entry, { content, epoch, untilMs });
+      return false;
+    }
+    this.#held.delete(entry);
+    this.#sources.set(entry, epoch);
+    entry.resourcesPosition = content.resourcesPosition;
+    return true;
+  }
+
+  /** Returns the held records whose hold time has expired. */
+  due(nowMs: number): [Entry, HeldRecord][] {
+    return [...this.#held].filter(([, { untilMs }]) => untilMs <= nowMs);
+  }
+}
+
+/** A record without a position counts as older if it has no resources. With resources, it is from an earlier release. */
+function isOlder(content: RecordContent, own?: ResourcesPosition): boolean {
+  const { resourcesPosition: offered, resources = [] } = content;
+  if (own === undefined) return false;
+  if (offered === undefined) return resources.length === 0;
+  return offered.store === own.store && offered.revision < own.revision;
+}

@@ -1,0 +1,229 @@
+import { expect, test } from "vitest";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
+import { OUTLIER_FAILURES } from "../../balancing/core/outlier-evidence.ts";
+import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { mix32 } from "../../shared/core/hash.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import { ONE_CLIENT_FAILURES, REQUESTS_PER_TRIAL } from "./outliers.ts";
+import { UpstreamService } from "./upstream-service.ts";
+
+const SETTINGS = {
+  connectTimeoutMs: 1_000,
+  requestTimeoutMs: 1_000,
+  idleTimeoutMs: 1_000,
+  retryAttempts: 0,
+  maxConnectionsPerEndpoint: 1,
+} as const;
+
+/**
+ * Creates a service. @param failing endpoints whose requests fail. @param backups how many of the last endpoints have
+ * priority 1
+ */
+function serviceWith(
+  count: number,
+  failing: readonly string[],
+  policy: PolicyName = "round_robin",
+  backups = 0,
+) {
+  const service = new UpstreamService(serviceKey("default", "orders"), { ...SETTINGS, policy });
+  const endpointOf = (_: unknown, i: number) =>
+    endpointNamed(`e${i}`, { priority: i < count - backups ? 0 : 1 });
+  service.update(Array.from({ length: count }, endpointOf));
+  const random = seededRandom(1);
+  const begin = (nowMs: number, key = 0) => {
+    const load = service.pick(nowMs, random, key, []);
+    if (load === undefined) throw new Error("an endpoint was expected");
+    service.begin(load, nowMs);
+    return load;
+  };
+  /** Sends requests within one millisecond. @returns the number of failed requests */
+  const send = (
+    requests: number,
+    fromMs: number,
+    failure: AttemptOutcome = "failure",
+    clients = 1,
+  ): number => {
+    let failed = 0;
+    for (let i = 0; i < requests; i++) {
+      const nowMs = fromMs + i / requests;
+      const load = begin(nowMs, mix32(i % clients));
+      const isFailure = failing.includes(load.endpoint.id);
+      if (isFailure) failed += 1;
+      service.end(load, isFailure ? failure : "success", nowMs, nowMs);
+    }
+    return failed;
+  };
+  const used = () => service.candidates.map(({ endpoint }) => endpoint.id);
+  return { service, send, begin, used };
+}
+
+const firstIds = (count: number): string[] => Array.from({ length: count }, (_, i) => `e${i}`);
+
+test("an endpoint that fails every request is ejected, and then gets one trial request at a time", () => {
+  const { service, send } = serviceWith(4, ["e0"]);
+  expect(send(200, 0)).toBe(OUTLIER_FAILURES);
+  expect(service.stats.ejections).toBe(1);
+  expect(send(200, 3_998)).toBe(0);
+  expect(send(200, 4_001)).toBe(1);
+  // The second ejection lasts twice as long.
+  expect(send(200, 11_999)).toBe(0);
+  expect(send(200, 12_002)).toBe(1);
+});
+
+test("a recovered outlier gets its full share of requests again", () => {
+  const failing = ["e0"];
+  const { service, send } = serviceWith(4, failing);
+  send(100, 0);
+  failing.pop();
+  send(100, 4_001);
+  expect(service.candidates).toHaveLength(4);
+  failing.push("e0");
+  expect(send(100, 4_002)).toBe(OUTLIER_FAILURES);
+});
+
+test.each([
+  { count: 1, failing: 1, out: 0 },
+  { count: 2, failing: 1, out: 1 },
+  { count: 2, failing: 2, out: 0 },
+  { count: 3, failing: 3, out: 0 },
+  { count: 3, failing: 2, out: 2 },
+  { count: 20, failing: 4, out: 4 },
+  { count: 20, failing: 19, out: 19 },
+  { count: 20, failing: 20, out: 0 },
+])("if $failing of $count endpoints fail, $out are ejected", ({ count, failing, out }) => {
+  const { service, send } = serviceWith(count, firstIds(failing));
+  send(1_000, 0);
+  expect(service.candidates).toHaveLength(count - out);
+});
+
+const LAYOUTS = POLICY_NAMES.flatMap((policy) => [1, 3, 12].map((count) => ({ policy, count })));
+
+test.each(LAYOUTS)("$policy: an idle backup replaces $count failing primaries", (layout) => {
+  const { send, used } = serviceWith(layout.count + 1, firstIds(layout.count), layout.policy, 1);
+  send(500, 0, "failure", 500);
+  expect(used()).toEqual([`e${layout.count}`]);
+});
+
+test("a hanging primary gets one trial request, and is restored when that request succeeds", () => {
+  const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  send(10, 0);
+  const trial = begin(4_001);
+  expect([trial.endpoint.id, used()]).toEqual(["e0", ["e1"]]);
+  service.end(trial, "success", 4_001, 5_000);
+  expect(used()).toEqual(["e0"]);
+});
+
+test("a backup that has waited for a trial since an outage still replaces a failing primary", () => {
+  const { service, send, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  for (const backup of service.usable.slice(1)) service.offerTrial(backup);
+  expect(send(50, 0)).toBe(OUTLIER_FAILURES);
+  expect(used()).toEqual(["e1"]);
+});
+
+test("a trial request that turns into a stream ends the ejection", () => {
+  const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  send(10, 0);
+  begin(4_001).answeredAtMs = 4_002;
+  service.reviewEjections(12_002);
+  expect(used()).toEqual(["e0"]);
+});
+
+test("at most one request in a hundred is a trial, but each ejected endpoint gets a trial within 30 s", () => {
+  const { send } = serviceWith(10, firstIds(5));
+  send(200, 0);
+  expect(send(2 * REQUESTS_PER_TRIAL, 5_000)).toBe(2);
+  expect(send(20, 40_000)).toBe(5);
+});
+
+test("while a primary and its backup both fail, the first one to recover gets the requests", () => {
+  for (const [recovered, afterMs] of [
+    ["e0", 1],
+    ["e1", 5_000],
+  ] as const) {
+    const failing = ["e0", "e1"];
+    const { send, used } = serviceWith(2, failing, "adaptive", 1);
+    send(500, 0);
+    failing.splice(failing.indexOf(recovered), 1);
+    expect(send(100, afterMs)).toBeLessThanOrEqual(1);
+    expect(used()).toEqual([recovered]);
+  }
+});
+
+test("a fallback service allows all endpoints to be ejected, until the fallback fails too", () => {
+  const failing: string[] = [];
+  const fallback = serviceWith(1, failing);
+  const { service, send } = serviceWith(3, firstIds(3));
+  service.fallback = () => fallback.service.usable;
+  send(30, 0);
+  expect(service.usable).toHaveLength(0);
+  failing.push("e0");
+  fallback.send(OUTLIER_FAILURES, 1);
+  service.reviewEjections(2);
+  expect(service.usable).toHaveLength(3);
+});
+
+test.each([1, 2, 3])("overload does not cause a cascade of ejections (seed %d)", (seed) => {
+  const { service, begin } = serviceWith(10, []);
+  const random = seededRandom(seed);
+  let fewest = 10;
+  for (let nowMs = 0; nowMs < 50_000; nowMs++) {
+    // Together the endpoints can serve 70 % of the requests, and each ejection lowers that share.
+    const isServed = random() < 0.07 * service.candidates.length;
+    service.end(begin(nowMs), isServed ? "success" : "failure", nowMs, nowMs);
+    fewest = Math.min(fewest, service.candidates.length);
+  }
+  expect(fewest).toBeGreaterThanOrEqual(8);
+});
+
+test.each(["cancelled", "client_error"] as const)(
+  "requests with the outcome %s cause no ejection",
+  (outcome) => {
+    const { service, send } = serviceWith(4, ["e0"]);
+    send(100, 0, outcome);
+    expect(service.candidates).toHaveLength(4);
+  },
+);
+
+test("an ejected endpoint that restarts as a new process gets requests immediately", () => {
+  const { service, send } = serviceWith(2, ["e0"]);
+  send(100, 0);
+  service.update([endpointNamed("e0", { registrationId: "new" }), endpointNamed("e1")]);
+  expect(service.candidates).toHaveLength(2);
+});
+
+test("an outlier is restored immediately when the endpoint that took over its load starts to fail", () => {
+  const failing = ["e0"];
+  const { service, send } = serviceWith(2, failing);
+  send(20, 0);
+  expect(service.candidates).toHaveLength(1);
+  failing[0] = "e1";
+  send(4, 1);
+  expect(service.candidates).toHaveLength(2);
+});
+
+test("an outlier keeps its sessions, and an unreachable endpoint does not", () => {
+  const { service, send } = serviceWith(3, ["e0"]);
+  send(100, 0);
+  const [outlier, unreachable] = service.loads;
+  if (outlier === undefined || unreachable === undefined) throw new Error("there are three");
+  service.eject(unreachable, { why: "connection refused", sinceMs: 0 });
+  expect(service.candidates).toHaveLength(1);
+  expect([outlier, unreachable].map((load) => service.takesSessions(load))).toEqual([true, false]);
+});
+
+test.each([
+  { before: 50, clients: 1, failures: ONE_CLIENT_FAILURES },
+  { before: 50, clients: 50, failures: OUTLIER_FAILURES },
+  { before: 1, clients: 1, failures: OUTLIER_FAILURES },
+])(
+  "source_hash ejects after $failures failures that affect $clients out of $before clients",
+  ({ before, clients, failures }) => {
+    const failing: string[] = [];
+    const { service, send } = serviceWith(3, failing, "source_hash");
+    send(50, 0, "failure", before);
+    failing.push(service.pick(0, seededRandom(1), mix32(0), [])?.endpoint.id ?? "");
+    expect(send(200, 1, "failure", clients)).toBe(failures);
+  },
+);

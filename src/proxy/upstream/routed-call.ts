@@ -1,0 +1,101 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { LoadReport } from "../../balancing/core/load-report.ts";
+import type { Decision } from "../../routing/core/decide.ts";
+import { drawFault } from "../../routing/core/fault.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import type { Random } from "../../shared/core/random.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import type { RequestRouting } from "../request/request-routing.ts";
+import type { OwnRequest } from "../request/router.ts";
+import type { CallRequest, CallRoute, ChannelEndpoint } from "./channel-balancing.ts";
+import type { BalancedEndpoint } from "./channel-endpoint.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+import { whyNoEndpoint } from "./why-empty.ts";
+
+/** The part of a channel's service that a routed call needs. */
+export interface CalledService {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Returns the request's key for hashing policies. */
+  hashOf(service: UpstreamService, request: CallRequest): number;
+  endpointOf(load: EndpointLoad): BalancedEndpoint | undefined;
+}
+
+/** One call of a channel to a service with rules. The channel's endpoints are all `BalancedEndpoint`s. */
+export class RoutedCall implements CallRoute {
+  readonly #decide: () => RequestRouting<OwnRequest>;
+  #isUndecided: boolean;
+  #routing: RequestRouting<OwnRequest>;
+  readonly #called: CalledService;
+  readonly #request: CallRequest;
+
+  constructor(
+    decide: () => RequestRouting<OwnRequest>,
+    called: CalledService,
+    request: CallRequest,
+  ) {
+    this.#request = request;
+    this.#decide = decide;
+    this.#routing = decide();
+    this.#isUndecided = this.#routing.service === undefined;
+    this.#called = called;
+  }
+
+  get decision(): Decision {
+    return this.#routing.decision;
+  }
+
+  get isWaiting(): boolean {
+    if (this.#isUndecided && this.#routing.service !== undefined) {
+      // Route again, because the newly known service may have its own rules.
+      this.#routing = this.#decide();
+      this.#isUndecided = this.#routing.service === undefined;
+    }
+    return this.#isUndecided;
+  }
+
+  pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined {
+    const { clock, random } = this.#called;
+    const nowMs = clock.nowMs();
+    const tried = unreachable.map((endpoint) => (endpoint as BalancedEndpoint).load);
+    let { service } = this.#routing;
+    if (service === undefined) return undefined;
+    if (mayLeave) service = this.#routing.rerouteForRetry(service, tried, nowMs);
+    const choice = service.choiceOf(this.decision.backend.subset);
+    const key = this.#called.hashOf(service, this.#request);
+    const load = service.pick(nowMs, random, key, tried, choice);
+    return load && this.#called.endpointOf(load);
+  }
+
+  whyEmpty(): string {
+    const { service, decision } = this.#routing;
+    if (service !== undefined) return whyNoEndpoint(service, decision);
+    return `no control plane has said yet which endpoints ${decision.backend.service} has`;
+  }
+
+  drawFault(): ReturnType<CallRoute["drawFault"]> {
+    const { fault, attemptTimeoutMs = Number.POSITIVE_INFINITY } = this.decision.handling;
+    return fault && drawFault(fault, attemptTimeoutMs, this.#called.random);
+  }
+
+  reported(endpoint: ChannelEndpoint, report: LoadReport): void {
+    (endpoint as BalancedEndpoint).reported(report, this.decision.backend.subset);
+  }
+
+  end(
+    endpoint: ChannelEndpoint,
+    outcome: AttemptOutcome,
+    beganAtMs: number,
+    respondedAtMs = this.#called.clock.nowMs(),
+  ): void {
+    const { subset } = this.decision.backend;
+    const { service } = this.#routing;
+    if (outcome === "failure" && service) this.#routing.offerFallback(service, respondedAtMs);
+    (endpoint as BalancedEndpoint).end(outcome, beganAtMs, respondedAtMs, subset);
+    this.#routing.count(outcome, respondedAtMs - beganAtMs);
+  }
+
+  injected(outcome: AttemptOutcome, delayMs: number): void {
+    this.#routing.count(outcome, delayMs);
+  }
+}

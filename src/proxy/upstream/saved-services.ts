@@ -1,0 +1,22 @@
+import type { SavedService } from "../../client/last-known-good.ts";
+import type { EndpointSet } from "../../discovery/core/endpoint-set.ts";
+import { splitServiceKey } from "../../shared/core/names.ts";
+import type { ServiceRecord } from "./service-record.ts";
+
+/** Returns a service's state to save for the next run, or `undefined` if there is nothing worth saving. */
+export function savedService(
+  entry: ServiceRecord & { set: EndpointSet },
+): SavedService | undefined {
+  const { key, set, defaults, resources, resourcesPosition, upstream } = entry;
+  const resume = set.resumeToken();
+  const isEmpty = set.endpoints().length === 0 && upstream.rules === undefined;
+  if (resume === undefined || isEmpty) return undefined;
+  return {
+    ...splitServiceKey(key),
+    endpoints: set.endpoints(),
+    resume,
+    ...(defaults && { defaults }),
+    ...(resources && { resources }),
+    ...(resourcesPosition && { resourcesPosition }),
+  };
+}

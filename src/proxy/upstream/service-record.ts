@@ -1,0 +1,134 @@
+import { readBalancing } from "../../balancing/core/balancing.ts";
+import type { ApplyResult } from "../../discovery/core/apply-result.ts";
+import type { EndpointsUpdate, ServiceUpdate } from "../../discovery/core/update.ts";
+import { LIMITS_KIND } from "../../routing/core/limits/limit-spec.ts";
+import { readRules, routingResources } from "../../routing/schema/route-documents.ts";
+import type { ServiceDefaults } from "../../shared/core/instance.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { DeliveredResource, ResourcesPosition } from "../../shared/core/resource.ts";
+import type { Log } from "../../shared/log/log.ts";
+import { readLimits } from "../limits/service-limits.ts";
+import type { ServiceSettings, UpstreamService } from "./upstream-service.ts";
+
+/** The control plane's data about a service, apart from its endpoints. */
+export interface ServiceRecord {
+  readonly key: ServiceKey;
+  readonly upstream: UpstreamService;
+  /** The defaults that the service's instances registered; `undefined` if unknown. */
+  defaults: ServiceDefaults | undefined;
+  /** The operator-defined resources that are in effect for the service. */
+  resources: readonly DeliveredResource[] | undefined;
+  resourcesPosition?: ResourcesPosition | undefined;
+  /** The service's balancing policy if this agent does not support it; otherwise `""`. */
+  unknownPolicy: string;
+  /** The epoch of the replica that sent the record; `undefined` if the record was loaded from disk. */
+  recordEpoch?: number;
+}
+
+export type RecordContent = Partial<
+  Pick<ServiceUpdate, "defaults" | "resources" | "resourcesPosition">
+>;
+
+/**
+ * Whether this agent's record was deleted before the replica started. A replica sends a service's record before its
+ * endpoints, so settled endpoints without a preceding record mean that the replica never had one.
+ */
+export function isServiceRecordDeleted(
+  record: ServiceRecord,
+  update: EndpointsUpdate,
+  epoch: number,
+): boolean {
+  const isHeld = (record.defaults ?? record.resources) !== undefined;
+  // A replica creates the record at the service's first registration.
+  const exists = update.kind !== "absent" || update.exists;
+  return isHeld && update.settled && exists && record.recordEpoch !== epoch;
+}
+
+/** Applies the service's default balancing policy. @returns why the policy is unsupported, or `""` on success. */
+export function applyServiceDefaults(
+  record: ServiceRecord,
+  own: ServiceSettings,
+  log: Log,
+): string {
+  const wanted = record.defaults?.policy ?? "";
+  const balancing = wanted === "" ? own : readBalancing(wanted);
+  const former = record.unknownPolicy;
+  if ("policy" in balancing) {
+    record.unknownPolicy = "";
+    record.upstream.setSettings({ ...own, ...balancing });
+    return "";
+  }
+  record.unknownPolicy = wanted;
+  record.upstream.setSettings(own);
+  const { parameter, description } = balancing;
+  const reason = parameter === "" ? description : `${parameter} ${description}`;
+  if (former !== wanted) {
+    const fields = { service: record.key, policy: wanted, used: own.policy, reason };
+    log.warn(fields, "this agent does not know the service's policy and uses its own default");
+  }
+  return reason;
+}
+
+/** Applies the service's routes and limits. @returns why the previous ones were kept, or `""` on success. */
+export function applyServiceResources(
+  record: ServiceRecord,
+  resources: readonly DeliveredResource[] | undefined,
+  log: Log,
+): string {
+  const former = record.resources?.filter(({ kind }) => kind === LIMITS_KIND) ?? [];
+  const ofRoutes = followRoutes(record, resources, log);
+  const { key, upstream } = record;
+  const json = resources?.find(({ kind }) => kind === LIMITS_KIND)?.spec;
+  if (json === upstream.limits?.json) return ofRoutes;
+  const limits = json === undefined ? undefined : readLimits(key, json, upstream.limits);
+  if (typeof limits !== "string") {
+    upstream.limits = limits;
+    return ofRoutes;
+  }
+  record.resources = [
+    ...(record.resources ?? []).filter(({ kind }) => kind !== LIMITS_KIND),
+    ...former,
+  ];
+  log.warn(
+    { service: key, reason: limits },
+    "this agent cannot apply the service's limits, and keeps the former ones",
+  );
+  return ofRoutes || limits;
+}
+
+function followRoutes(
+  record: ServiceRecord,
+  resources: readonly DeliveredResource[] | undefined,
+  log: Log,
+): string {
+  const former = routingResources(record.resources);
+  const wanted = routingResources(resources);
+  record.resources = resources;
+  const isSame = wanted.every(({ spec }, i) => spec === former[i]?.spec);
+  if (isSame && wanted.length === former.length) return "";
+  const rules = readRules(record.key, wanted);
+  if (typeof rules !== "string") {
+    record.upstream.rules = rules;
+    record.upstream.stats.routes.keepOnly(rules);
+    return "";
+  }
+  // Keep the last valid routing resources in the record, so that they are saved and survive a restart.
+  record.resources = [...(resources ?? []).filter((one) => !wanted.includes(one)), ...former];
+  const fields = { service: record.key, reason: rules };
+  log.warn(fields, "this agent cannot apply the service's routes, and keeps the former ones");
+  return rules;
+}
+
+/** Builds the result that reports a rejected policy or route to the control plane. */
+export function rejectedRecordResult(id: "policy" | "routes", reason: string): ApplyResult {
+  return {
+    outcome: "kept",
+    changed: false,
+    urgent: true,
+    rejected: [{ id, reason }],
+    digestMismatch: false,
+    held: false,
+    draining: [],
+    evicted: [],
+  };
+}

@@ -1,0 +1,58 @@
+import type { Balancing } from "../../balancing/core/balancing.ts";
+import type { Subset } from "../../balancing/core/subset.ts";
+import type { CloseOccasion } from "../../balancing/core/unwanted-connections.ts";
+import type { RouteMatch } from "../../routing/core/match.ts";
+import type { Locality } from "../../shared/core/instance.ts";
+import type { RetryBudgetOptions } from "../core/retry-budget.ts";
+
+/** How requests to one service are handled. */
+export interface ServiceSettings extends Balancing {
+  readonly connectTimeoutMs: number;
+  /** Whether the connect timeout also limits the wait for a pooled connection. Default: only the request timeout does. */
+  readonly limitsPoolWait?: boolean;
+  readonly requestTimeoutMs: number;
+  /** Whether calls to an undeclared name are exempt from the request timeout. */
+  readonly sparesUndeclared?: boolean;
+  readonly idleTimeoutMs: number;
+  /** The maximum number of retries; 0 disables retries. */
+  readonly retryAttempts: number;
+  /** Default: 20 % of requests, and 10 per second. */
+  readonly retryBudget?: RetryBudgetOptions;
+  readonly maxConnectionsPerEndpoint: number;
+  /** See `AttemptLimits`. */
+  readonly poolSharers?: number;
+  /** This agent's region and zone. Default: unknown. */
+  readonly locality?: Locality;
+  /** Limits the endpoints that this agent uses. Default: all endpoints. */
+  readonly subset?: Subset;
+  /** Name of the port to use. Default: the one that fits the protocol of the request best. */
+  readonly port?: string;
+  /** The events that close open connections. Default: only the instance's eviction does. */
+  readonly closeConnectionsOn?: readonly CloseOccasion[];
+}
+
+/**
+ * The share of the connect timeout that applies while another endpoint can be tried: 250 ms by default. Connecting
+ * takes a millisecond within a data centre, and less than 250 ms across an ocean.
+ */
+const QUICK_CONNECT_SHARE = 0.25;
+
+/** Returns the settings with a shorter handshake timeout. */
+export function quickLimitsOf(settings: ServiceSettings) {
+  return {
+    ...settings,
+    handshakeTimeoutMs: Math.ceil(settings.connectTimeoutMs * QUICK_CONNECT_SHARE),
+  };
+}
+
+export function requestTimeoutOf(settings: ServiceSettings, route: RouteMatch | undefined): number {
+  const isSpared = settings.sparesUndeclared === true && route?.isUndeclared === true;
+  return isSpared ? Number.POSITIVE_INFINITY : settings.requestTimeoutMs;
+}
+
+/** Whether two settings objects can use the same balancer. */
+export function isBalancedAlike(one: ServiceSettings, other: ServiceSettings): boolean {
+  const keyOf = ({ policy, maxLoad, locality, subset }: ServiceSettings): string =>
+    JSON.stringify([policy, maxLoad, locality, subset]);
+  return keyOf(one) === keyOf(other);
+}

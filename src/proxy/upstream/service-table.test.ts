@@ -1,0 +1,302 @@
+import { expect, test } from "vitest";
+import {
+  A,
+  B,
+  digestOf,
+  EMPTY_SNAPSHOT,
+  EPOCH,
+  endpoint,
+  snapshot,
+} from "../../../test/support/client/endpoint-updates.ts";
+import { FakeLog } from "../../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import type { PolicyName } from "../../balancing/core/policy.ts";
+import type { ServiceUpdate } from "../../discovery/core/update.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import { MAX_SERVICES, type ServiceEntry, ServiceTable } from "./service-table.ts";
+
+const KEY = serviceKey("default", "orders");
+
+function tableWith(
+  options: { policy?: PolicyName; isPolicyFixed?: boolean; wantsAll?: boolean } = {},
+) {
+  const clock = new FakeClock();
+  const log = new FakeLog();
+  const asked: string[] = [];
+  const forgotten: string[] = [];
+  let changes = 0;
+  const table = new ServiceTable({
+    clock,
+    log,
+    wantsAll: options.wantsAll ?? false,
+    settingsOf: () => ({
+      policy: options.policy ?? "least_request",
+      connectTimeoutMs: 1,
+      requestTimeoutMs: 1,
+      idleTimeoutMs: 1,
+      retryAttempts: 0,
+      maxConnectionsPerEndpoint: 1,
+    }),
+    isPolicyFixed: () => options.isPolicyFixed ?? false,
+    isConfigured: (key) => key.endsWith("/configured"),
+    onSubscribe: (namespace, service) => asked.push(`${namespace}/${service}`),
+    onForget: (_namespace, service) => forgotten.push(service),
+    onIdle: () => undefined,
+    onChange: () => {
+      changes++;
+    },
+  });
+  return { clock, log, asked, forgotten, table, changeCount: () => changes };
+}
+
+function record(policy: string): ServiceUpdate {
+  const defaults = { protocol: "http1" as const, policy };
+  return {
+    type: "service",
+    namespace: "default",
+    service: "orders",
+    version: 1,
+    settled: true,
+    defaults,
+  };
+}
+
+test("concurrent lookups of an unknown service share one subscription and one result", async () => {
+  const { table, asked } = tableWith();
+  const waits = [
+    table.waitFor("default", "orders", 1_000),
+    table.waitFor("default", "orders", 1_000),
+  ];
+  expect(asked).toEqual(["default/orders"]);
+  expect(table.lookup("default", "orders")).toBeUndefined();
+  table.apply(snapshot([A, B]), EPOCH);
+  const [first, second] = await Promise.all(waits);
+  expect(first?.endpointCount).toBe(2);
+  expect(second).toBe(first);
+  expect(table.lookup("default", "orders")).toBe(first);
+});
+
+test("a service record is dropped when a new replica sends settled endpoints without a record", () => {
+  const { table } = tableWith();
+  const { defaults } = record("round_robin");
+  const resources = [{ kind: "Access", revision: 1, spec: '{"allow":[]}' }];
+  table.subscribe("default", "orders");
+  table.apply({ ...record("round_robin"), resources }, EPOCH);
+  table.apply(snapshot([A]), EPOCH);
+  table.apply({ ...snapshot([A]), settled: false }, EPOCH + 1);
+  expect(table.entry(KEY)).toMatchObject({ defaults, resources });
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH + 1);
+  expect(table.entry(KEY)).toMatchObject({ defaults, resources });
+  table.apply(snapshot([A]), EPOCH + 1);
+  expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
+});
+
+test("an `absent` update resolves a subscription, but a `pending` update does not", async () => {
+  const { table, clock } = tableWith();
+  const waiting = table.waitFor("default", "orders", 1_000);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, EPOCH);
+  clock.advance(1_000);
+  expect(await waiting).toBeUndefined();
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
+  expect(table.lookup("default", "orders")?.endpointCount).toBe(0);
+  expect(table.entry(KEY)?.exists).toBe(false);
+});
+
+test.each([
+  ["default", "Orders"],
+  ["default", "../etc"],
+  ["", "orders"],
+])("%s/%s is an invalid name and not subscribed to", async (namespace, service) => {
+  const { table, asked } = tableWith();
+  expect(await table.waitFor(namespace, service, 1_000)).toBeUndefined();
+  expect(asked).toEqual([]);
+  expect(table.size).toBe(0);
+});
+
+test("a full table rejects new services until a nonexistent service can be evicted", async () => {
+  const { table, log, forgotten } = tableWith();
+  for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
+  expect(await table.waitFor("default", "late", 1_000)).toBeUndefined();
+  expect(await table.waitFor("default", "later", 1_000)).toBeUndefined();
+  expect(log.linesWith("error:")).toHaveLength(1);
+  table.apply({ ...EMPTY_SNAPSHOT, service: "s7", kind: "absent", exists: false }, EPOCH);
+  expect(table.subscribe("default", "late")?.key).toBe("default/late");
+  expect(table.entry(serviceKey("default", "s7"))).toBeUndefined();
+  expect(forgotten).toEqual(["s7"]);
+  expect(table.size).toBe(MAX_SERVICES);
+});
+
+test("the table evicts the least recently requested nonexistent service first", () => {
+  const { table, forgotten } = tableWith();
+  for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
+  for (const service of ["s1", "s2", "s3", "s4"]) {
+    table.apply({ ...EMPTY_SNAPSHOT, service, kind: "absent", exists: false }, EPOCH);
+  }
+  table.lookup("default", "s1");
+  table.apply(snapshot([A], { service: "s2" }), EPOCH);
+  for (const service of ["x", "y", "z"]) table.subscribe("default", service);
+  expect(forgotten).toEqual(["s3", "s4", "s1"]);
+});
+
+test("with `*`, names that the server never lists are evicted to make room for real services [full]", async () => {
+  const { table, clock } = tableWith({ wantsAll: true });
+  const answers = Array.from({ length: MAX_SERVICES }, (_, i) =>
+    table.waitFor("default", `guess-${i}`, 1_000),
+  );
+  table.apply(snapshot([A]), EPOCH);
+  expect(table.lookup("default", "orders")).toBeUndefined();
+  clock.advance(1_000);
+  await Promise.all(answers);
+  table.apply(snapshot([A]), EPOCH);
+  expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
+});
+
+test.each([
+  { asks: "peak_ewma", isPolicyFixed: false, used: "peak_ewma", warnings: 0 },
+  { asks: "", isPolicyFixed: false, used: "least_request", warnings: 0 },
+  { asks: "quantum", isPolicyFixed: false, used: "least_request", warnings: 1 },
+  { asks: "random?colour=red", isPolicyFixed: false, used: "least_request", warnings: 1 },
+  { asks: "peak_ewma", isPolicyFixed: true, used: "least_request", warnings: 0 },
+])(
+  "a service with the default policy '$asks' (overridden locally: $isPolicyFixed) uses $used",
+  ({ asks, isPolicyFixed, used, warnings }) => {
+    const { table, log } = tableWith({ isPolicyFixed });
+    table.subscribe("default", "orders");
+    table.apply(record(asks), EPOCH);
+    const refused = table.apply(record(asks), EPOCH)?.rejected ?? [];
+    expect(refused.map(({ id }) => id)).toEqual(warnings === 0 ? [] : ["policy"]);
+    expect(table.entry(KEY)?.upstream.settings.policy).toBe(used);
+    expect(log.linesWith("warn:")).toHaveLength(warnings);
+    expect(table.entry(KEY)?.unknownPolicy).toBe(warnings === 0 ? "" : asks);
+  },
+);
+
+test("policy parameters are applied, and cleared when the policy changes", () => {
+  const { table } = tableWith();
+  table.subscribe("default", "orders");
+  table.apply(record("random?session=cookie:cart"), EPOCH);
+  const upstream = table.entry(KEY)?.upstream;
+  expect(upstream?.settings).toMatchObject({ policy: "random", session: "cookie:cart" });
+  table.apply(record("random"), EPOCH);
+  expect(upstream?.settings.session).toBeUndefined();
+});
+
+test("saved services are used at startup, provide a resume token, and are replaced by the first update", () => {
+  const first = tableWith();
+  first.table.subscribe("default", "orders");
+  first.table.apply(record("peak_ewma"), EPOCH);
+  first.table.apply(snapshot([A, B], { version: 4 }), EPOCH);
+  const services = first.table.saved();
+  expect(first.changeCount()).toBe(2);
+
+  const { table } = tableWith();
+  table.restore(services);
+  expect(table.lookup("default", "orders")?.endpointCount).toBe(2);
+  expect(table.entry(KEY)).toMatchObject({ origin: "saved", defaults: { policy: "peak_ewma" } });
+  expect(table.entry(KEY)?.set.resumeToken()).toEqual({
+    epoch: EPOCH,
+    version: 4,
+    digest: digestOf([A, B]),
+  });
+  table.apply(snapshot([A], { version: 9 }), EPOCH + 1);
+  expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
+  expect(table.entry(KEY)?.origin).toBe("live");
+});
+
+test("an unsettled server removes no saved endpoints", () => {
+  const { table } = tableWith();
+  const resume = { epoch: 1, version: 4, digest: digestOf([A]) };
+  const saved = { namespace: "default", service: "orders", endpoints: [A], resume };
+  table.restore([saved]);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, settled: false }, EPOCH);
+  expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, version: 2 }, EPOCH);
+  expect(table.lookup("default", "orders")?.candidates).toHaveLength(0);
+});
+
+test("services that have no update yet or no endpoints are not saved", () => {
+  const { table } = tableWith();
+  table.subscribe("default", "waiting");
+  table.subscribe("default", "orders");
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent" }, EPOCH);
+  expect(table.saved()).toEqual([]);
+});
+
+test("an update without changes leaves the balancing state alone", () => {
+  const { table } = tableWith();
+  table.subscribe("default", "orders");
+  table.apply(snapshot([A, B]), EPOCH);
+  const before = table.lookup("default", "orders")?.candidates;
+  table.apply(snapshot([endpoint("a"), endpoint("b")], { version: 2 }), EPOCH);
+  expect(table.lookup("default", "orders")?.candidates).toBe(before);
+});
+
+function subscribed(table: ServiceTable, service: string): ServiceEntry {
+  const entry = table.subscribe("default", service);
+  if (entry === undefined) throw new Error(`no room for ${service}`);
+  return entry;
+}
+
+test("a service listener is called on the first update and on each change, until it unsubscribes", () => {
+  const { table } = tableWith();
+  const { upstream } = subscribed(table, "orders");
+  const heard: number[] = [];
+  const stop = table.follow(subscribed(table, "orders"), () => heard.push(upstream.endpointCount));
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, EPOCH);
+  expect(heard).toEqual([]);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
+  table.apply(snapshot([A, B], { version: 2 }), EPOCH);
+  table.apply(snapshot([A, B], { version: 3 }), EPOCH);
+  table.apply(snapshot([A], { version: 4 }), EPOCH);
+  expect(heard).toEqual([0, 2, 1]);
+  stop();
+  table.apply(snapshot([A, B], { version: 5 }), EPOCH);
+  expect(heard).toHaveLength(3);
+});
+
+test("a service with listeners is not dropped to make room", () => {
+  const { table } = tableWith();
+  const stop = table.follow(subscribed(table, "s0"), () => undefined);
+  for (let i = 1; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
+  table.apply({ ...EMPTY_SNAPSHOT, service: "s0", kind: "absent", exists: false }, EPOCH);
+  expect(table.subscribe("default", "late")).toBeUndefined();
+  stop();
+  expect(table.subscribe("default", "late")?.key).toBe("default/late");
+});
+
+function absent(service: string, exists: boolean) {
+  return { ...EMPTY_SNAPSHOT, service, kind: "absent", exists, digest: digestOf([]) } as const;
+}
+
+test("a service that the server has forgotten is dropped, unless it is configured or followed", () => {
+  const { table, forgotten } = tableWith();
+  for (const service of ["preview", "configured", "followed", "empty"]) {
+    const entry = table.subscribe("default", service) as ServiceEntry;
+    if (service === "followed") table.follow(entry, () => undefined);
+    table.apply(absent(service, true), EPOCH);
+    if (service !== "empty") table.apply(absent(service, false), EPOCH);
+  }
+  table.forgetUnused();
+  expect([forgotten, table.size]).toEqual([["preview"], 3]);
+});
+
+test("a service name that never existed is dropped ten minutes after its last request", () => {
+  const { clock, table, forgotten } = tableWith();
+  for (const service of ["once", "again"]) {
+    table.subscribe("default", service);
+    table.apply(absent(service, false), EPOCH);
+  }
+  clock.advance(300_000);
+  table.lookup("default", "again");
+  clock.advance(300_000);
+  table.forgetUnused();
+  expect(forgotten).toEqual(["once"]);
+});
+
+test("in a full table, a service without instances makes room for a new one", () => {
+  const { table, forgotten } = tableWith({ wantsAll: true });
+  for (let i = 0; i < MAX_SERVICES; i++) table.apply(absent(`preview-${i}`, true), EPOCH);
+  table.apply(snapshot([A]), EPOCH);
+  expect(forgotten).toEqual(["preview-0"]);
+  expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
+});

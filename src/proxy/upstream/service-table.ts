@@ -1,0 +1,418 @@
+import type { InFlightRequestSource, WatchedServices } from "../../client/endpoint-watch.ts";
+import type { SavedService } from "../../client/last-known-good.ts";
+import type { ApplyResult } from "../../discovery/core/apply-result.ts";
+import { EndpointSet } from "../../discovery/core/endpoint-set.ts";
+import { MAX_SUBSCRIPTIONS } from "../../discovery/core/subscription.ts";
+import type { Update } from "../../discovery/core/update.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { ServiceDefaults } from "../../shared/core/instance.ts";
+import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../shared/core/names.ts";
+import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import type { SecurityMode } from "../../shared/core/trust.ts";
+import type { Log } from "../../shared/log/log.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import type { AllowedSockets } from "./allowed-sockets.ts";
+import type { LongConnections } from "./long-connections.ts";
+import { ResourceRollbackGuard } from "./older-resources.ts";
+import { savedService } from "./saved-services.ts";
+import {
+  applyServiceDefaults,
+  applyServiceResources,
+  isServiceRecordDeleted,
+  type RecordContent,
+  rejectedRecordResult,
+  type ServiceRecord,
+} from "./service-record.ts";
+import type { SessionDrains } from "./session-drains.ts";
+import { UnusedServices } from "./unused-services.ts";
+import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
+import { whyForbidden } from "./why-empty.ts";
+
+/** The server's limit of subscriptions per stream. */
+export const MAX_SERVICES = MAX_SUBSCRIPTIONS;
+
+/** The most requests that may wait for a service's first update. Each also holds a client connection. */
+const MAX_WAITERS_A_SERVICE = 1_000;
+
+/** A service in the table. */
+export interface ServiceEntry extends ServiceRecord {
+  readonly set: EndpointSet;
+  /** The source of the endpoints: `saved` on disk, or `live` from a server. `waiting` until either provides them. */
+  origin: "waiting" | "saved" | "live";
+  /** `false` if the server has never seen an instance of the service, or has forgotten the service. */
+  exists: boolean;
+  /** The monotonic time of the last update, or of the save to disk; `undefined` if unknown. */
+  updatedAtMs: number | undefined;
+  /** Whether a warning about an endpoint on a forbidden Unix socket has been logged. */
+  isForbiddenReported: boolean;
+}
+
+export interface ServiceTableOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Whether all services are watched: `subscribe: ["*"]`. */
+  readonly wantsAll: boolean;
+  readonly settingsOf: (key: ServiceKey) => ServiceSettings;
+  /** The Unix sockets that endpoints may use. Default: none. */
+  readonly sockets?: AllowedSockets;
+  /** Returns the mesh's security mode. Default: this program has no identity. */
+  readonly modeOf?: () => SecurityMode | undefined;
+  /** Keeps sessions on draining endpoints. Default: sessions move immediately. */
+  readonly sessionDrains?: SessionDrains | undefined;
+  /** Default: connections stay open whatever happens to their endpoints. */
+  readonly longConnections?: LongConnections;
+  /** Whether the configuration sets this service's policy, which overrides the service's own default. */
+  readonly isPolicyFixed: (key: ServiceKey) => boolean;
+  /** Whether the configuration subscribes to this service, which is then never evicted. Default: false. */
+  readonly isConfigured?: (key: ServiceKey) => boolean;
+  /** Called when the table starts watching a service. */
+  readonly onSubscribe: (namespace: string, service: string) => void;
+  /** Called when the table stops watching a service. */
+  readonly onForget: (namespace: string, service: string) => void;
+  /** Called when the last request to a draining or removed endpoint ends. */
+  readonly onIdle: (key: ServiceKey, endpoint: Endpoint) => void;
+  /** Called after each change that should be saved to disk. */
+  readonly onChange: () => void;
+}
+
+/** All services that this agent watches, by name. */
+export class ServiceTable implements WatchedServices, InFlightRequestSource {
+  readonly wantsAll: boolean;
+  readonly #options: ServiceTableOptions;
+  readonly #entries = new Map<ServiceKey, ServiceEntry>();
+  /** The same entries by namespace and name, so that a request does not have to build and hash a key. */
+  readonly #byName = new Map<string, Map<string, ServiceEntry>>();
+  readonly #waiters = new Map<ServiceKey, Set<(upstream: UpstreamService) => void>>();
+  /** Listeners for changes of a service's endpoints. */
+  readonly #followers = new Map<ServiceKey, Set<() => void>>();
+  readonly #observers = new Set<() => void>();
+  readonly #unused = new UnusedServices();
+  readonly #older = new ResourceRollbackGuard<ServiceEntry>();
+  #isFullReported = false;
+
+  constructor(options: ServiceTableOptions) {
+    this.#options = options;
+    this.wantsAll = options.wantsAll;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  entries(): Iterable<ServiceEntry> {
+    return this.#entries.values();
+  }
+
+  *upstreams(): Iterable<UpstreamService> {
+    for (const { upstream } of this.#entries.values()) yield upstream;
+  }
+
+  entry(key: ServiceKey): ServiceEntry | undefined {
+    return this.#entries.get(key);
+  }
+
+  /** @returns `undefined` until the service's endpoints have arrived, from a server or from disk. */
+  lookup(namespace: string, service: string): UpstreamService | undefined {
+    const entry = this.#byName.get(namespace)?.get(service);
+    if (entry === undefined || entry.origin === "waiting") return undefined;
+    if (!entry.exists) this.#requested(entry.key);
+    return entry.upstream;
+  }
+
+  /**
+   * Subscribes on demand and waits for the service's first update.
+   * @returns `undefined` on timeout, for an invalid name, and when the table is full.
+   */
+  waitFor(
+    namespace: string,
+    service: string,
+    timeoutMs: number,
+  ): Promise<UpstreamService | undefined> {
+    const entry = this.subscribe(namespace, service);
+    if (entry === undefined) return Promise.resolve(undefined);
+    if (entry.origin !== "waiting") return Promise.resolve(entry.upstream);
+    const waiters = this.#waiters.get(entry.key) ?? new Set();
+    if (waiters.size >= MAX_WAITERS_A_SERVICE) return Promise.resolve(undefined);
+    this.#waiters.set(entry.key, waiters);
+    return new Promise((resolve) => {
+      const answered = (upstream: UpstreamService) => {
+        cancel();
+        resolve(upstream);
+      };
+      const cancel = peerTimeout(this.#options.clock, timeoutMs, () => {
+        waiters.delete(answered);
+        resolve(undefined);
+      });
+      waiters.add(answered);
+    });
+  }
+
+  /** @returns the service's entry, new or existing; `undefined` for an invalid name, or when the table is full. */
+  subscribe(namespace: string, service: string): ServiceEntry | undefined {
+    const known = this.#entries.get(serviceKey(namespace, service));
+    if (known !== undefined) {
+      this.#requested(known.key);
+      return known;
+    }
+    const entry = this.#add(namespace, service);
+    if (entry === undefined) return undefined;
+    // The server lists all services that exist, and does not answer for others.
+    if (this.wantsAll) this.#unused.set(entry.key, "unknown", this.#options.clock.nowMs());
+    this.#options.onSubscribe(namespace, service);
+    return entry;
+  }
+
+  /**
+   * Calls `listener` on a service's first update and on every later change of its endpoints or resources, before the
+   * update is acknowledged. @returns a function that removes the listener.
+   */
+  follow({ key }: ServiceEntry, listener: () => void): () => void {
+    const followers = this.#followers.get(key) ?? new Set();
+    this.#followers.set(key, followers);
+    followers.add(listener);
+    return () => {
+      if (followers.delete(listener) && followers.size === 0) this.#followers.delete(key);
+    };
+  }
+
+  /** Calls `listener` when any service's endpoints, resources or settings change. @returns an unsubscribe function. */
+  observe(listener: () => void): () => void {
+    this.#observers.add(listener);
+    return () => void this.#observers.delete(listener);
+  }
+
+  /** Reapplies the settings to all services. Call when the results of `settingsOf` change. */
+  settingsChanged(): void {
+    const { settingsOf, isPolicyFixed } = this.#options;
+    for (const entry of this.#entries.values()) {
+      if (!isPolicyFixed(entry.key)) this.#setDefaults(entry, entry.defaults);
+      else {
+        entry.unknownPolicy = "";
+        entry.upstream.setSettings(settingsOf(entry.key));
+      }
+    }
+    for (const listener of this.#observers) listener();
+  }
+
+  socketsChanged(): void {
+    for (const { key, upstream } of this.#entries.values()) {
+      if (upstream.forbidden === undefined) continue;
+      upstream.selectAgain();
+      this.#changed(key);
+    }
+  }
+
+  /** Reapplies the security mode to all services. Call when the result of `modeOf` may have changed. */
+  modeChanged(): void {
+    for (const entry of this.#entries.values()) if (this.#secure(entry)) this.#changed(entry.key);
+  }
+
+  /** Updates a service's TLS configuration. @returns whether the configuration changed */
+  #secure({ upstream, resources }: ServiceEntry): boolean {
+    if (!upstream.transport.update(this.#options.modeOf?.(), resources)) return false;
+    upstream.selectAgain();
+    return true;
+  }
+
+  /**
+   * Restores the services that an earlier run saved, except those that are already known.
+   * @param savedAtMs on this run's monotonic clock; may be negative
+   */
+  restore(services: readonly SavedService[], savedAtMs?: number): void {
+    for (const { namespace, service, defaults, endpoints, resume, ...record } of services) {
+      const entry =
+        this.#entries.get(serviceKey(namespace, service)) ?? this.#add(namespace, service);
+      if (entry === undefined || entry.origin !== "waiting") continue;
+      entry.set.restore(endpoints, resume);
+      entry.resourcesPosition = record.resourcesPosition;
+      this.#setResources(entry, record.resources);
+      this.#secure(entry);
+      if (defaults !== undefined) this.#setDefaults(entry, defaults);
+      entry.upstream.update(entry.set.endpoints());
+      this.#options.sessionDrains?.followRollout(entry.upstream);
+      entry.updatedAtMs = savedAtMs;
+      this.#unused.delete(entry.key);
+      this.#answered(entry, "saved");
+      this.#changed(entry.key);
+    }
+  }
+
+  /** The services to save for the next run. */
+  saved(): SavedService[] {
+    const answered = [...this.#entries.values()].filter(({ origin }) => origin !== "waiting");
+    return answered.flatMap((entry) => savedService(entry) ?? []);
+  }
+
+  inFlightOf(key: ServiceKey, { id, registrationId }: Endpoint): number {
+    return this.#entries.get(key)?.upstream.inFlightOf(id, registrationId) ?? 0;
+  }
+
+  retiredOf(key: ServiceKey): readonly Endpoint[] {
+    const retired = this.#entries.get(key)?.upstream.retired ?? [];
+    return Array.from(retired, ({ endpoint }) => endpoint);
+  }
+
+  apply(update: Update, epoch: number): ApplyResult | undefined {
+    const { namespace, service } = update;
+    const known = this.#entries.get(serviceKey(namespace, service));
+    const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
+    if (entry === undefined) return undefined;
+    if (update.type === "service") return this.#applyRecord(entry, update, epoch);
+    const result = entry.set.apply(update, epoch);
+    const wasWaiting = entry.origin === "waiting";
+    if (result.changed) {
+      entry.upstream.update(entry.set.endpoints());
+      this.#options.sessionDrains?.follow(entry.upstream);
+      this.#reportForbidden(entry);
+    }
+    if (result.outcome === "applied") {
+      if (isServiceRecordDeleted(entry, update, epoch)) this.#applyRecord(entry, {}, epoch);
+      this.#options.longConnections?.evicted(entry.upstream, result.evicted);
+      const exists = update.kind !== "absent" || update.exists;
+      this.#noteUse(entry, exists);
+      entry.exists = exists;
+      entry.updatedAtMs = this.#options.clock.nowMs();
+      this.#answered(entry, "live");
+      this.#options.onChange();
+    }
+    if (result.changed || (wasWaiting && result.outcome === "applied")) this.#changed(entry.key);
+    return result;
+  }
+
+  /** Applies held-back older resources whose replica has not caught up in time. Call periodically. */
+  applyHeld(): void {
+    for (const [entry, { content, epoch }] of this.#older.due(this.#options.clock.nowMs()))
+      this.#applyRecord(entry, content, epoch);
+  }
+
+  #applyRecord(entry: ServiceEntry, update: RecordContent, epoch: number): ApplyResult | undefined {
+    entry.recordEpoch = epoch;
+    const isNewest = this.#older.admit(entry, update, epoch, this.#options.clock.nowMs());
+    const refusal = isNewest ? this.#setResources(entry, update.resources) : "";
+    const fault = this.#setDefaults(entry, update.defaults);
+    this.#options.sessionDrains?.followRollout(entry.upstream);
+    this.#secure(entry);
+    if (entry.origin !== "waiting") this.#changed(entry.key);
+    this.#options.onChange();
+    if (refusal !== "") return rejectedRecordResult("routes", refusal);
+    return fault === "" ? undefined : rejectedRecordResult("policy", fault);
+  }
+
+  #add(namespace: string, service: string): ServiceEntry | undefined {
+    if (!isName(namespace) || !isName(service)) return undefined;
+    if (this.#entries.size >= MAX_SERVICES && !this.#makeRoom()) return undefined;
+    const key = serviceKey(namespace, service);
+    const { settingsOf, sockets, longConnections } = this.#options;
+    const upstream = new UpstreamService(key, settingsOf(key), sockets);
+    upstream.onIdle((endpoint) => this.#options.onIdle(key, endpoint));
+    upstream.onSelected = () => longConnections?.review(upstream);
+    const entry: ServiceEntry = {
+      key,
+      upstream,
+      set: new EndpointSet(),
+      defaults: undefined,
+      resources: undefined,
+      origin: "waiting",
+      exists: true,
+      updatedAtMs: undefined,
+      unknownPolicy: "",
+      isForbiddenReported: false,
+    };
+    this.#entries.set(key, entry);
+    const named = this.#byName.get(namespace) ?? new Map<string, ServiceEntry>();
+    this.#byName.set(namespace, named.set(service, entry));
+    this.#secure(entry);
+    return entry;
+  }
+
+  /** Drops deleted services, and unknown names without recent requests. Call about once a second. */
+  forgetUnused(): void {
+    for (const key of this.#unused.due(this.#options.clock.nowMs())) this.#forget(key);
+  }
+
+  /** Drops a service; its next request subscribes again. @returns false if the service is still in use */
+  #forget(key: ServiceKey): boolean {
+    const isNeeded =
+      this.#followers.has(key) ||
+      (this.#waiters.get(key)?.size ?? 0) > 0 ||
+      (this.#entries.get(key)?.upstream.stats.inFlight ?? 0) > 0 ||
+      this.#options.isConfigured?.(key) === true;
+    if (isNeeded) return false;
+    this.#entries.delete(key);
+    const { namespace, service } = splitServiceKey(key);
+    const named = this.#byName.get(namespace);
+    named?.delete(service);
+    if (named?.size === 0) this.#byName.delete(namespace);
+    this.#unused.delete(key);
+    this.#waiters.delete(key);
+    this.#options.onForget(namespace, service);
+    return true;
+  }
+
+  /** Forgets a service without endpoints, so that neither guessed names nor finished services can fill the table. */
+  #makeRoom(): boolean {
+    for (const key of this.#unused.all()) if (this.#forget(key)) return true;
+    if (!this.#isFullReported) {
+      this.#isFullReported = true;
+      const fields = { limit: MAX_SERVICES };
+      this.#options.log.error(
+        fields,
+        "this agent watches as many services as it can; requests to others fail",
+      );
+    }
+    return false;
+  }
+
+  #requested(key: ServiceKey): void {
+    this.#unused.requested(key, this.#options.clock.nowMs());
+  }
+
+  /** Tracks whether a service is unused. Call after an update, before `exists` and `origin` are changed. */
+  #noteUse({ key, set, origin, exists: existed }: ServiceEntry, exists: boolean): void {
+    const gone = existed && origin !== "waiting" ? "ended" : "unknown";
+    if (set.endpoints().length > 0) this.#unused.delete(key);
+    else this.#unused.set(key, exists ? "empty" : gone, this.#options.clock.nowMs());
+  }
+
+  /** @returns why this agent cannot apply the default policy, or `""` on success. */
+  #setDefaults(entry: ServiceEntry, defaults: ServiceDefaults | undefined): string {
+    entry.defaults = defaults;
+    const { isPolicyFixed, settingsOf, log } = this.#options;
+    return isPolicyFixed(entry.key) ? "" : applyServiceDefaults(entry, settingsOf(entry.key), log);
+  }
+
+  /** @returns why this agent cannot apply the resources, or `""` on success. */
+  #setResources(entry: ServiceEntry, resources: ServiceRecord["resources"]): string {
+    const former = entry.upstream.rules;
+    const refusal = applyServiceResources(entry, resources, this.#options.log);
+    if (entry.upstream.rules === former) return refusal;
+    for (const other of entry.upstream.rules?.needed ?? []) {
+      const { namespace, service } = splitServiceKey(other);
+      this.subscribe(namespace, service);
+    }
+    return refusal;
+  }
+
+  /** Warns about a forbidden socket once per service, because registrations could otherwise flood the log. */
+  #reportForbidden(entry: ServiceEntry): void {
+    const { forbidden } = entry.upstream;
+    if (forbidden === undefined || entry.isForbiddenReported) return;
+    entry.isForbiddenReported = true;
+    this.#options.log.warn({ service: entry.key }, whyForbidden(forbidden, entry.upstream));
+  }
+
+  #changed(key: ServiceKey): void {
+    for (const listener of this.#observers) listener();
+    const followers = this.#followers.get(key);
+    if (followers === undefined) return;
+    for (const listener of [...followers]) listener();
+  }
+
+  #answered(entry: ServiceEntry, origin: "saved" | "live"): void {
+    entry.origin = origin;
+    const waiters = this.#waiters.get(entry.key);
+    if (waiters === undefined) return;
+    this.#waiters.delete(entry.key);
+    for (const answer of waiters) answer(entry.upstream);
+  }
+}

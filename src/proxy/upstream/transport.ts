@@ -1,0 +1,81 @@
+import { ACCESS_KIND, BACKEND_TLS_KIND, readAccessSpec } from "../../identity/core/access-rules.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { Port } from "../../shared/core/instance.ts";
+import {
+  type BackendTlsSpec,
+  type EndpointTls,
+  speaksMeshTls,
+} from "../../shared/core/mesh-tls.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { DeliveredResource } from "../../shared/core/resource.ts";
+import type { SecurityMode } from "../../shared/core/trust.ts";
+
+/** Decides how to connect to one service's endpoints: with mutual TLS, plain TLS, plaintext, or not at all. */
+export class Transport {
+  /** Incremented on each change. */
+  version = 0;
+  readonly #http: EndpointTls;
+  readonly #tcp: EndpointTls;
+  #hasIdentity = false;
+  #isStrict = false;
+  #backend: EndpointTls | undefined;
+  #backendSpec: string | undefined;
+
+  constructor(service: ServiceKey) {
+    this.#http = { kind: "mesh", service, isTcp: false };
+    this.#tcp = { kind: "mesh", service, isTcp: true };
+  }
+
+  /** @param meshMode `undefined` for a program without an identity. @returns whether anything changed */
+  update(
+    meshMode: SecurityMode | undefined,
+    resources: readonly DeliveredResource[] = [],
+  ): boolean {
+    const specOf = (wanted: string) => resources.find(({ kind }) => kind === wanted)?.spec;
+    const hasIdentity = meshMode !== undefined;
+    const mode = readAccessSpec(specOf(ACCESS_KIND) ?? "{}")?.mode ?? meshMode;
+    const isStrict = hasIdentity && mode === "strict";
+    const backendSpec = specOf(BACKEND_TLS_KIND);
+    const isSameBackend = backendSpec === this.#backendSpec;
+    if (isSameBackend && hasIdentity === this.#hasIdentity && isStrict === this.#isStrict)
+      return false;
+    if (!isSameBackend)
+      this.#backend = backendSpec === undefined ? undefined : backend(backendSpec);
+    this.#backendSpec = backendSpec;
+    this.#hasIdentity = hasIdentity;
+    this.#isStrict = isStrict;
+    this.version += 1;
+    return true;
+  }
+
+  get isStrict(): boolean {
+    return this.#isStrict;
+  }
+
+  /** @returns `undefined` for plaintext */
+  tlsOf(endpoint: Endpoint, port?: Port): EndpointTls | undefined {
+    if (!this.#hasIdentity && this.#backend === undefined) return undefined;
+    if (!speaksMeshTls(endpoint)) return this.#backend;
+    if (!this.#hasIdentity) return undefined;
+    return port?.protocol === "tcp" ? this.#tcp : this.#http;
+  }
+
+  /** Whether strict mode forbids the endpoint for lack of TLS. Unix sockets are exempt: they cross no network. */
+  refuses(endpoint: Endpoint): boolean {
+    return this.#isStrict && endpoint.address.kind !== "unix" && this.tlsOf(endpoint) === undefined;
+  }
+}
+
+/** Parses a backend TLS spec. An unreadable spec still enables TLS, with the defaults. */
+function backend(json: string): EndpointTls {
+  try {
+    const { serverName, ca }: BackendTlsSpec = JSON.parse(json);
+    return { kind: "backend", serverName, ca };
+  } catch {
+    return { kind: "backend" };
+  }
+}
+
+export function whyNoPlaintext(service: ServiceKey, { id }: Endpoint): string {
+  return `endpoint ${id} takes no mutual TLS, and in strict mode no plaintext is sent; register it by an agent that has joined (weir agent --join TOKEN), or set mode: permissive in Access ${service}`;
+}

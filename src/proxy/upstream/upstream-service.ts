@@ -1,0 +1,430 @@
+import {
+  type Ejection,
+  EndpointLoad,
+  LONGEST_RESPONSE_MS,
+} from "../../balancing/core/endpoint-load.ts";
+import type { LoadReport } from "../../balancing/core/load-report.ts";
+import { PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
+import { Scorekeeper } from "../../balancing/core/scorekeeper.ts";
+import type { Subset } from "../../balancing/core/subset.ts";
+import { isInSubset, type LabelSubset } from "../../routing/core/label-subset.ts";
+import type { Traffic } from "../../routing/core/port-choice.ts";
+import type { ReplacedSessions } from "../../routing/core/replaced-sessions.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { invariant } from "../../shared/core/invariant.ts";
+import { isForeignLoopback } from "../../shared/core/machine-tag.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { Random } from "../../shared/core/random.ts";
+import { RetryBudget } from "../core/retry-budget.ts";
+import type { AttemptLimits } from "../exchange.ts";
+import type { ServiceLimits } from "../limits/service-limits.ts";
+import { ServiceStats } from "../telemetry/service-stats.ts";
+import { AllowedSockets } from "./allowed-sockets.ts";
+import { targetOf } from "./attempt-target.ts";
+import { scoredOutcome, type Verdict } from "./attempt-verdict.ts";
+import { EndpointChoice } from "./endpoint-choice.ts";
+import { Outliers } from "./outliers.ts";
+import { isBalancedAlike, quickLimitsOf, type ServiceSettings } from "./service-settings.ts";
+import { Transport } from "./transport.ts";
+import { whyEmpty } from "./why-empty.ts";
+
+export type { ServiceSettings };
+
+/**
+ * The endpoints of one service, with their load and statistics. Load state is kept per (id, registrationId) across
+ * updates, and for a removed endpoint until its last request ends.
+ */
+export class UpstreamService {
+  readonly key: ServiceKey;
+  readonly stats = new ServiceStats();
+  readonly retryBudget: RetryBudget;
+  /** The TLS configuration. Call `selectAgain` after changing it. */
+  readonly transport: Transport;
+  /** Called whenever the candidates are reselected. */
+  onSelected: (() => void) | undefined;
+  /** `undefined` for a service without a `Route` or a `Rollout`. */
+  rules: ServiceRules | undefined;
+  replacedSessions: ReplacedSessions | undefined;
+  limits: ServiceLimits | undefined;
+  /** Returns the usable endpoints of the service to which a Route would send the latest failed request instead. */
+  fallback: (() => readonly EndpointLoad[]) | undefined;
+  /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
+  hasReplies = false;
+  #settings: ServiceSettings;
+  /** The settings with a shorter handshake timeout. */
+  #quickLimits: ReturnType<typeof quickLimitsOf>;
+  #whole: EndpointChoice;
+  #subsets = new WeakMap<LabelSubset, EndpointChoice>();
+  readonly #byId = new Map<string, EndpointLoad>();
+  /** Removed endpoints with requests in flight, keyed by id and registrationId. */
+  readonly #retired = new Map<string, EndpointLoad>();
+  readonly #sockets: AllowedSockets;
+  readonly #outliers = new Outliers(this);
+  readonly #scores = new Scorekeeper();
+  #forbidden: Endpoint | undefined;
+  readonly #idleListeners: ((endpoint: Endpoint) => void)[] = [];
+
+  /** @param sockets the Unix sockets that endpoints may use; none by default */
+  constructor(key: ServiceKey, settings: ServiceSettings, sockets = new AllowedSockets()) {
+    this.key = key;
+    this.transport = new Transport(key);
+    this.#settings = settings;
+    this.#sockets = sockets;
+    this.#quickLimits = quickLimitsOf(settings);
+    this.#whole = this.#newChoice();
+    this.retryBudget = new RetryBudget(settings.retryBudget);
+  }
+
+  get settings(): ServiceSettings {
+    return this.#settings;
+  }
+
+  /** Whether the policy depends on the client, so that `pick` needs a key. */
+  get isHashing(): boolean {
+    return this.#settings.policy === "source_hash";
+  }
+
+  /** The limit on the endpoints in use. Hashing policies have none, so all agents map a client to the same endpoint. */
+  get subset(): Subset | undefined {
+    return this.isHashing ? undefined : this.#settings.subset;
+  }
+
+  /** The load of every endpoint, including unusable ones. */
+  get loads(): Iterable<EndpointLoad> {
+    return this.#byId.values();
+  }
+
+  /** Endpoints that new requests may go to. */
+  get candidates(): readonly EndpointLoad[] {
+    return this.#whole.candidates;
+  }
+
+  /** See `EndpointChoice.usable`. */
+  get usable(): readonly EndpointLoad[] {
+    return this.#whole.usable;
+  }
+
+  /** Removed endpoints that still have requests in flight. */
+  get retired(): Iterable<EndpointLoad> {
+    return this.#retired.values();
+  }
+
+  /** The first endpoint that is excluded for a forbidden Unix socket, another machine's loopback or strict mode. */
+  get forbidden(): Endpoint | undefined {
+    return this.#forbidden;
+  }
+
+  /** Whether requests may go to the address of an endpoint. */
+  allows(endpoint: Endpoint): boolean {
+    if (this.transport.refuses(endpoint)) return false;
+    return (
+      this.#sockets.allows(endpoint.address) && !isForeignLoopback(endpoint, this.#sockets.machine)
+    );
+  }
+
+  get endpointCount(): number {
+    return this.#byId.size;
+  }
+
+  /** Replaces the endpoints. Each id may occur only once. */
+  update(endpoints: readonly Endpoint[]): void {
+    // Most endpoints keep their order and stay in place in the Map. The rest are removed and appended again.
+    const former = new Map<string, EndpointLoad>();
+    let next = 0;
+    for (const load of this.#byId.values()) {
+      const endpoint = endpoints[next];
+      const { id } = load.endpoint;
+      if (endpoint !== load.endpoint) former.set(id, load);
+      if (endpoint?.id !== id) {
+        this.#byId.delete(id);
+        continue;
+      }
+      if (endpoint !== load.endpoint) this.#byId.set(id, this.#loadFor(endpoint, load));
+      next++;
+    }
+    for (const endpoint of endpoints.slice(next)) {
+      this.#byId.set(endpoint.id, this.#loadFor(endpoint, former.get(endpoint.id)));
+    }
+    for (const [id, load] of former) {
+      if (load.inFlight > 0 && this.#byId.get(id) !== load) {
+        this.#retired.set(loadKey(id, load.endpoint.registrationId), load);
+      }
+    }
+    this.#outliers.pruneEjections();
+    this.selectAgain();
+  }
+
+  /** Reselects the endpoints that new requests may use. Call after the allowed sockets change. */
+  selectAgain(): void {
+    this.#forbidden = undefined;
+    for (const { endpoint } of this.#byId.values()) {
+      if (!this.allows(endpoint)) this.#forbidden ??= endpoint;
+    }
+    this.#whole.select(this.#allowed(), this.subset);
+    this.#whole.version += 1;
+    this.#scores.update(this.candidates);
+    this.onSelected?.();
+  }
+
+  /** Returns the balancer for a route's subset, or for all endpoints if `subset` is `undefined`. */
+  choiceOf(subset: LabelSubset | undefined): EndpointChoice {
+    if (subset === undefined) return this.#whole;
+    const known = this.#subsets.get(subset);
+    if (known?.version === this.#whole.version) return known;
+    const choice = known ?? this.#newChoice();
+    // A subset never falls back to a draining endpoint: a drain counts as safe if the service has another endpoint.
+    const loads = this.#allowed().filter(
+      ({ endpoint }) => endpoint.state !== "draining" && isInSubset(endpoint.metadata, subset),
+    );
+    choice.select(loads, this.subset);
+    choice.version = this.#whole.version;
+    this.#subsets.set(subset, choice);
+    return choice;
+  }
+
+  /** Offers trials to outliers whose ejection time has passed, and ends harmful ejections. */
+  reviewEjections(nowMs: number): void {
+    this.#outliers.review(nowMs);
+  }
+
+  /** Ejects an endpoint, so that it is picked only if no other endpoint is usable. */
+  eject(load: EndpointLoad, ejection: Ejection): void {
+    load.ejection = ejection;
+    load.isOnTrial = false;
+    this.stats.ejections += 1;
+    this.selectAgain();
+  }
+
+  /** Ends an ejection. */
+  restore(load: EndpointLoad): void {
+    if (load.ejection === undefined) return;
+    load.ejection = undefined;
+    this.selectAgain();
+  }
+
+  /** Lifts an ejection for one trial request, which tests whether the endpoint's application responds. */
+  offerTrial(load: EndpointLoad): void {
+    this.#outliers.offerTrial(load);
+  }
+
+  /** Restores an endpoint without a trial request, because other evidence shows that the application responds. */
+  skipTrial(load: EndpointLoad, nowMs: number): void {
+    this.#outliers.recover(load, nowMs);
+  }
+
+  /** Whether `load` belongs to the service, and the service has another endpoint or a fallback. */
+  hasOthers(load: EndpointLoad): boolean {
+    const isAlone = this.#byId.size < 2 && this.fallback === undefined;
+    return !isAlone && this.#byId.get(load.endpoint.id) === load;
+  }
+
+  /** The short connect timeout in milliseconds. Only distant or dead machines exceed it. */
+  get quickConnectMs(): number {
+    return this.#quickLimits.handshakeTimeoutMs;
+  }
+
+  /** Returns the limits of an attempt. An endpoint without an alternative gets the full connect timeout. */
+  limitsFor(load: EndpointLoad): AttemptLimits {
+    const isOnly = this.candidates.length < 2 || this.#settings.retryAttempts === 0;
+    const needsTime = isOnly || load.isFar || load.ejection !== undefined;
+    return needsTime ? this.#settings : this.#quickLimits;
+  }
+
+  /** Changes the settings and keeps the load of each endpoint. */
+  setSettings(settings: ServiceSettings): void {
+    const former = this.#settings;
+    this.#settings = settings;
+    this.#quickLimits = quickLimitsOf(settings);
+    if (settings.retryBudget !== undefined) this.retryBudget.setOptions(settings.retryBudget);
+    if (isBalancedAlike(former, settings)) return;
+    this.#whole = this.#newChoice();
+    this.#subsets = new WeakMap();
+    this.selectAgain();
+  }
+
+  /**
+   * Chooses the endpoint of an attempt. Call `begin` with it at once.
+   *
+   * @param key identifies the client in hashing policies.
+   * @param tried endpoints of earlier attempts, picked again only when no other is usable.
+   * @returns `undefined` when no endpoint is usable; `whyEmpty` explains it.
+   */
+  pick(
+    nowMs: number,
+    random: Random,
+    key: number,
+    tried: readonly EndpointLoad[],
+    choice = this.#whole,
+  ): EndpointLoad | undefined {
+    this.reviewEjections(nowMs);
+    const load = choice.pick(nowMs, random, key, tried);
+    if (this.isHashing && load && tried.length === 0) this.#outliers.recordHashKey(load, key);
+    return load;
+  }
+
+  /**
+   * @returns the target for a traffic type; `undefined` if the endpoint lacks the requested port, or if its address is
+   * not allowed.
+   */
+  targetOf(
+    endpoint: Endpoint,
+    traffic: Traffic,
+    port = this.#settings.port,
+  ): AttemptTarget | undefined {
+    if (!this.allows(endpoint)) return undefined;
+    return targetOf(this.key, endpoint, port, traffic, this.transport);
+  }
+
+  /** Counts an attempt as in flight. Call it before connecting; exactly one `end` must follow. */
+  begin(load: EndpointLoad, nowMs: number): void {
+    if (load.inFlight === 0) load.heardAtMs = nowMs;
+    load.inFlight += 1;
+    this.#scores.began(load);
+    this.stats.begin();
+    this.stats.of(load).begin();
+    if (load.isOnTrial) this.#outliers.trialBegan(load, nowMs);
+  }
+
+  /** Records that the application accepted a long-lived attempt, such as a TCP connection. */
+  answered(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
+    load.answeredAtMs = nowMs;
+    load.failuresInARow = 0;
+    this.#outliers.answered(load, startedAtMs, nowMs);
+  }
+
+  /** Counts an attempt as failed before it ends, because its client stopped waiting for a silent endpoint. */
+  recordSilentAttempt(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
+    this.#scores.ended(load, "failure", nowMs - startedAtMs, nowMs);
+    this.#outliers.failed(load, nowMs);
+  }
+
+  /**
+   * Records the end of an attempt.
+   * @param startedAtMs the time that was passed to `begin`.
+   * @param respondedAtMs the end of the measured latency: for a stream, when its response began.
+   */
+  end(
+    load: EndpointLoad,
+    outcome: AttemptOutcome,
+    startedAtMs: number,
+    nowMs: number,
+    respondedAtMs = nowMs,
+    firstByteAtMs = respondedAtMs,
+    choice = this.#whole,
+    verdict?: Verdict,
+  ): void {
+    invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
+    load.inFlight -= 1;
+    const scored = scoredOutcome(outcome, verdict);
+    const isAnswer = scored === outcome && (outcome === "success" || outcome === "client_error");
+    if (isAnswer) load.responded(nowMs);
+    const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
+    this.#scores.ended(load, scored, firstByteMs, nowMs);
+    choice.policies.ended(load, outcome, startedAtMs, firstByteMs);
+    if (scored === "success") load.succeededAtMs = nowMs;
+    if (isAnswer) this.#outliers.answered(load, startedAtMs, nowMs);
+    else if (scored === "failure" && verdict !== "slow") this.#outliers.failed(load, nowMs);
+    const responseMs = Math.max(0, respondedAtMs - startedAtMs);
+    // The latency of a silent stream says nothing about its endpoint.
+    const isSilentStream = outcome !== "failure" && responseMs > LONGEST_RESPONSE_MS;
+    const latencyMs = isSilentStream ? load.ewmaMs : responseMs;
+    this.stats.end(outcome, latencyMs);
+    this.stats.of(load).end(outcome, latencyMs);
+    if (load.inFlight === 0) this.#becameIdle(load);
+  }
+
+  /** Whether the policy uses the endpoints' load reports. */
+  get readsReports(): boolean {
+    return this.#whole.policies.readsReports;
+  }
+
+  /** Records the load report from an endpoint's response. Call before `end`. */
+  reported(load: EndpointLoad, report: LoadReport, nowMs: number, choice = this.#whole): void {
+    choice.policies.reported(load, report, nowMs);
+  }
+
+  /** @returns `undefined` when the service has no such endpoint. */
+  loadOf(id: string): EndpointLoad | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Whether sessions stay on this endpoint. Failed requests do not move sessions, as one client may cause them all. */
+  takesSessions(load: EndpointLoad): boolean {
+    const { endpoint, isUnreachable, keepsSessions } = load;
+    const { state } = endpoint;
+    if (isUnreachable || state === "unhealthy" || !this.allows(endpoint)) return false;
+    return state !== "draining" || keepsSessions;
+  }
+
+  /** Called when a draining endpoint's session drain time has ended. */
+  sessionsEnded(load: EndpointLoad): void {
+    if (load.inFlight === 0) this.#becameIdle(load);
+  }
+
+  /** Counts the requests in flight to one process of an endpoint, even if removed. Draining sessions count as one. */
+  inFlightOf(id: string, registrationId: string): number {
+    const load = this.#byId.get(id);
+    if (load?.endpoint.registrationId === registrationId) {
+      return load.inFlight + (load.keepsSessions ? 1 : 0);
+    }
+    return this.#retired.get(loadKey(id, registrationId))?.inFlight ?? 0;
+  }
+
+  /** Calls `listener` when the last request to a draining or removed endpoint ends. */
+  onIdle(listener: (endpoint: Endpoint) => void): void {
+    this.#idleListeners.push(listener);
+  }
+
+  /** Explains why `pick` or `targetOf` found nothing, and what to do; for error messages. */
+  whyEmpty(): string {
+    return whyEmpty(this);
+  }
+
+  #newChoice(): EndpointChoice {
+    const { policy, locality, maxLoad } = this.#settings;
+    const bound =
+      maxLoad === undefined ? undefined : { maxLoad, inFlight: () => this.stats.inFlight };
+    return new EndpointChoice(new PolicyByLevel(policy, { locality, bound }));
+  }
+
+  #allowed(): EndpointLoad[] {
+    const loads = [...this.#byId.values()];
+    if (this.#forbidden === undefined) return loads;
+    return loads.filter(({ endpoint }) => this.allows(endpoint));
+  }
+
+  #loadFor(endpoint: Endpoint, former: EndpointLoad | undefined): EndpointLoad {
+    if (former?.endpoint.registrationId === endpoint.registrationId) {
+      // The endpoint became healthy again, which supersedes this agent's earlier ejection.
+      if (former.endpoint.state === "unhealthy" && endpoint.state === "healthy") {
+        former.ejection = undefined;
+        former.isOnTrial = false;
+        former.isUnproven = false;
+      }
+      former.endpoint = endpoint;
+      return former;
+    }
+    const key = loadKey(endpoint.id, endpoint.registrationId);
+    const retired = this.#retired.get(key);
+    if (retired === undefined) return new EndpointLoad(endpoint);
+    this.#retired.delete(key);
+    retired.endpoint = endpoint;
+    return retired;
+  }
+
+  #becameIdle(load: EndpointLoad): void {
+    const { endpoint } = load;
+    const hasLeft =
+      this.#retired.size > 0 && this.#retired.delete(loadKey(endpoint.id, endpoint.registrationId));
+    if (!hasLeft && (endpoint.state !== "draining" || load.keepsSessions)) return;
+    for (const listener of this.#idleListeners) listener(endpoint);
+  }
+}
+
+/** Builds the map key of one process. The key is unambiguous, because ids contain no slash. */
+function loadKey(id: string, registrationId: string): string {
+  return `${id}/${registrationId}`;
+}

@@ -1,0 +1,60 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { Decision } from "../../routing/core/decide.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import type { Endpoint, EndpointState } from "../../shared/core/endpoint.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import { type Transport, whyNoPlaintext } from "./transport.ts";
+
+interface Service {
+  readonly key: ServiceKey;
+  readonly transport: Transport;
+  readonly settings: { readonly port?: string };
+  readonly loads: Iterable<EndpointLoad>;
+  readonly candidates: readonly EndpointLoad[];
+  readonly forbidden: Endpoint | undefined;
+  targetOf(endpoint: Endpoint, traffic: "http", port?: string): AttemptTarget | undefined;
+}
+
+/** Explains why a service has no endpoint for a request, and how to fix that. */
+export function whyEmpty(service: Service): string {
+  const { key, candidates, forbidden } = service;
+  const portless = candidates.find(({ endpoint }) => !service.targetOf(endpoint, "http"));
+  if (portless !== undefined) {
+    const { id, ports } = portless.endpoint;
+    const names = ports.map(({ name }) => name).join(", ");
+    return `endpoint ${id} of ${key} has no port "${service.settings.port}", only: ${names}; correct the service's port in the settings`;
+  }
+  if (forbidden !== undefined) return `${key}: ${whyForbidden(forbidden, service)}`;
+  const counts = new Map<EndpointState, number>();
+  for (const { endpoint } of service.loads) {
+    counts.set(endpoint.state, (counts.get(endpoint.state) ?? 0) + 1);
+  }
+  if (counts.size === 0) {
+    return `${key} has no endpoints: no instance is registered; start one, or check the name`;
+  }
+  const states = [...counts].map(([state, count]) => `${count} ${state}`).join(", ");
+  return `no endpoint of ${key} can take requests (${states}): check why its instances fail their probes`;
+}
+
+/** Like `whyEmpty`, but also considers the port or subset that a rule selected. */
+export function whyNoEndpoint(service: Service, decision: Decision | undefined): string {
+  if (decision?.backend.why !== undefined) return decision.backend.why;
+  const port = decision?.port;
+  const lacks = ({ endpoint }: EndpointLoad) => !service.targetOf(endpoint, "http", port);
+  const portless = port === undefined ? undefined : service.candidates.find(lacks)?.endpoint;
+  if (portless !== undefined)
+    return `endpoint ${portless.id} of ${service.key} has no port "${port}", which a rule names; correct the route`;
+  if (decision?.backend.subset === undefined || service.candidates.length === 0)
+    return whyEmpty(service);
+  const { backend, rule, rules } = decision;
+  return `the rule ${rule.name} of ${rules.service} sends the request to ${backend.name}, where no instance can take it; start one, or change the route`;
+}
+
+/** Explains why an endpoint's address or lack of TLS is not allowed, and how to fix that. */
+export function whyForbidden(endpoint: Endpoint, { key, transport }: Service): string {
+  const { id, address } = endpoint;
+  if (transport.refuses(endpoint)) return whyNoPlaintext(key, endpoint);
+  if (address.kind !== "unix")
+    return `endpoint ${id} is at ${address.value} of another machine, which cannot be reached from here; register it with an address of that machine (--address)`;
+  return `endpoint ${id} is at the unix socket ${address.value}, which this agent may not use; if it should, add the path to unixSockets in its settings`;
+}

@@ -1,0 +1,18 @@
+import type { LeaseKey } from "./core/registry.ts";
+
+export type NoticeKind = "superseded" | "reattach" | "evicted";
+
+/** The server's end of an Attach session. */
+export interface AttachSink {
+  notice(lease: LeaseKey, kind: NoticeKind, detail: string): void;
+  /** Asks the client to move to another replica. @param moveTo the id of the replica to try first; `""` for any */
+  drain(retryAfterMs: number, moveTo: string): void;
+  end(): void;
+  /** Called when the caller loses a permission that the session needs. Defaults to `end`. */
+  revoke?(): void;
+  /** Whether the client runs in this process, and so cannot move to another replica. */
+  readonly isLocal?: boolean;
+}
+
+/** The result of a deregistration. `not-found` and `superseded` mean that the registration had already ended. */
+export type EndResult = "removed" | "not-found" | "superseded";

@@ -1,0 +1,130 @@
+import { isDeepStrictEqual } from "node:util";
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { aProcess } from "../../../test/support/registry/registry.ts";
+import type { RegistrationId } from "../../shared/core/names.ts";
+import {
+  FINAL_GENERATION,
+  hasAttachmentEnded,
+  type InstanceState,
+  join,
+  type ProcessState,
+  servedProcessOf,
+  supersedeOlderProcesses,
+} from "./instance-state.ts";
+
+const few = fc.nat(2);
+
+/** Generates states from few values, so that they often collide. Equal versions have equal content. */
+const aState = fc
+  .uniqueArray(
+    fc.record({
+      id: fc.constantFrom("p", "q", "r"),
+      firstHlc: few,
+      attached: fc.option(fc.tuple(few, few, few, few), { nil: undefined }),
+      decision: fc.record({ revision: few, isDraining: fc.boolean() }),
+      end: fc.option(
+        fc.record({
+          generation: fc.constantFrom(0, 1, 2, FINAL_GENERATION),
+          adoption: few,
+          reason: fc.constantFrom("expired" as const, "evicted" as const),
+          hlc: few,
+        }),
+        { nil: undefined },
+      ),
+    }),
+    { selector: ({ id }) => id },
+  )
+  .map((processes): InstanceState => {
+    const state = processes.map(({ id, firstHlc, attached, decision, end }): ProcessState => {
+      const registrationId = id as RegistrationId;
+      const [generation = 0, adoption = 0, owner = 0, revision = 0] = attached ?? [];
+      const known = { firstHlc, decision, end, adoption, revision, owner: `o${owner}` };
+      const process = aProcess({ registrationId, generation, weight: revision }, known);
+      const isLive = attached !== undefined && !hasAttachmentEnded(generation, adoption, end);
+      return isLive ? process : { ...process, attachment: undefined };
+    });
+    return join([], state);
+  });
+
+describe("merging states", () => {
+  test("merging instance states is associative, commutative and idempotent, with the empty state as identity", () => {
+    fc.assert(
+      fc.property(aState, aState, aState, (a, b, c) => {
+        expect(join(a, join(b, c))).toEqual(join(join(a, b), c));
+        expect(join(a, b)).toEqual(join(b, a));
+        expect(join(a, a)).toBe(a);
+        expect(join(a, [])).toBe(a);
+        expect(join(join(a, b), b)).toEqual(join(a, b));
+      }),
+      { numRuns: 5_000 },
+    );
+  });
+
+  test("merging returns the same object if and only if the other state adds nothing", () => {
+    fc.assert(
+      fc.property(aState, aState, (a, b) => {
+        const joined = join(a, b);
+        expect(joined === a).toBe(isDeepStrictEqual(joined, a));
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+});
+
+describe("two processes with the same instance id", () => {
+  const old = aProcess({ registrationId: "old" as RegistrationId }, { firstHlc: 1 });
+  const next = aProcess({ registrationId: "next" as RegistrationId }, { firstHlc: 2 });
+
+  test("the newer process is served and the older is superseded, regardless of merge order", () => {
+    for (const state of [join([old], [next]), join([next], [old])]) {
+      expect(servedProcessOf(state)).toBe(next);
+      const [, former] = supersedeOlderProcesses(state);
+      expect(former).toMatchObject({ end: { generation: FINAL_GENERATION, reason: "superseded" } });
+      expect(former?.attachment).toBeUndefined();
+    }
+  });
+
+  test("with equal registration times, the registration id decides which process is served", () => {
+    const twin = { ...old, firstHlc: 2 };
+    expect(servedProcessOf(join([twin], [next]))).toBe(twin);
+    expect(servedProcessOf(join([next], [twin]))).toBe(twin);
+  });
+
+  test("the older process does not return when the newer process ends", () => {
+    const end = {
+      generation: FINAL_GENERATION,
+      adoption: 0,
+      reason: "deregistered",
+      hlc: 9,
+    } as const;
+    const over = join([next], [{ ...next, attachment: undefined, end }]);
+    expect(servedProcessOf(supersedeOlderProcesses(join([old], over)))).toBeUndefined();
+  });
+
+  test("a process that registered twice after a lost response is ordered by its first registration", () => {
+    const again = { ...old, firstHlc: 3 };
+    expect(servedProcessOf(join([again], [next]))).toBe(again);
+    expect(servedProcessOf(join(join([again], [next]), [old]))).toBe(next);
+  });
+});
+
+describe("merging the states of one process", () => {
+  test("the latest attachment wins, and an attachment newer than the end revives the process", () => {
+    const end = { generation: 2, adoption: 0, reason: "expired", hlc: 5 } as const;
+    const over = { ...aProcess({ generation: 2 }), attachment: undefined, end };
+    expect(servedProcessOf(join([aProcess({ generation: 1 })], [over]))).toBeUndefined();
+    expect(servedProcessOf(join([aProcess({ generation: 2 })], [over]))).toBeUndefined();
+    const adopted = aProcess({ generation: 2 }, { adoption: 1 });
+    expect(servedProcessOf(join([adopted], [over]))?.attachment).toBe(adopted.attachment);
+    expect(servedProcessOf(join([over], [aProcess({ generation: 3 })]))).toBeDefined();
+  });
+
+  test("the latest operator decision wins, and a drain wins a tie", () => {
+    const decided = (revision: number, isDraining: boolean) =>
+      aProcess({}, { decision: { revision, isDraining } });
+    expect(join([decided(1, true)], [decided(1, false)])[0]?.decision.isDraining).toBe(true);
+    expect(join([decided(1, false)], [decided(1, true)])[0]?.decision.isDraining).toBe(true);
+    expect(join([decided(1, true)], [decided(2, false)])[0]?.decision.isDraining).toBe(false);
+  });
+});

@@ -1,0 +1,152 @@
+import { expect, test } from "vitest";
+import { anInstance } from "../../../test/support/registry/builders.ts";
+import { aProcess } from "../../../test/support/registry/registry.ts";
+import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import type { RegisterInput } from "./admission.ts";
+import { LeaseGroup } from "./lease.ts";
+import { identityOf } from "./process-order.ts";
+import { Registry } from "./registry.ts";
+
+const START_MS = 1_700_000_000_000;
+const KEY = serviceKey("default", "orders");
+const ID = "a" as InstanceId;
+
+const QUIET = { upserted() {}, removed() {}, serviceChanged() {}, written() {}, handedOver() {} };
+
+/** A replica without contact with other replicas. */
+class Replica {
+  readonly registry: Registry;
+
+  constructor(replicaId: string) {
+    const others = {
+      hearsAll: () => false,
+      hearsEveryone: () => false,
+      hasClockWitness: () => false,
+      mayLackMs: () => Number.POSITIVE_INFINITY,
+    };
+    this.registry = new Registry(QUIET, { self: { replicaId, epoch: 1 }, others });
+  }
+
+  get record() {
+    return this.registry.services.get(KEY)?.records.get(ID);
+  }
+
+  /** The served application version, which these tests encode as the port number. */
+  get version(): number | undefined {
+    return this.record?.instance.ports[0]?.port;
+  }
+
+  register(port: number, second: number, more: Partial<RegisterInput> = {}, id = `v${port}`) {
+    const ports = [{ name: "http", port, protocol: "http1" }] as const;
+    const instance = anInstance({ id: ID, registrationId: id as RegistrationId, ports });
+    const input = { instance, defaults: undefined, ...more };
+    return this.registry.register(input, (ms) => new LeaseGroup(ms, "", 0), at(second)).kind;
+  }
+
+  deregister(second: number): void {
+    if (this.record) this.registry.remove(this.record, "deregistered", at(second).wallMs);
+  }
+
+  hear({ registry }: Replica): void {
+    this.registry.merge(KEY, ID, registry.stateOf(KEY, ID), at(100));
+  }
+}
+
+function at(second: number) {
+  return { nowMs: 1_000 * second, wallMs: START_MS + 1_000 * second };
+}
+
+test.each([
+  ["a lease token", { firstRegisteredHlc: 1_024 * at(1).wallMs }],
+  ["the age of its first attempt", { unansweredMs: 2_000 }],
+])("a process that moves to another replica with %s stays older than its successor", (_, claim) => {
+  const [one, two] = [new Replica("one"), new Replica("two")];
+  two.register(2, 2);
+  one.register(1, 3, claim);
+  two.hear(one);
+  expect(two.version).toBe(2);
+});
+
+test("a superseded process that returns stays older than a process that started later", () => {
+  const [one, two] = [new Replica("one"), new Replica("two")];
+  one.register(1, 1);
+  one.register(2, 2);
+  two.register(3, 3);
+  one.deregister(4);
+  expect(one.register(1, 5)).toBe("registered");
+  one.hear(two);
+  expect(one.version).toBe(3);
+});
+
+test.each([
+  [1, 2],
+  [2, 1],
+])(
+  "the later of two superseded processes gets the id, when version %d registers before %d",
+  (...order) => {
+    const one = new Replica("one");
+    for (const version of [1, 2, 3]) one.register(version, version);
+    one.deregister(4);
+    for (const version of [...order, ...order]) one.register(version, 5);
+    expect(one.version).toBe(2);
+  },
+);
+
+test("a superseded process that this replica never knew can register once its successor has ended", () => {
+  const one = new Replica("one");
+  one.register(2, 2);
+  const claim = { firstRegisteredHlc: 1_024 * at(1).wallMs };
+  expect(one.register(1, 3, claim)).toBe("superseded");
+  one.deregister(4);
+  expect(one.register(1, 5, claim)).toBe("registered");
+});
+
+test("a lease token from the future is rejected by a replica that cannot verify its clock", () => {
+  const claim = { firstRegisteredHlc: 1_024 * at(3_600).wallMs };
+  expect(new Replica("one").register(1, 1, claim)).toBe("undated");
+});
+
+test("a silent process is not displaced while it may be attached elsewhere", () => {
+  const one = new Replica("one");
+  one.register(1, 1);
+  one.register(2, 2);
+  if (one.record) one.registry.suspect(one.record, 3_000);
+  expect(one.register(1, 4)).toBe("superseded");
+});
+
+test.each([
+  ["after", 3, 1],
+  ["before", 1.5, undefined],
+])(
+  "replicas converge when a manual registration is repeated %s its deregistration elsewhere",
+  (_, second, version) => {
+    const [one, two] = [new Replica("one"), new Replica("two")];
+    one.register(1, 1, {}, "");
+    two.hear(one);
+    two.deregister(2);
+    one.register(1, second, {}, "");
+    one.hear(two);
+    two.hear(one);
+    expect([one.version, two.version]).toEqual([version, version]);
+  },
+);
+
+test.each([true, false])(
+  "a process displaces a successor known only from a drain only if all replicas are reachable: %s",
+  (hearsAll) => {
+    const drained = aProcess(
+      { registrationId: "later" as RegistrationId },
+      { firstHlc: 2_000, attachment: undefined },
+    );
+    const instance = anInstance({ registrationId: "earlier" as RegistrationId });
+    const claim = { firstHlc: 1_000, hearsAll: () => hearsAll };
+    const { returnsAtHlc } = identityOf(
+      serviceKey("default", "orders"),
+      instance,
+      [drained],
+      claim,
+    );
+    expect(returnsAtHlc).toBe(hearsAll ? 2_001 : undefined);
+  },
+);

@@ -1,0 +1,144 @@
+import { hash64 } from "../../shared/core/hash.ts";
+import { formatAddress, type Instance } from "../../shared/core/instance.ts";
+import { machineOf, withMachineTag } from "../../shared/core/machine-tag.ts";
+import type { RegistrationId, ServiceKey } from "../../shared/core/names.ts";
+import {
+  compareProcesses,
+  FINAL_GENERATION,
+  type InstanceState,
+  type ProcessState,
+  servedProcessOf,
+} from "./instance-state.ts";
+import { MAX_FORMER } from "./record.ts";
+
+/**
+ * Determines a process's registration id, and its order among the processes of its instance id. Processes are ordered
+ * by their first registration at any replica, even after one was superseded and has returned.
+ */
+
+const DERIVED = "derived-";
+
+/**
+ * Matches the id of a returned process, which encodes its first registration time, because every release preserves ids.
+ * The fixed width makes these ids sort by time.
+ */
+const RETURNED = /^derived-r([0-9a-z]{11})/;
+
+export interface Identity {
+  readonly registrationId: RegistrationId;
+  /**
+   * The timestamp for a superseded process that returns: just after its successor, and thus before every process that
+   * started later, even at an unreachable replica.
+   */
+  readonly returnsAtHlc?: number;
+}
+
+export interface RegistrationClaim {
+  /** The time of the process's first registration, as claimed by the client. */
+  readonly firstHlc: number | undefined;
+  /** Whether all replicas are reachable. If not, a silent process may be attached to another replica. */
+  readonly hearsAll: () => boolean;
+}
+
+/**
+ * Chooses the registration id, normally the client's own. A manual registration gets an id derived from its content, so
+ * repeating it is idempotent. An ended manual registration or a returning process gets a new id, so that it can
+ * register immediately.
+ */
+export function identityOf(
+  key: ServiceKey,
+  instance: Instance,
+  state: InstanceState,
+  claim: RegistrationClaim,
+): Identity {
+  const { registrationId } = instance;
+  const holder = servedProcessOf(state);
+  if (registrationId === "") {
+    const isRepeated =
+      holder?.registrationId.startsWith(DERIVED) === true &&
+      isSamePlace(holder.attachment.instance, instance);
+    return { registrationId: isRepeated ? holder.registrationId : derive(key, instance, state) };
+  }
+  const [newest] = state;
+  const startHlc = startOfSuperseded(registrationId, state, claim);
+  if (
+    newest === undefined ||
+    startHlc === undefined ||
+    mayBeAttachedElsewhere(newest, startHlc, claim)
+  )
+    return { registrationId };
+  if (holder !== undefined) {
+    const holderStartHlc = startInId(holder.registrationId) ?? holder.firstHlc;
+    // The process has already returned, but the response to its last attempt was lost.
+    if (holderStartHlc === startHlc && isSamePlace(holder.attachment.instance, instance))
+      return { registrationId: holder.registrationId };
+    // A service's last instance is kept for a day after it dies, and must not block a live process for that long.
+    const isSilent = holder.attachment.isSuspect && claim.hearsAll();
+    if (holderStartHlc >= startHlc && !isSilent) return { registrationId };
+  }
+  const mark = `r${startHlc.toString(36).padStart(11, "0")}`;
+  return { registrationId: derive(key, instance, state, mark), returnsAtHlc: newest.firstHlc + 1 };
+}
+
+/** Whether a later process, known only from an operator decision in the journal, may be live at an unreachable replica. */
+function mayBeAttachedElsewhere(
+  newest: ProcessState,
+  startHlc: number,
+  claim: RegistrationClaim,
+): boolean {
+  const { attachment, end, registrationId, firstHlc } = newest;
+  if (attachment !== undefined || end !== undefined) return false;
+  return (startInId(registrationId) ?? firstHlc) >= startHlc && !claim.hearsAll();
+}
+
+/** Returns the first registration time of a superseded process; `undefined` if the process is not superseded. */
+function startOfSuperseded(
+  registrationId: RegistrationId,
+  state: InstanceState,
+  claim: RegistrationClaim,
+): number | undefined {
+  const [newest] = state;
+  const own = state.find((process) => process.registrationId === registrationId);
+  const firstHlc = own?.firstHlc ?? claim.firstHlc;
+  if (newest === undefined || firstHlc === undefined) return undefined;
+  const isSuperseded =
+    own?.end?.generation === FINAL_GENERATION
+      ? own.end.reason === "superseded"
+      : compareProcesses({ firstHlc, registrationId }, newest) < 0;
+  return isSuperseded ? (startInId(registrationId) ?? firstHlc) : undefined;
+}
+
+function startInId(registrationId: RegistrationId): number | undefined {
+  const digits = RETURNED.exec(registrationId)?.[1];
+  return digits === undefined ? undefined : Number.parseInt(digits, 36);
+}
+
+function derive(
+  key: ServiceKey,
+  instance: Instance,
+  state: InstanceState,
+  mark = "",
+): RegistrationId {
+  const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
+  let attempt = `${key}/${instance.id}/${formatAddress(instance.address, 0)}/${ports}/${instance.registrationId}`;
+  // Vary the id, because this replica has forgotten the first ids, which a peer or the journal may know as ended.
+  if (state.length > MAX_FORMER) attempt = `${attempt}/${state[0]?.registrationId}`;
+  for (;;) {
+    const derived = `${DERIVED}${mark}${hash64(attempt).toString(16)}`;
+    const id = withMachineTag(derived, machineOf(instance.registrationId)) as RegistrationId;
+    const known = state.find(({ registrationId }) => registrationId === id);
+    if (known?.end === undefined || known.attachment !== undefined) return id;
+    // Append rather than replace, because one successor may have ended several processes at the same time.
+    attempt = `${attempt}/${known.end.hlc}`;
+  }
+}
+
+function isSamePlace({ address, ports }: Instance, other: Instance): boolean {
+  return (
+    address.value === other.address.value &&
+    ports.length === other.ports.length &&
+    ports.every(
+      ({ name, port }, at) => name === other.ports[at]?.name && port === other.ports[at].port,
+    )
+  );
+}

@@ -1,0 +1,29 @@
+import type { Origin } from "../../shared/core/origin.ts";
+import type { RegistryLimits } from "./admission.ts";
+
+/** A replica's view of its connectivity to the other replicas. */
+export interface OtherReplicas {
+  hearsAll(): boolean;
+  /** Like `hearsAll`, but also requires contact with replicas that have long been silent. */
+  hearsEveryone(): boolean;
+  /** Whether another replica's clock can confirm the local clock. False just after startup or while isolated. */
+  hasClockWitness(): boolean;
+  /** Returns the maximum age of a registration that this replica may not have received yet. */
+  mayLackMs(): number;
+}
+
+export interface RegistryOptions {
+  /** The current run of this replica, which owns the registrations made here. */
+  readonly self: Origin;
+  readonly limits?: RegistryLimits;
+  /**
+   * The end of the recovery period after a restart, in monotonic time. Until then, clients' claims of earlier
+   * registration are trusted, and their leases do not expire.
+   */
+  readonly recoversUntilMs?: number;
+  /** Whether unowned instances are probed. If not, their leases expire normally. */
+  readonly asksUnowned?: boolean;
+  /** Omitted for a standalone replica. */
+  readonly others?: OtherReplicas | undefined;
+  readonly retentionMs?: number | undefined;
+}

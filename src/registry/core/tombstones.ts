@@ -1,0 +1,131 @@
+import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
+import { hlcWallMs } from "./hlc.ts";
+import type { InstanceState, ProcessState } from "./instance-state.ts";
+import { DEFAULT_RETENTION_MS } from "./retention.ts";
+import type { TableDigest } from "./table-digest.ts";
+
+/** Bounds the tombstones' memory to about 30 MB. */
+export const MAX_TOMBSTONES = 100_000;
+
+/**
+ * The separate limit on tombstones for registrations that no replica has seen. Any caller can create these, so they
+ * must not evict real tombstones.
+ */
+export const MAX_UNSEEN_TOMBSTONES = 10_000;
+
+/** The state of an ended instance, kept so that a late message or a stale copy cannot revive its processes. */
+export interface Tombstone {
+  readonly service: ServiceKey;
+  readonly id: InstanceId;
+  readonly state: InstanceState;
+}
+
+/** Stores the tombstones of ended instances for the retention time. When full, evicts the oldest. */
+export class Tombstones {
+  readonly #digest: TableDigest;
+  readonly #retentionMs: number;
+  /** Most ids have no tombstone; this index avoids building a key for them. */
+  readonly #countById = new Map<InstanceId, number>();
+  /** Oldest first: a Map keeps the order of insertion. */
+  readonly #ended = new Map<string, Tombstone>();
+  readonly #unseen = new Map<string, Tombstone>();
+  /** Only a wrong clock makes a tombstone seem long overdue, so such a tombstone expires by the monotonic clock. */
+  readonly #keptUntilMs = new WeakMap<Tombstone, number>();
+  /** The lowest offsets of the wall clock from the monotonic clock, in this retention period and the one before. */
+  #offsetMs = Number.POSITIVE_INFINITY;
+  #previousOffsetMs = Number.POSITIVE_INFINITY;
+  #periodEndsAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(digest: TableDigest, retentionMs = DEFAULT_RETENTION_MS) {
+    this.#retentionMs = retentionMs;
+    this.#digest = digest;
+  }
+
+  get size(): number {
+    return this.#ended.size + this.#unseen.size;
+  }
+
+  get(service: ServiceKey, id: InstanceId): InstanceState | undefined {
+    if (!this.#countById.has(id)) return undefined;
+    const key = `${service}/${id}`;
+    return (this.#ended.get(key) ?? this.#unseen.get(key))?.state;
+  }
+
+  find(service: ServiceKey, id: InstanceId, of: RegistrationId): ProcessState | undefined {
+    return this.get(service, id)?.find(({ registrationId }) => registrationId === of);
+  }
+
+  set(service: ServiceKey, id: InstanceId, state: InstanceState): void {
+    this.delete(service, id);
+    const isUnseen = state.every(({ firstHlc }) => firstHlc === 0);
+    const [kept, limit] = isUnseen
+      ? [this.#unseen, MAX_UNSEEN_TOMBSTONES]
+      : [this.#ended, MAX_TOMBSTONES];
+    kept.set(`${service}/${id}`, { service, id, state });
+    this.#digest.toggle(service, id, state[0]);
+    this.#countById.set(id, (this.#countById.get(id) ?? 0) + 1);
+    if (kept.size > limit) this.#makeRoom(kept, limit / 100);
+  }
+
+  delete(service: ServiceKey, id: InstanceId): void {
+    const count = this.#countById.get(id);
+    if (count === undefined) return;
+    const key = `${service}/${id}`;
+    const former = this.#ended.get(key) ?? this.#unseen.get(key);
+    if (former === undefined) return;
+    if (!this.#ended.delete(key)) this.#unseen.delete(key);
+    this.#digest.toggle(service, id, former.state[0]);
+    if (count > 1) this.#countById.set(id, count - 1);
+    else this.#countById.delete(id);
+  }
+
+  /**
+   * Expires tombstones by their end time, so that all replicas forget them together. A forward jump of the wall clock
+   * counts only after it has lasted for the retention time. Call periodically from startup.
+   */
+  forgetOld({ nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number }): void {
+    if (nowMs >= this.#periodEndsAtMs) {
+      this.#previousOffsetMs = this.#offsetMs;
+      this.#offsetMs = Number.POSITIVE_INFINITY;
+      this.#periodEndsAtMs = nowMs + this.#retentionMs;
+    }
+    this.#offsetMs = Math.min(this.#offsetMs, wallMs - nowMs);
+    const passedMs = nowMs + Math.min(this.#offsetMs, this.#previousOffsetMs);
+    const isOlder = ({ state }: Tombstone, ageMs: number): boolean =>
+      state.every(({ end, firstHlc }) => isPast(end?.hlc ?? firstHlc, passedMs, ageMs));
+    for (const tombstone of this.values()) {
+      if (!isOlder(tombstone, this.#retentionMs)) continue;
+      if (isOlder(tombstone, 2 * this.#retentionMs) && !this.#keptUntilMs.has(tombstone))
+        this.#keptUntilMs.set(tombstone, nowMs + this.#retentionMs);
+      if (nowMs >= (this.#keptUntilMs.get(tombstone) ?? nowMs))
+        this.delete(tombstone.service, tombstone.id);
+    }
+  }
+
+  /** Evicts the oldest tombstones in a batch, because finding a Map's first entry is slow after many deletions. */
+  #makeRoom(kept: ReadonlyMap<string, Tombstone>, count: number): void {
+    let dropped = 0;
+    for (const { service, id } of kept.values()) {
+      this.delete(service, id);
+      if (++dropped >= count) return;
+    }
+  }
+
+  *values(): Iterable<Tombstone> {
+    yield* this.#ended.values();
+    yield* this.#unseen.values();
+  }
+}
+
+/** Whether all of these processes ended longer ago than the retention time. */
+export function isForgotten(
+  state: InstanceState,
+  wallMs: number,
+  retentionMs = DEFAULT_RETENTION_MS,
+): boolean {
+  return state.every(({ end }) => end !== undefined && isPast(end.hlc, wallMs, retentionMs));
+}
+
+function isPast(hlc: number, wallMs: number, retentionMs: number): boolean {
+  return wallMs - hlcWallMs(hlc) > retentionMs;
+}

@@ -1,0 +1,67 @@
+import type { Clock } from "../shared/timing/clock.ts";
+import type { Contact } from "./contact.ts";
+import { hlcAt } from "./core/hlc.ts";
+import type { InstanceRecord } from "./core/record.ts";
+
+const POLL_EVERY_MS = 250;
+
+/** A margin above the cluster's clock skew, because programs often register again right after deregistering. */
+const MARGIN_MS = 250;
+
+/**
+ * The limit on pending deregistrations. The oldest is dropped, and its instance is left to lease expiry or health
+ * checks.
+ */
+const MAX_PENDING = 1_000;
+
+export interface LateDeregistration {
+  find(): InstanceRecord | undefined;
+  /** @param atHlc the time of the request, so that a registration repeated since then is kept */
+  end(record: InstanceRecord, atHlc: number): void;
+}
+
+/**
+ * Remembers deregistrations by name while a replica is unreachable, and applies them to older registrations that arrive
+ * later.
+ */
+export class LateDeregistrations {
+  readonly #clock: Clock;
+  readonly #contact: Pick<Contact, "hearsEveryone">;
+  readonly #pending = new Map<string, LateDeregistration & { readonly atMs: number }>();
+  #cancel: (() => void) | undefined;
+
+  /** @param clock a clock with the cluster's agreed wall time */
+  constructor(clock: Clock, contact: Pick<Contact, "hearsEveryone">) {
+    this.#clock = clock;
+    this.#contact = contact;
+  }
+
+  /** @param key identifies the request, so that a repeat replaces the pending entry */
+  add(key: string, deregistration: LateDeregistration): void {
+    if (this.#contact.hearsEveryone) return;
+    this.#pending.delete(key);
+    const [oldest = ""] = this.#pending.keys();
+    if (this.#pending.size >= MAX_PENDING) this.#pending.delete(oldest);
+    this.#pending.set(key, { ...deregistration, atMs: this.#clock.nowMs() });
+    this.#cancel ??= this.#clock.after(POLL_EVERY_MS, () => this.#poll());
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#cancel = () => undefined;
+  }
+
+  #poll(): void {
+    const offsetMs = this.#clock.wallMs() - this.#clock.nowMs();
+    for (const [key, { find, end, atMs }] of this.#pending) {
+      const record = find();
+      if (record === undefined) continue;
+      this.#pending.delete(key);
+      const atHlc = hlcAt(atMs + offsetMs - MARGIN_MS);
+      if (record.firstRegisteredHlc < atHlc) end(record, atHlc);
+    }
+    if (this.#contact.hearsEveryone) this.#pending.clear();
+    this.#cancel =
+      this.#pending.size > 0 ? this.#clock.after(POLL_EVERY_MS, () => this.#poll()) : undefined;
+  }
+}

@@ -1,0 +1,177 @@
+import { expect, test } from "vitest";
+import {
+  aControlPlane,
+  aRegisterInput,
+  TestAgent,
+} from "../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../test/support/registry/builders.ts";
+import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
+import type { ControlPlane } from "../apps/control-plane/start.ts";
+import { restore } from "./restore.ts";
+import type {
+  JournalEntry,
+  LoadedState,
+  RegistryStore,
+  SnapshotHeader,
+  SnapshotRecord,
+} from "./store/registry-store.ts";
+
+/** An in-memory store that survives simulated restarts. */
+class MemoryStore implements RegistryStore {
+  header: SnapshotHeader | undefined;
+  records: SnapshotRecord[] = [];
+  journal: JournalEntry[] = [];
+  snapshotCount = 0;
+
+  load(): LoadedState {
+    return { header: this.header, records: this.records, journal: this.journal, problems: [] };
+  }
+
+  async appendJournal(entry: JournalEntry): Promise<void> {
+    this.journal.push(entry);
+  }
+
+  async writeSnapshot(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
+    this.records = [...records];
+    this.header = header;
+    this.journal = [];
+    this.snapshotCount++;
+  }
+
+  async close(): Promise<void> {}
+}
+
+const input = (id: string) => aRegisterInput({ id, registrationId: `r-${id}` as never });
+
+/** Runs a replica that registers a, b and c, writes a snapshot, drains a and deregisters b. Returns its epoch. */
+async function firstRun(store: MemoryStore, clock: FakeClock): Promise<number> {
+  const plane = aControlPlane(clock, { store });
+  for (const id of ["a", "b", "c"]) plane.replica.register(input(id));
+  clock.advance(1_500);
+  await Promise.resolve();
+  void plane.replica.drain(aLease("a"), 0, new AbortController().signal);
+  await plane.replica.deregister(aLease("b"));
+  return plane.watches.epoch;
+}
+
+test("an epoch that was never saved is not reused after a restart, even if the clock went back", async () => {
+  const store = new MemoryStore();
+  const clock = new FakeClock();
+  const first = await firstRun(store, clock);
+  clock.wallStepMs = -3_600_000;
+  const second = aControlPlane(clock, { store }).watches.epoch;
+  clock.advance(500);
+  const third = aControlPlane(clock, { store }).watches.epoch;
+  expect(second).toBeGreaterThan(first);
+  expect(third).toBeGreaterThan(first);
+  expect(third).not.toBe(second);
+});
+
+test("a restart restores instances, and keeps acknowledged drains and deregistrations", async () => {
+  const store = new MemoryStore();
+  const clock = new FakeClock();
+  const firstEpoch = await firstRun(store, clock);
+  expect(store.journal.map(({ kind }) => kind)).toEqual(["drain", "deregister"]);
+
+  const plane = aControlPlane(clock, { store, settleAfterMs: 30_000 });
+  expect(plane.watches.epoch).toBeGreaterThan(firstEpoch);
+  const agent = new TestAgent(plane, "agent").watch();
+  expect(agent.updateLines).toEqual(["snapshot>1 +a:draining +c:healthy unsettled"]);
+  expect(() => plane.replica.register(input("b"))).toThrow(/deregistered and cannot come back/);
+});
+
+test("restored leases last until the replica has settled, and a lease renewed before then survives", async () => {
+  const store = new MemoryStore();
+  const clock = new FakeClock();
+  await firstRun(store, clock);
+  const plane = aControlPlane(clock, { store, settleAfterMs: 30_000 });
+  const agent = new TestAgent(plane, "agent").watch();
+  clock.advance(25_000);
+  agent.ack();
+  void plane.replica.renew([aLease("c")]);
+  const removed = () => agent.updates.flatMap(({ removals }) => removals.map(({ id }) => id));
+  clock.advance(4_000);
+  expect(removed()).toEqual([]);
+  clock.advance(6_000);
+  expect(removed()).toEqual(["a"]);
+  expect(plane.replica.registry.find(aLease("c"))?.endpoint.state).toBe("healthy");
+});
+
+test("snapshots are written only after changes", async () => {
+  const store = new MemoryStore();
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock, { store });
+  plane.replica.register(input("a"));
+  clock.advance(1_000);
+  for (let i = 0; i < 10; i++) await Promise.resolve();
+  expect(store.records.map(({ instance }) => instance.id)).toEqual(["a"]);
+  const written = store.snapshotCount;
+  for (let i = 0; i < 10; i++) {
+    clock.advance(1_000);
+    void plane.replica.renew([aLease("a")]);
+    await Promise.resolve();
+  }
+  expect(store.snapshotCount).toBe(written);
+});
+
+test("unowned instances are probed after a restart, not expired", async () => {
+  const cluster = new FakeCluster();
+  const [kept, unowned] = ["kept", "unowned"].map((id) => input(id).instance);
+  if (kept === undefined || unowned === undefined) throw new Error("unreachable");
+  const part = { firstRegisteredHlc: 1_000, operatorRevision: 0, isDraining: false, adoption: 1 };
+  const records: SnapshotRecord[] = [
+    { instance: kept, ...part },
+    { instance: unowned, ...part, isUnowned: true },
+  ];
+  const loaded = { header: undefined, records, journal: [], problems: [] };
+  const { registry } = cluster.replica("one").replica;
+  restore(registry, loaded, { nowMs: 0, wallMs: cluster.clock.wallMs() }, 30_000);
+  expect(registry.unowned.group.members().map(({ id }) => id)).toEqual(["unowned"]);
+  expect(registry.find(aLease("unowned"))).toMatchObject({ isSuspect: true, adoption: 1 });
+  await cluster.pass(60_000, 100);
+  expect(registry.find(aLease("kept"))).toBeUndefined();
+  expect(registry.find(aLease("unowned"))?.endpoint.state).toBe("suspect");
+});
+
+const SIGNS_OF_LIFE: [string, (plane: ControlPlane, id: string) => unknown][] = [
+  ["renew", ({ replica }, id) => replica.renew([aLease(id)])],
+  ["register again", ({ replica }, id) => replica.register(input(id))],
+];
+
+test.each(SIGNS_OF_LIFE)(
+  "restored instances that %s do not keep a silent instance alive",
+  async (_, speak) => {
+    const store = new MemoryStore();
+    const clock = new FakeClock();
+    const first = aControlPlane(clock, { store });
+    const living = ["a", "b", "c", "d", "e"];
+    for (const id of [...living, "dead"]) first.replica.register(input(id));
+    clock.advance(1_500);
+    await Promise.resolve();
+    const plane = aControlPlane(clock, { store });
+    expect(plane.replica.registry.instanceCount).toBe(6);
+    for (let second = 0; second < 60; second++) {
+      for (const id of living) speak(plane, id);
+      clock.advance(1_000);
+    }
+    expect(plane.replica.registry.find(aLease("dead"))?.id).toBeUndefined();
+    expect(plane.replica.registry.instanceCount).toBe(5);
+  },
+);
+
+test.each(SIGNS_OF_LIFE)(
+  "restored instances that %s switch to their own lease duration",
+  async (_, speak) => {
+    const store = new MemoryStore();
+    const clock = new FakeClock();
+    await firstRun(store, clock);
+    const plane = aControlPlane(clock, { store, settleAfterMs: 120_000 });
+    for (let second = 0; second < 20; second++) {
+      speak(plane, "a");
+      if (second === 0) speak(plane, "c");
+      clock.advance(1_000);
+    }
+    expect(plane.replica.registry.find(aLease("c"))?.id).toBeUndefined();
+  },
+);

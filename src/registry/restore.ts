@@ -1,0 +1,103 @@
+import { serviceKey } from "../shared/core/names.ts";
+import { isPlausibleEpoch } from "../shared/core/origin.ts";
+import { hlcWallMs } from "./core/hlc.ts";
+import { LeaseGroup } from "./core/lease.ts";
+import type { InstanceRecord, RecordLeases } from "./core/record.ts";
+import type { Registry, RegistryTime } from "./core/registry.ts";
+import {
+  type DrainEntry,
+  processFromDrainEntry,
+  processFromSavedEnd,
+  processFromSnapshotRecord,
+} from "./saved-states.ts";
+import type { LoadedState, SnapshotRecord } from "./store/registry-store.ts";
+
+/** The range of the clock-based epoch offset. Restarts within one minute get different epochs. */
+const EPOCH_SPREAD_MS = 60_000;
+
+/**
+ * Returns the epoch for this run, above the saved epoch. If the wall clock is behind the saved epoch, a clock-based
+ * offset avoids reusing the epoch of a run that never saved it.
+ */
+export function nextEpoch(loaded: LoadedState, wallMs: number): number {
+  const now = Math.floor(wallMs);
+  const saved = loaded.header?.epoch ?? 0;
+  // Ignore an implausible saved epoch, as peers do.
+  const last = isPlausibleEpoch(saved, wallMs) ? saved : 0;
+  return now > last ? now : last + 1 + (now % EPOCH_SPREAD_MS);
+}
+
+/** Returns the longest restored lease duration. The replica does not settle before that time has passed. */
+export function longestLeaseMs(loaded: LoadedState): number {
+  return loaded.records.reduce((longest, { instance }) => Math.max(longest, instance.leaseMs), 0);
+}
+
+/**
+ * Restores the last run's instances. Their leases run until the replica has settled, so that clients have
+ * as much time to reconnect as agents.
+ *
+ * @returns the number of restored instances.
+ */
+export function restore(
+  registry: Registry,
+  loaded: LoadedState,
+  { nowMs, wallMs }: RegistryTime,
+  settlesAtMs: number,
+): number {
+  const { header, journal, records } = loaded;
+  if (header !== undefined) registry.hlc.advance(header.hlc);
+  // Tombstones were timestamped by the previous run's clock, which may have been corrected since.
+  const time = { nowMs, wallMs: Math.min(wallMs, header?.savedAtWallMs ?? wallMs) };
+  registry.forgetOld(time);
+  // Apply tombstones first: the snapshot may still contain instances that the journal removed.
+  const ends = journal.flatMap((entry) => ("fence" in entry ? [entry.fence] : []));
+  for (const end of [...(header?.tombstones ?? []), ...ends]) {
+    const ended = processFromSavedEnd(end);
+    // The previous run kept this tombstone, so keep it even if a wrong clock makes it look expired.
+    const then = { nowMs, wallMs: Math.min(time.wallMs, hlcWallMs(ended.end?.hlc ?? 0)) };
+    registry.merge(end.serviceKey, end.instanceId, [ended], then);
+  }
+  const registered = journal.flatMap((entry) => ("record" in entry ? [entry.record] : []));
+  const groups = restoreInstances(registry, [...records, ...registered], time, settlesAtMs);
+  for (const entry of journal)
+    if ("operatorRevision" in entry) restoreDecision(registry, entry, time);
+  for (const group of groups) registry.leases.add(group);
+  for (const record of registry.unowned.group.members()) registry.suspect(record, time.nowMs);
+  return registry.instanceCount;
+}
+
+/** @returns the lease groups of the restored instances, one per lease duration */
+function restoreInstances(
+  registry: Registry,
+  records: readonly SnapshotRecord[],
+  time: RegistryTime,
+  settlesAtMs: number,
+): Iterable<RecordLeases> {
+  const groups = new Map<number, RecordLeases>();
+  for (const saved of records) {
+    const { id, registrationId, leaseMs, namespace, service } = saved.instance;
+    const key = serviceKey(namespace, service);
+    const isUnowned = saved.isUnowned === true && registry.asksUnowned;
+    const known = isUnowned ? registry.unowned.group : groups.get(leaseMs);
+    const group = known ?? new LeaseGroup<InstanceRecord>(leaseMs, "", settlesAtMs - leaseMs);
+    if (known === undefined) groups.set(leaseMs, group);
+    registry.merge(key, id, [processFromSnapshotRecord(registry.self, saved)], time, group);
+    const record = registry.find({ service: key, instanceId: id, registrationId });
+    // The journal may be older than the snapshot.
+    if (
+      record !== undefined &&
+      (saved.repeatedHlc ?? 0) > (registry.dates.lastRepeated(record) ?? 0)
+    )
+      registry.dates.repeated(record, saved.repeatedHlc, time);
+  }
+  return groups.values();
+}
+
+function restoreDecision(registry: Registry, entry: DrainEntry, time: RegistryTime): void {
+  const { serviceKey: key, instanceId, registrationId } = entry;
+  const state = registry.stateOf(key, instanceId);
+  const known = state.find((process) => process.registrationId === registrationId);
+  const firstHlc = entry.firstRegisteredHlc ?? known?.firstHlc;
+  if (firstHlc === undefined) return;
+  registry.merge(key, instanceId, [processFromDrainEntry(entry, firstHlc)], time);
+}

@@ -1,0 +1,107 @@
+import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
+import type { Origin } from "../shared/core/origin.ts";
+import { isGuess } from "./core/guesses.ts";
+import {
+  FINAL_GENERATION,
+  type InstanceState,
+  type ProcessState,
+  UNDECIDED,
+} from "./core/instance-state.ts";
+import type { InstanceRecord } from "./core/record.ts";
+import type { Registry } from "./core/registry.ts";
+import type { JournalEntry, SavedTombstone, SnapshotRecord } from "./store/registry-store.ts";
+
+export function savedRecord({ unowned, dates }: Registry, record: InstanceRecord): SnapshotRecord {
+  const { owner, revision } = record.process.attachment;
+  const repeatedHlc = dates.lastRepeated(record);
+  return {
+    instance: record.instance,
+    ...(record.defaults === undefined ? {} : { defaults: record.defaults }),
+    firstRegisteredHlc: record.firstRegisteredHlc,
+    operatorRevision: record.operatorRevision,
+    isDraining: record.isDraining,
+    ...(record.adoption > 0 && { adoption: record.adoption }),
+    // Omit a guess's revision: the guess flag is not saved, so the restored state would differ under the same revision.
+    ...(!isGuess(record.process.attachment) && { written: { epoch: owner.epoch, revision } }),
+    ...(unowned.has(record) && { isUnowned: true }),
+    ...(repeatedHlc !== undefined && { repeatedHlc }),
+  };
+}
+
+/** @param self this run's origin, which owns records that were saved without an epoch and revision */
+export function processFromSnapshotRecord(self: Origin, saved: SnapshotRecord): ProcessState {
+  const { instance, defaults, adoption = 0, written, operatorRevision, isDraining } = saved;
+  const { epoch, revision } = written ?? { epoch: self.epoch, revision: 0 };
+  const owner = { replicaId: self.replicaId, epoch };
+  return {
+    registrationId: instance.registrationId,
+    firstHlc: saved.firstRegisteredHlc,
+    attachment: { instance, defaults, adoption, owner, revision, isSuspect: false },
+    decision: { revision: operatorRevision, isDraining },
+    end: undefined,
+  };
+}
+
+export type DrainEntry = Extract<JournalEntry, { kind: "drain" | "undrain" }>;
+
+/** Converts a journaled drain decision to a process state. The registration itself may arrive later from a peer. */
+export function processFromDrainEntry(entry: DrainEntry, firstHlc: number): ProcessState {
+  const { registrationId, operatorRevision } = entry;
+  const decision = { revision: operatorRevision, isDraining: entry.kind === "drain" };
+  return { registrationId, firstHlc, attachment: undefined, decision, end: undefined };
+}
+
+/** Returns the tombstones of all ended registrations, in their on-disk form. */
+export function savedEnds({ tombstones, services }: Registry): SavedTombstone[] {
+  const ends: SavedTombstone[] = [];
+  const save = (serviceKey: ServiceKey, id: InstanceId, state: InstanceState) => {
+    for (const process of state) {
+      const saved = savedEnd(serviceKey, id, process);
+      if (saved !== undefined) ends.push(saved);
+    }
+  };
+  for (const { service, id, state } of tombstones.values()) save(service, id, state);
+  for (const { key, records } of services.values())
+    for (const { id, former } of records.values()) if (former.length > 0) save(key, id, former);
+  return ends;
+}
+
+export function savedEnd(
+  service: ServiceKey,
+  instanceId: InstanceId,
+  { registrationId, firstHlc, decision, end }: ProcessState,
+): SavedTombstone | undefined {
+  if (end === undefined) return undefined;
+  const isFinal = end.generation === FINAL_GENERATION;
+  return {
+    serviceKey: service,
+    instanceId,
+    registrationId,
+    kind: isFinal ? "registration" : "generation",
+    generation: isFinal ? 0 : end.generation,
+    ...(end.adoption > 0 && { adoption: end.adoption }),
+    hlc: end.hlc,
+    reason: end.reason,
+    ...(decision.revision > 0 && { operator: decision }),
+    firstRegisteredHlc: firstHlc,
+  };
+}
+
+export function processFromSavedEnd(saved: SavedTombstone): ProcessState {
+  const {
+    registrationId,
+    kind,
+    adoption = 0,
+    hlc,
+    reason,
+    firstRegisteredHlc: firstHlc = 0,
+  } = saved;
+  const generation = kind === "registration" ? FINAL_GENERATION : saved.generation;
+  return {
+    registrationId,
+    firstHlc,
+    attachment: undefined,
+    decision: saved.operator ?? UNDECIDED,
+    end: { generation, adoption, reason, hlc },
+  };
+}

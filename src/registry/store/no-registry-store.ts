@@ -1,0 +1,10 @@
+import type { RegistryStore } from "./registry-store.ts";
+
+/** Stores nothing. A server without a state directory starts empty, and its clients register again. */
+export const noRegistryStore: RegistryStore = {
+  keepsNothing: true,
+  load: () => ({ header: undefined, records: [], journal: [], problems: [] }),
+  appendJournal: () => Promise.resolve(),
+  writeSnapshot: () => Promise.resolve(),
+  close: () => Promise.resolve(),
+};

@@ -1,0 +1,196 @@
+import { LOST_AGENT_MS } from "../discovery/core/drain-state/drain-barrier.ts";
+import type { Contact } from "../registry/contact.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import type { ClusterMembers } from "./cluster-members.ts";
+import type { MemberView } from "./core/member.ts";
+import { SUSPECT_AFTER_MS } from "./core/membership.ts";
+import type { ReceivedPosition } from "./core/messages.ts";
+import type { MissingReplica, MissingReplicas } from "./missing-replicas.ts";
+import type { OwnChanges } from "./own-changes.ts";
+
+/**
+ * How long a replica is cut off before it redirects its clients. Adding 5 s for detection and 10 s for closing streams,
+ * agents have moved before a drain at another replica stops waiting for them after 30 s.
+ */
+const SENDS_AWAY_AFTER_MS = 8_000;
+
+/** The time within which a reconnected replica resends missed changes, such as clients that moved to it. */
+const SURE_AFTER_MS = 5_000;
+
+/** An upper bound on the delay of a message from a replica that counts as reachable. */
+const MAX_DELAY_MS = 60_000;
+
+export interface ClusterContactOptions {
+  readonly clock: Clock;
+  readonly members: ClusterMembers;
+  readonly own: OwnChanges;
+  /** Whether this replica has all records of the reachable replicas. */
+  readonly isSynced: () => boolean;
+  readonly missing: MissingReplicas;
+  /** Whether the replicas elect a leader. */
+  readonly hasWitness: boolean;
+}
+
+/** Tracks this replica's connectivity to the other replicas, based on their heartbeats. */
+export class ClusterContact implements Contact {
+  readonly #options: ClusterContactOptions;
+  readonly #startedAtMs: number;
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #inContactAtMs: number;
+  #cutOffAtMs = Number.NEGATIVE_INFINITY;
+  #missedAnyAtMs: number;
+  #missedEverAtMs: number;
+  #knewAllAtMs = Number.NEGATIVE_INFINITY;
+  /** All local changes before this time have reached the other replicas. */
+  #sharedUntilMs = Number.NEGATIVE_INFINITY;
+  /** The next value of `#sharedUntilMs`, which applies once all peers have confirmed change `seq`. */
+  #awaited: { readonly atMs: number; readonly seq: number } | undefined;
+
+  constructor(options: ClusterContactOptions) {
+    this.#options = options;
+    const nowMs = options.clock.nowMs();
+    this.#startedAtMs = nowMs;
+    [this.#inContactAtMs, this.#missedAnyAtMs, this.#missedEverAtMs] = [nowMs, nowMs, nowMs];
+  }
+
+  get isCutOff(): boolean {
+    return this.#options.members.membership.isIsolated || this.sendsClientsAway;
+  }
+
+  get mayBeApart(): boolean {
+    const { clock, members, hasWitness } = this.#options;
+    const isNew = clock.nowMs() - this.#startedAtMs < LOST_AGENT_MS;
+    return hasWitness && isNew && !members.hearsAny && members.membership.witness !== "here";
+  }
+
+  get isOffline(): boolean {
+    return this.isCutOff && this.#options.missing.isNoneInReach;
+  }
+
+  get cutOffMs(): number {
+    return this.isCutOff ? Math.ceil(this.#options.clock.nowMs() - this.#inContactAtMs) : 0;
+  }
+
+  /** Whether contact with the peers has been lost, in either direction, for long enough to redirect clients. */
+  get sendsClientsAway(): boolean {
+    return this.#lookedAtMs - this.#inContactAtMs >= SENDS_AWAY_AFTER_MS;
+  }
+
+  get hearsAll(): boolean {
+    return this.#isSure(this.#missedAnyAtMs) && !this.#missesAny();
+  }
+
+  get hearsEveryone(): boolean {
+    return this.#isSure(this.#missedEverAtMs) && !this.#missesEver();
+  }
+
+  /** The maximum age of a registration that a peer may hold and this replica may lack. */
+  get mayLackMs(): number {
+    return this.#options.clock.nowMs() - this.#knewAllAtMs + MAX_DELAY_MS;
+  }
+
+  isShared(changedAtMs: number): boolean {
+    return changedAtMs < this.#sharedUntilMs || this.#share() || changedAtMs < this.#sharedUntilMs;
+  }
+
+  /** Updates the contact state. Call it every second, after the membership's tick. */
+  tick(): void {
+    const { clock, members, isSynced } = this.#options;
+    const { membership } = members;
+    const nowMs = clock.nowMs();
+    this.#lookedAtMs = nowMs;
+    if (!membership.isIsolated && !membership.isUnheard(nowMs)) this.#inContactAtMs = nowMs;
+    else this.#cutOffAtMs = nowMs;
+    if (!isSynced() || this.#missesAny()) this.#missedAnyAtMs = nowMs;
+    if (!isSynced() || this.#missesEver()) this.#missedEverAtMs = nowMs;
+    if (this.hearsEveryone) this.#knewAllAtMs = nowMs;
+    this.#share();
+  }
+
+  /** Records a process pause, after which the last heartbeats are outdated. */
+  paused(): void {
+    this.#missedAnyAtMs = this.#options.clock.nowMs();
+    this.#missedEverAtMs = this.#missedAnyAtMs;
+  }
+
+  #missesAny(): boolean {
+    return this.#isOneSided() || this.#options.missing.list().some(({ mayServe }) => mayServe);
+  }
+
+  #missesEver(): boolean {
+    return this.#isOneSided() || this.#options.missing.list().length > 0;
+  }
+
+  /** Whether this replica is cut off, or a live peer does not receive its messages and so forwards no renewals to it. */
+  #isOneSided(): boolean {
+    const { clock, members } = this.#options;
+    const isDeaf = (member: MemberView): boolean =>
+      member.state === "alive" &&
+      member.silentMs < SUSPECT_AFTER_MS &&
+      (this.#positionAt(member)?.silentMs ?? Number.POSITIVE_INFINITY) >= SUSPECT_AFTER_MS;
+    return this.isCutOff || members.membership.members(clock.nowMs()).some(isDeaf);
+  }
+
+  #positionAt({ received }: MemberView): ReceivedPosition | undefined {
+    const { replicaId } = this.#options.own.log.origin;
+    return received.find((position) => position.replicaId === replicaId);
+  }
+
+  #isSure(missedAtMs: number): boolean {
+    return this.#options.clock.nowMs() - missedAtMs >= SURE_AFTER_MS;
+  }
+
+  /** Advances `#sharedUntilMs`. @returns whether the peers have received every local change */
+  #share(): boolean {
+    const { clock, members, own, isSynced } = this.#options;
+    const nowMs = clock.nowMs();
+    if (this.isCutOff || !isSynced() || members.membership.isUnheard(nowMs)) return false;
+    const others = members.membership.members(nowMs);
+    if (nowMs - this.#startedAtMs < LOST_AGENT_MS && this.#mayNotKnowAll(others)) return false;
+    const seq = Math.min(...others.map((member) => this.#receivedBy(member)));
+    const isAll = seq >= own.lastSeq;
+    if (isAll || seq >= (this.#awaited?.seq ?? Number.POSITIVE_INFINITY)) {
+      this.#sharedUntilMs = isAll ? nowMs : (this.#awaited?.atMs ?? this.#sharedUntilMs);
+      this.#awaited = undefined;
+    }
+    if (!isAll) this.#awaited ??= { atMs: nowMs, seq: own.lastSeq };
+    return isAll;
+  }
+
+  /** Whether, just after startup, a replica that has sent no heartbeat yet may still have clients. */
+  #mayNotKnowAll(others: readonly MemberView[]): boolean {
+    const { members, missing } = this.#options;
+    if (others.length === 0 && members.membership.witness !== "here") return true;
+    // A replica known only through peers has no address to probe, and may be paused with its clients still connected.
+    const mayHaveClients = ({ mayServe, address, silentMs }: MissingReplica): boolean =>
+      mayServe || (address === "" && silentMs < LOST_AGENT_MS);
+    return missing.list().some((one) => one.isUnmet && mayHaveClients(one));
+  }
+
+  /**
+   * Returns the last local change that a peer confirmed, or Infinity if it is down or has long since redirected its
+   * clients.
+   */
+  #receivedBy(member: MemberView): number {
+    const { origin, silentMs } = member;
+    const ours = this.#positionAt(member);
+    // A silent peer's last report is outdated, so use the length of its silence.
+    const apartMs = silentMs < SUSPECT_AFTER_MS ? (ours?.silentMs ?? 0) : silentMs;
+    const isApart = apartMs >= LOST_AGENT_MS && !this.#wasWithTheOthers(origin.replicaId);
+    if (this.#options.missing.isDown(origin.replicaId) || isApart) return Number.POSITIVE_INFINITY;
+    return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;
+  }
+
+  /** Whether this replica was recently the cut-off side, so that the given peer had no reason to redirect its clients. */
+  #wasWithTheOthers(replicaId: string): boolean {
+    const { clock, members } = this.#options;
+    const nowMs = clock.nowMs();
+    const hearsIt = ({ received, silentMs }: MemberView): boolean =>
+      received.some(
+        (one) => one.replicaId === replicaId && one.silentMs + silentMs < LOST_AGENT_MS,
+      );
+    return (
+      nowMs - this.#cutOffAtMs < LOST_AGENT_MS && members.membership.members(nowMs).some(hearsIt)
+    );
+  }
+}

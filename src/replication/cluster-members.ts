@@ -1,0 +1,175 @@
+import type { Origin } from "../shared/core/origin.ts";
+import { isLive, type ReplicaState } from "../shared/core/replica-state.ts";
+import type { ReplicaAddress } from "../shared/grpc/client/destination.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { provenOffsetMs } from "./core/clock-offset.ts";
+import type { MemberView } from "./core/member.ts";
+import { Membership, type MembershipChange } from "./core/membership.ts";
+import type { Heartbeat, ReplicaControlMessage } from "./core/messages.ts";
+
+/** The time after which a peer counts as silent. It allows for two lost heartbeats, which are sent every second. */
+const SILENT_AFTER_MS = 3_000;
+
+/** A replica that has been dead for this long is assumed to have no clients: no partition goes unnoticed that long. */
+const GIVEN_UP_AFTER_MS = 600_000;
+
+/** Callbacks for membership changes. */
+export interface MemberEvents {
+  /** Called when a settled replica joins. @param liveCount the number of live replicas, including both */
+  ready(liveCount: number, heartbeat: Heartbeat): void;
+  /** Called when a newer process has this replica's id. This process must stop. */
+  fenced(reason: string): void;
+  /** Called after so long without contact that removals may have been missed permanently. */
+  stale(): void;
+  /** Called after a pause or isolation, when peers that seem silent may in fact have sent heartbeats. */
+  renewed(): void;
+}
+
+/** Tracks the other replicas' states and client addresses, and notifies listeners of changes. */
+export class ClusterMembers {
+  readonly membership: Membership;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #listeners: MemberEvents[] = [];
+  #wasConnected = false;
+  /** The epoch of each replica that was settled at its last heartbeat, by replica id. */
+  readonly #ready = new Map<string, number>();
+
+  constructor(self: Origin, clock: Clock, log: Log, retentionMs?: number) {
+    this.membership = new Membership(self, clock.nowMs(), retentionMs);
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** Adds a listener. Must be called before the first heartbeat. */
+  listen(listener: MemberEvents): void {
+    this.#listeners.push(listener);
+  }
+
+  list(): MemberView[] {
+    const nowMs = this.#clock.nowMs();
+    const ownMs = this.#clock.wallMs() - nowMs;
+    return this.membership.members(nowMs).map(({ mostClockOffsetMs: mostMs, ...view }) => {
+      const leastMs = view.clockOffsetMs;
+      const offsetMs = provenOffsetMs({ leastMs, mostMs: mostMs ?? leastMs }, ownMs);
+      return { ...view, clockOffsetMs: offsetMs };
+    });
+  }
+
+  /** Returns the client addresses of the other replicas, omitting those that are leaving or unreachable. */
+  addresses(): ReplicaAddress[] {
+    // An isolated replica also lists suspect peers, because it cannot tell which of them are reachable.
+    const { isIsolated } = this.membership;
+    const isThere = (state: ReplicaState) =>
+      state === "alive" || (isIsolated && state === "suspect");
+    return this.list()
+      .filter(({ state, flags, address }) => isThere(state) && !flags.isLeaving && address)
+      .map(({ origin: { replicaId }, address }) => ({ replicaId, address }));
+  }
+
+  /** The offsets of the peers' wall clocks from the local clock. The most recently lost peer's clock breaks a tie. */
+  get clockOffsetsMs(): number[] {
+    const nowMs = this.#clock.nowMs();
+    const ownMs = this.#clock.wallMs() - nowMs;
+    const all = this.membership.members(nowMs).sort((a, b) => a.silentMs - b.silentMs);
+    const live = all.filter(({ state }) => isLive(state));
+    const gone = all.filter(({ state }) => !isLive(state)).slice(0, live.length % 2);
+    return [...live, ...gone].map(({ clockOffsetMs: leastMs, mostClockOffsetMs: mostMs }) =>
+      provenOffsetMs({ leastMs, mostMs }, ownMs),
+    );
+  }
+
+  /** False while clients may be connected to a replica that this replica cannot reach. */
+  get hearsAll(): boolean {
+    if (this.membership.isIsolated) return false;
+    return this.list().every((one) => one.state === "left" || !isSilent(one) || isLongSilent(one));
+  }
+
+  /** Whether any other replica is reachable. */
+  get hearsAny(): boolean {
+    return !this.membership.isIsolated && this.list().some(({ state }) => state === "alive");
+  }
+
+  heard(heartbeat: Heartbeat): void {
+    const { replicaId, epoch } = heartbeat.origin;
+    // Measure the offset from the monotonic clock, because the wall clock may be adjusted before the next heartbeat.
+    const nowMs = this.#clock.nowMs();
+    this.#apply(this.membership.handleHeartbeat(heartbeat, nowMs, nowMs));
+    if (!heartbeat.flags.isSettled || this.#ready.get(replicaId) === epoch) return;
+    this.#ready.set(replicaId, epoch);
+    this.#tell((listener) => listener.ready(this.membership.liveIds().length, heartbeat));
+  }
+
+  left(control: ReplicaControlMessage): void {
+    this.#apply(this.membership.handleLeave(control));
+  }
+
+  busChanged(isConnected: boolean): void {
+    this.#wasConnected ||= isConnected;
+    this.#apply(this.membership.busChanged(isConnected, this.#clock.nowMs()));
+  }
+
+  tick(): void {
+    this.#apply(this.membership.tick(this.#clock.nowMs()));
+  }
+
+  #apply(changes: readonly MembershipChange[]): void {
+    for (const change of changes) {
+      this.#say(change);
+      this.#follow(change);
+    }
+  }
+
+  #follow(change: MembershipChange): void {
+    const { kind } = change;
+    if (kind === "dead" || kind === "left") this.#ready.delete(change.member.replicaId);
+    else if (kind === "fenced") this.#tell((listener) => listener.fenced(FENCED));
+    else if (kind === "stale") this.#tell((listener) => listener.stale());
+    else if (kind === "paused" || kind === "connected")
+      this.#tell((listener) => listener.renewed());
+  }
+
+  #tell(event: (listener: MemberEvents) => void): void {
+    for (const listener of this.#listeners) event(listener);
+  }
+
+  #say(change: MembershipChange): void {
+    const fields = "member" in change ? change.member : { change: change.kind };
+    // Every start begins without a connection, which is not worth a log line.
+    if (change.kind === "isolated" && !this.#wasConnected) return;
+    const [level, text] = NEWS[change.kind];
+    this.#log[level](fields, text);
+  }
+}
+
+export function isSilent({ silentMs }: MemberView): boolean {
+  return silentMs > SILENT_AFTER_MS;
+}
+
+export function isLongSilent({ silentMs }: { readonly silentMs: number }): boolean {
+  return silentMs > GIVEN_UP_AFTER_MS;
+}
+
+const FENCED =
+  "another process runs with this replica's id and is newer; this one stops. Give each replica an id of its own with --replica-id";
+
+const NEWS: Readonly<
+  Record<MembershipChange["kind"], readonly ["info" | "warn" | "error", string]>
+> = {
+  joined: ["info", "a replica joined"],
+  restarted: ["info", "a replica restarted"],
+  suspect: ["warn", "a replica is silent; its instances stay as they are"],
+  alive: ["info", "a replica is heard again"],
+  dead: ["warn", "a replica is gone; its instances stay until their clients attach elsewhere"],
+  left: ["info", "a replica said goodbye"],
+  fenced: ["error", FENCED],
+  duplicate: [
+    "error",
+    "another process runs with this replica's id; it is older and will stop. Give each replica an id of its own with --replica-id",
+  ],
+  isolated: ["warn", "this replica hears too few others: it declares none dead until that ends"],
+  connected: ["info", "this replica hears enough others again"],
+  stale: ["warn", "out of contact for over half an hour: reloading the other replicas' records"],
+  paused: ["warn", "this process was paused: failure timers were reset"],
+};

@@ -1,0 +1,39 @@
+import type { BusState } from "../shared/nats/bus.ts";
+import type { ClusterMember, ClusterSummary } from "./cluster-status.ts";
+import type { PullSelection } from "./core/messages.ts";
+
+/** The cluster as seen by one replica, used only for display and metrics. */
+export interface ClusterView
+  extends Pick<
+    ClusterSummary,
+    "name" | "isSynced" | "garbageCount" | "identity" | "leader" | "waiting" | "strays"
+  > {
+  /** This replica first, then the others by id. */
+  members(): readonly ReplicatedMember[];
+  readonly bus: BusState;
+  readonly orphans: OrphanCounts;
+}
+
+/** A cluster member with its pull counts for metrics, which are `undefined` for the local replica. */
+export type ReplicatedMember = ClusterMember & { readonly pulls: PullCounts | undefined };
+
+export interface OrphanCounts {
+  /** Instances whose owning replica is gone. */
+  readonly orphans: number;
+  /** Instances that this replica took over and whose clients have not reconnected. */
+  readonly unowned: number;
+}
+
+/**
+ * Whether another process uses this replica's id. `sole`: no. `duplicate`: an older process does, and will stop.
+ * `fenced`: a newer process does, so this process stops.
+ */
+export type ReplicaIdentity = ClusterSummary["identity"];
+
+/** The number of pulls from one peer since startup. */
+export interface PullCounts extends Readonly<Record<PullSelection["kind"], number>> {
+  /** The number of state comparisons that made the initial load for an epoch of the peer. */
+  readonly loadCount: number;
+  /** The number of state comparisons after the initial load that found differing instances. */
+  readonly repairCount: number;
+}

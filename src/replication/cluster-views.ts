@@ -1,0 +1,148 @@
+import { REPLICA_CAPABILITIES } from "../shared/core/capabilities.ts";
+import type { Bus, BusState } from "../shared/nats/bus.ts";
+import type { Leadership } from "../shared/nats/leadership.ts";
+import type { ClusterMember } from "./cluster-status.ts";
+import type {
+  ClusterView,
+  OrphanCounts,
+  ReplicaIdentity,
+  ReplicatedMember,
+} from "./cluster-view.ts";
+import type { MemberView } from "./core/member.ts";
+import type { MemberFlags } from "./core/messages.ts";
+import type { MixedReleases } from "./mixed-releases.ts";
+import type { Peer } from "./peer.ts";
+import type { Replicator } from "./replicator.ts";
+
+interface ClusterParts {
+  /** The cluster's name. */
+  readonly name: string;
+  readonly bus: Bus;
+  /** This replica's advertised address, or `""` if none is configured. */
+  readonly address: string;
+  readonly softwareVersion: string;
+  readonly replicator: Pick<Replicator, "own" | "peers" | "garbageCount" | "incoming">;
+  /** Returns how many of the locally known instances the given replica owns. */
+  readonly ownedCount: (replicaId: string) => number;
+  readonly members: () => readonly MemberView[];
+  /** Returns the flags that this replica's heartbeats report. */
+  readonly flags: () => MemberFlags;
+  readonly isSynced: () => boolean;
+  readonly identity: () => ReplicaIdentity;
+  /** Returns the orphan counts, or `undefined` if orphan handling is disabled. */
+  readonly orphans: () => OrphanCounts | undefined;
+  readonly releases: Pick<MixedReleases, "waiting" | "strays">;
+  /** Omitted if the cluster elects no leader. */
+  readonly leadership?: Pick<Leadership, "leader">;
+}
+
+/** The cluster status as shown to operators. */
+export class ClusterViews implements ClusterView {
+  readonly name: string;
+  readonly #parts: ClusterParts;
+
+  constructor(parts: ClusterParts) {
+    this.name = parts.name;
+    this.#parts = parts;
+  }
+
+  get bus(): BusState {
+    return this.#parts.bus.state;
+  }
+
+  /** Whether this replica has all peers' changes. False while isolated, when it cannot know what it missed. */
+  get isSynced(): boolean {
+    return this.#parts.isSynced() && !this.#parts.flags().isIsolated;
+  }
+
+  get garbageCount(): number {
+    return this.#parts.replicator.garbageCount;
+  }
+
+  get identity(): ReplicaIdentity {
+    return this.#parts.identity();
+  }
+
+  get orphans(): OrphanCounts {
+    return this.#parts.orphans() ?? { orphans: 0, unowned: 0 };
+  }
+
+  get leader(): string {
+    return this.#parts.leadership?.leader ?? "";
+  }
+
+  get waiting(): ClusterView["waiting"] {
+    return this.#parts.releases.waiting;
+  }
+
+  get strays(): ClusterView["strays"] {
+    return this.#parts.releases.strays;
+  }
+
+  members(): readonly ReplicatedMember[] {
+    const { members, replicator, address, softwareVersion, flags } = this.#parts;
+    const { origin, seq } = replicator.own.log;
+    const own = {
+      origin,
+      seq,
+      address,
+      softwareVersion,
+      flags: flags(),
+      capabilities: REPLICA_CAPABILITIES,
+    };
+    const self = this.#member({ ...own, state: "alive", silentMs: 0, clockOffsetMs: 0 });
+    const others = members().map((view) =>
+      this.#member(view, replicator.peers.get(view.origin.replicaId)),
+    );
+    return [
+      { ...self, isSelf: true, lag: 0, digest: "agrees" },
+      ...others.sort((a, b) => (a.id < b.id ? -1 : 1)),
+    ];
+  }
+
+  #member(view: ShownMember, peer?: Peer): ReplicatedMember {
+    const {
+      origin,
+      seq,
+      flags,
+      state,
+      address,
+      softwareVersion,
+      capabilities,
+      silentMs,
+      clockOffsetMs,
+    } = view;
+    const { replicaId: id, epoch } = origin;
+    return {
+      id,
+      isSelf: false,
+      state,
+      epoch,
+      sequence: seq,
+      address,
+      softwareVersion,
+      capabilities,
+      silentMs,
+      clockOffsetMs,
+      ...flags,
+      lag: peer?.received.lag ?? seq,
+      digest: agreementWith(peer),
+      isPulling: peer?.catchUp.isUnderWay ?? false,
+      pulls: peer?.pulls,
+      mismatchCount: peer?.mismatchCount ?? 0,
+      gapCount: peer?.catchUp.counts.changes ?? 0,
+      instanceCount: this.#parts.ownedCount(id),
+      quarantinedCount: this.#parts.replicator.incoming.earlyOf(id),
+    };
+  }
+}
+
+type ShownMember = Pick<
+  MemberView,
+  "origin" | "seq" | "flags" | (keyof MemberView & keyof ClusterMember)
+>;
+
+function agreementWith(peer: Peer | undefined): ClusterMember["digest"] {
+  if (peer === undefined) return "unknown";
+  return peer.isSynced ? "agrees" : "behind";
+}

@@ -1,0 +1,91 @@
+import type { Origin } from "../../shared/core/origin.ts";
+import type { OriginPosition } from "../../shared/core/version-vector.ts";
+import { type BatchLimits, splitIntoBatches } from "./change-log.ts";
+import type { PullChunk, PullRequest, PullStatus, StateEntry } from "./messages.ts";
+
+/** Small enough to let other messages pass between two chunks, and below NATS's default limit of 1 MiB. */
+export const DEFAULT_CHUNK_BYTES = 262_144;
+
+/** Each peer opens at most one session here, so this limit is enough for a large cluster. */
+export const MAX_PULL_SESSIONS = 32;
+/** A session that is idle for this long is considered abandoned. */
+const SESSION_IDLE_MS = 30_000;
+
+/** The state from which this replica answers pull requests. */
+export interface PullSource {
+  readonly origin: Origin;
+  /** Returns the requested entries, or `undefined` if the requested changes have been discarded. */
+  entriesFor(want: PullRequest["want"]): readonly StateEntry[] | undefined;
+  known(): readonly OriginPosition[];
+}
+
+/** The content of one session: a snapshot, unaffected by later changes. */
+interface Session {
+  readonly chunks: readonly (readonly StateEntry[])[];
+  readonly known: readonly OriginPosition[];
+  usedMs: number;
+}
+
+/** The server side of pulls. Open sessions hold references to states, not copies. */
+export class PullServer {
+  /** Lower these limits if the bus has a smaller message limit. A change applies to new sessions. */
+  limits: BatchLimits = { maxEntries: Number.POSITIVE_INFINITY, maxBytes: DEFAULT_CHUNK_BYTES };
+  readonly #source: PullSource;
+  readonly #sessions = new Map<string, Session>();
+
+  constructor(source: PullSource) {
+    this.#source = source;
+  }
+
+  get sessionCount(): number {
+    return this.#sessions.size;
+  }
+
+  answer(request: PullRequest, nowMs: number): PullChunk {
+    const { origin } = this.#source;
+    if (origin.epoch !== request.origin.epoch) return this.#refusal(request, "other-epoch");
+    const key = `${request.requester}/${request.session}`;
+    const known = this.#sessions.get(key);
+    if (known !== undefined) return this.#chunkOf(request, known, nowMs);
+    if (request.chunk !== 0) return this.#refusal(request, "unknown-session");
+    // Read the positions first, so that the entries cover at least these positions.
+    const positions = this.#source.known();
+    const entries = this.#source.entriesFor(request.want);
+    if (entries === undefined) return this.#refusal(request, "too-old");
+    const chunks = entries.length === 0 ? [[]] : splitIntoBatches(entries, this.limits);
+    const opened = { chunks, known: positions, usedMs: nowMs };
+    // A session of one chunk is not kept: a repeated request is answered from the present state.
+    if (chunks.length > 1) this.#keep(key, opened, nowMs);
+    return this.#chunkOf(request, opened, nowMs);
+  }
+
+  #keep(key: string, session: Session, nowMs: number): void {
+    for (const [other, { usedMs }] of this.#sessions) {
+      const isIdle = nowMs - usedMs >= SESSION_IDLE_MS;
+      if (isIdle || this.#sessions.size >= MAX_PULL_SESSIONS) this.#sessions.delete(other);
+    }
+    this.#sessions.set(key, session);
+  }
+
+  #chunkOf(request: PullRequest, session: Session, nowMs: number): PullChunk {
+    const entries = session.chunks[request.chunk];
+    if (entries === undefined) return this.#refusal(request, "unknown-session");
+    session.usedMs = nowMs;
+    const { chunks, known } = session;
+    return { ...this.#refusal(request, "ok"), chunkCount: chunks.length, entries, known };
+  }
+
+  #refusal({ session, chunk }: PullRequest, status: PullStatus): PullChunk {
+    const { origin } = this.#source;
+    return {
+      type: "pull-chunk",
+      origin,
+      session,
+      status,
+      chunk,
+      chunkCount: 0,
+      entries: [],
+      known: [],
+    };
+  }
+}

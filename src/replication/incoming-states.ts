@@ -1,0 +1,102 @@
+import { withoutGuess } from "../registry/core/guesses.ts";
+import { hlcWallMs } from "../registry/core/hlc.ts";
+import { join, type ProcessState } from "../registry/core/instance-state.ts";
+import type { Registry } from "../registry/core/registry.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import type { StateEntry } from "./core/messages.ts";
+
+/** The limit on held-back future-dated entries. More indicates a badly wrong clock, for which waiting does not help. */
+const MAX_EARLY = 10_000;
+
+/**
+ * How long a future-dated entry is held back. Its timestamp only orders processes of one id, while callers need the
+ * instance.
+ */
+const MAX_WAIT_MS = 10_000;
+
+type FutureDatedEntry = StateEntry & {
+  readonly sinceMs: number;
+  readonly senders: ReadonlySet<string>;
+};
+
+const NOTHING = { isNews: false, isOutdated: false };
+
+/** Merges instance states from other replicas into the registry. */
+export class IncomingStates {
+  readonly #registry: Registry;
+  readonly #clock: Clock;
+  readonly #isHeard: (replicaId: string) => boolean;
+  /** Entries held back because their registration time is too far in the future, and would win every conflict. */
+  readonly #early = new Map<string, FutureDatedEntry>();
+
+  /** @param clock a clock with the cluster's agreed wall time, for checking other replicas' timestamps */
+  constructor(registry: Registry, clock: Clock, isHeard: (replicaId: string) => boolean) {
+    this.#isHeard = isHeard;
+    this.#registry = registry;
+    this.#clock = clock;
+  }
+
+  /** The number of instances held back because their registration time is in the future. */
+  get earlyCount(): number {
+    return this.#early.size;
+  }
+
+  /** Returns the number of held-back instances that the given replica owns. */
+  earlyOf(replicaId: string): number {
+    const entries = [...this.#early.values()];
+    return entries.filter(({ state }) => state[0]?.attachment?.owner.replicaId === replicaId)
+      .length;
+  }
+
+  /** Whether a change from the given replica is held back, possibly behind another replica's future-dated entry. */
+  holdsBack(replicaId: string): boolean {
+    const isSender = ({ senders }: FutureDatedEntry): boolean => senders.has(replicaId);
+    return this.earlyOf(replicaId) > 0 || [...this.#early.values()].some(isSender);
+  }
+
+  /** @param from the replica that sent the entry @returns the result of `Registry.merge` */
+  merge(entry: StateEntry, from = ""): ReturnType<Registry["merge"]> {
+    if (!this.#isEarly(entry, this.#clock.wallMs())) return this.#apply(entry, from);
+    const key = `${entry.service}/${entry.id}`;
+    const waiting = this.#early.get(key);
+    if (waiting === undefined && this.#early.size >= MAX_EARLY) return this.#apply(entry, from);
+    const state = join(waiting?.state ?? [], entry.state);
+    const senders = new Set(waiting?.senders).add(from);
+    const sinceMs = waiting?.sinceMs ?? this.#clock.nowMs();
+    this.#early.set(key, { ...entry, state, sinceMs, senders });
+    return NOTHING;
+  }
+
+  /** Applies the held-back entries that are due. Called each second. */
+  retry(): void {
+    const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
+    for (const [key, entry] of this.#early) {
+      if (this.#isEarly(entry, wallMs) && nowMs - entry.sinceMs < MAX_WAIT_MS) continue;
+      this.#early.delete(key);
+      this.#apply(entry, "");
+    }
+  }
+
+  #apply(entry: StateEntry, from: string): ReturnType<Registry["merge"]> {
+    const time = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
+    return this.#registry.merge(entry.service, entry.id, this.#believed(entry, from), time);
+  }
+
+  /** Drops other replicas' guesses about an instance whose owner is reachable, because the owner is authoritative. */
+  #believed({ service, id, state }: StateEntry, from: string): StateEntry["state"] {
+    const record = this.#registry.services.get(service)?.records.get(id);
+    if (record === undefined || record.group.ownerId === from) return state;
+    return this.#isHeard(record.group.ownerId) ? withoutGuess(record, state) : state;
+  }
+
+  /** Whether an entry is dated too far ahead. The timestamps of a known process and of its successor are trusted. */
+  #isEarly({ service, id, state: [newest] }: StateEntry, wallMs: number): boolean {
+    if (newest === undefined || newest.firstHlc === 0) return false;
+    if (this.#registry.hlc.isPlausible(newest.firstHlc, wallMs)) return false;
+    const known = this.#registry.stateOf(service, id);
+    const isTrusted = ({ registrationId, firstHlc }: ProcessState) =>
+      registrationId === newest.registrationId ||
+      hlcWallMs(firstHlc) >= hlcWallMs(newest.firstHlc) - 1;
+    return !known.some(isTrusted);
+  }
+}

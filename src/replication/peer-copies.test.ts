@@ -1,0 +1,157 @@
+import { expect, test } from "vitest";
+import { aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
+import { aLease } from "../../test/support/registry/builders.ts";
+import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
+import type { ControlPlane } from "../apps/control-plane/start.ts";
+import { noRegistryStore } from "../registry/store/no-registry-store.ts";
+import type { LoadedState, RegistryStore } from "../registry/store/registry-store.ts";
+import type { RegistrationId } from "../shared/core/names.ts";
+
+function aDisk(): RegistryStore {
+  let saved: LoadedState = noRegistryStore.load();
+  return {
+    load: () => saved,
+    appendJournal: async () => undefined,
+    close: async () => undefined,
+    async writeSnapshot(records, header) {
+      saved = { ...saved, header, records: [...records] };
+    },
+    peerCopies: {
+      async write(messages, savedAtWallMs) {
+        saved = { ...saved, peerCopies: { messages: [...messages], savedAtWallMs } };
+      },
+    },
+  };
+}
+
+/** Starts three replicas, and registers instance `a` at replica `three`. */
+async function three() {
+  const cluster = new FakeCluster();
+  const disks = { one: aDisk(), two: aDisk(), three: aDisk() };
+  const start = (id: keyof typeof disks, node = `${id} again`, store = disks[id]) =>
+    cluster.replica(id, node, { store, settleAfterMs: 30_000 });
+  const planes = (["one", "two", "three"] as const).map((id) => start(id, id));
+  const [one, two, owner] = planes as [ControlPlane, ControlPlane, ControlPlane];
+  await cluster.pass(35_000, 250);
+  owner.replica.register(aRegisterInput({ id: "a", leaseMs: 300_000 }));
+  await cluster.pass(5_000, 250);
+  const stop = async (...stopped: ControlPlane[]) => {
+    for (const plane of stopped) void plane.stop();
+    await cluster.pass(1_000, 250);
+  };
+  return { cluster, start, stop, one, two, owner };
+}
+
+const countAt = ({ replica }: ControlPlane) => replica.registry.instanceCount;
+
+test.each([
+  ["a minute", 60_000],
+  ["a night", 30_000_000],
+])(
+  "after all replicas were down for %s, the instances of a replica that stays down are served",
+  async (_, ms) => {
+    const { cluster, start, stop, one, two, owner } = await three();
+    await stop(one, two, owner);
+    cluster.refused.add("three:7400");
+    cluster.clock.advance(ms);
+    const again = [start("one"), start("two")];
+    await cluster.pass(4_000, 250);
+    expect(again.map(countAt)).toEqual([1, 1]);
+    await cluster.pass(120_000, 250);
+    expect(again.map(countAt)).toEqual([1, 1]);
+    expect(again[0]?.admin.cluster()?.members).toMatchObject([
+      { id: "one" },
+      { id: "three", state: "dead" },
+      { id: "two", state: "alive", clockOffsetMs: expect.closeTo(0, -2) },
+    ]);
+  },
+);
+
+test("after a full restart, an owner that lost its disk recovers its instances from its peers", async () => {
+  const { cluster, start, stop, one, two, owner } = await three();
+  await stop(one, two, owner);
+  const again = [start("one"), start("two"), start("three", "new", aDisk())];
+  await cluster.pass(8_000, 250);
+  expect(again.map(countAt)).toEqual([1, 1, 1]);
+});
+
+test.each([
+  ["a minute", 60_000, 1],
+  ["hours, whose ends are forgotten", 8_000_000, 0],
+])(
+  "a replica that starts cut off restores peer copies only if they are recent: down for %s",
+  async (_, ms, count) => {
+    const { cluster, start, stop, one } = await three();
+    await stop(one);
+    cluster.clock.wallStepMs = ms;
+    const again = start("one");
+    cluster.network.disconnect("one again");
+    await cluster.pass(12_000, 250);
+    expect(countAt(again)).toBe(count);
+  },
+);
+
+test("a restarted replica never serves an instance that was deregistered while it was down", async () => {
+  const { cluster, start, stop, one, owner } = await three();
+  await stop(one);
+  await owner.replica.deregister(aLease("a"));
+  const again = start("one");
+  const counts = new Set<number>();
+  for (let i = 0; i < 100; i++) {
+    await cluster.pass(100, 100);
+    counts.add(countAt(again));
+  }
+  expect([...counts]).toEqual([0]);
+});
+
+test("one slow snapshot write does not delay later writes in a small fleet", async () => {
+  const cluster = new FakeCluster();
+  const disk = aDisk();
+  let delayMs = 5_000;
+  const slow = () => new Promise<void>((resolve) => cluster.clock.after(delayMs, resolve));
+  const store: RegistryStore = {
+    ...disk,
+    writeSnapshot: (...args) => disk.writeSnapshot(...args).then(slow),
+    peerCopies: { write: async (...args) => disk.peerCopies?.write(...args).then(slow) },
+  };
+  const [one, two] = [cluster.replica("one", "one", { store }), cluster.replica("two")];
+  await cluster.pass(8_000, 250);
+  delayMs = 0;
+  await cluster.pass(6_000, 250);
+  one.replica.register(aRegisterInput({ id: "a" }));
+  two.replica.register(aRegisterInput({ id: "b" }));
+  await cluster.pass(5_000, 250);
+  expect([[...disk.load().records].length, disk.load().peerCopies?.messages.length]).toEqual([
+    1, 1,
+  ]);
+});
+
+test("a registration repeated after its deregistration at another replica survives a restart", async () => {
+  const { cluster, start, stop, one, owner } = await three();
+  const manual = aRegisterInput({
+    id: "m",
+    leaseMs: 300_000,
+    registrationId: "" as RegistrationId,
+  });
+  const { id, registrationId } = owner.replica.register(manual).instance;
+  await cluster.pass(1_000, 250);
+  cluster.network.disconnect("three");
+  await one.registry.deregister([aLease(id, registrationId)]);
+  await cluster.pass(1_000, 250);
+  owner.replica.register(manual);
+  await stop(owner);
+  const again = start("three");
+  await cluster.pass(5_000, 250);
+  expect([one, again].map(countAt)).toEqual([2, 2]);
+});
+
+test("a replica that starts while its peers are down serves no lists for 30 s", async () => {
+  const { cluster, start, stop, one, two, owner } = await three();
+  await stop(one, two, owner);
+  for (const id of ["two", "three"]) cluster.refused.add(`${id}:7400`);
+  const { discovery } = start("one");
+  await cluster.pass(25_000, 250);
+  expect(discovery.awaitsPeers).toBe(true);
+  await cluster.pass(6_000, 250);
+  expect(discovery.awaitsPeers).toBe(false);
+});

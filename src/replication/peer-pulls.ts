@@ -1,0 +1,131 @@
+import type { Registry } from "../registry/core/registry.ts";
+import { BUCKET_COUNT } from "../registry/core/table-digest.ts";
+import type { OriginPosition } from "../shared/core/version-vector.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { Bus } from "../shared/nats/bus.ts";
+import type { ClusterSubjects } from "../shared/nats/core/subjects.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { BusRequestError } from "./core/bus-request-error.ts";
+import type { ChangeBatch, PullChunk, PullRequest, PullSelection } from "./core/messages.ts";
+import type { PullSession } from "./core/pull-session.ts";
+import type { IncomingStates } from "./incoming-states.ts";
+import type { LongAbsence } from "./long-absence.ts";
+import type { Peer } from "./peer.ts";
+import type { ReplicationCodec } from "./wire/replication-codec.ts";
+
+/** The timeout for one chunk, which exceeds a round trip. The pull session retries by itself. */
+const PULL_TIMEOUT_MS = 2_000;
+
+export interface PeerPullsOptions {
+  readonly bus: Bus;
+  readonly codec: ReplicationCodec;
+  readonly subjects: ClusterSubjects;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly registry: Registry;
+  readonly selfId: string;
+  readonly absence: LongAbsence;
+  readonly incoming: IncomingStates;
+  readonly peerOf: (replicaId: string) => Peer | undefined;
+  readonly heardPeers: () => readonly Peer[];
+  /** Applies change batches that were buffered until a pull completed. */
+  readonly apply: (batches: readonly ChangeBatch[]) => void;
+  /** Sends applied changes to agents. */
+  readonly publish: () => void;
+}
+
+/** Fetches missing changes and records from peers. */
+export class PeerPulls {
+  readonly #options: PeerPullsOptions;
+
+  constructor(options: PeerPullsOptions) {
+    this.#options = options;
+  }
+
+  /** Sends the pull requests that are due for a peer. */
+  send(peer: Peer): void {
+    const { bus, codec, subjects, clock } = this.#options;
+    const subject = subjects.of("pull", peer.received.replicaId);
+    const requests = peer.catchUp.tick(clock.nowMs(), (kind, session) =>
+      this.#requestOf(peer, kind, session),
+    );
+    for (const request of requests) {
+      bus
+        .request(subject, codec.encode(request), PULL_TIMEOUT_MS)
+        .then((payload) => {
+          const chunk = codec.decode(payload);
+          if (chunk?.type === "pull-chunk") this.#answered(peer, chunk);
+          else peer.catchUp.failed(clock.nowMs());
+        })
+        .catch((error: unknown) => this.#failed(peer, error));
+    }
+  }
+
+  #requestOf(peer: Peer, kind: PullSelection["kind"], session: number): PullRequest | undefined {
+    const { registry, selfId: requester, absence } = this.#options;
+    const { received } = peer;
+    // The missing changes have arrived in the meantime.
+    if (kind === "changes" && received.lag === 0) return undefined;
+    const { sequence: afterSeq, ...origin } = received.position;
+    const sums = absence.isOpen ? new Int32Array(2 * BUCKET_COUNT) : registry.digest.sums;
+    const want: PullSelection = kind === "changes" ? { kind, afterSeq } : { kind, sums };
+    return { type: "pull-request", origin, requester, session, want, chunk: 0 };
+  }
+
+  #answered(peer: Peer, chunk: PullChunk): void {
+    const { clock, publish } = this.#options;
+    const session = peer.catchUp.accept(chunk, clock.nowMs());
+    if (session !== undefined) {
+      if (session.request.want.kind === "differences") this.#compared(peer, session);
+      else this.#merge(session, peer);
+      publish();
+    }
+    this.send(peer);
+  }
+
+  /** Applies the result of a full comparison, which also covers the changes that the peer received from other replicas. */
+  #compared(peer: Peer, session: PullSession): void {
+    const { clock, absence, heardPeers } = this.#options;
+    const { replicaId, isLoaded } = peer.received;
+    const isSpreading = this.#merge(session, peer);
+    absence.answered(replicaId, session.entries());
+    for (const position of session.known) this.#cover(position);
+    peer.compared(clock.nowMs());
+    if (!isLoaded) peer.loadCount++;
+    else if (session.entries().length > 0) peer.repairCount++;
+    if (!isSpreading) return;
+    // A third replica's change reached only some replicas, and that replica may be gone, so compare with the others
+    // too.
+    if (isLoaded) peer.mismatchCount++;
+    for (const other of heardPeers()) if (other !== peer) other.compare(clock.nowMs());
+  }
+
+  /** @returns whether the pull updated known instances that the peer does not own */
+  #merge(session: PullSession, peer: Peer): boolean {
+    const { registry, incoming } = this.#options;
+    const { replicaId } = peer.received;
+    let isSpreading = false;
+    for (const entry of session.entries()) {
+      const known = registry.stateOf(entry.service, entry.id)[0]?.attachment?.owner.replicaId;
+      const { isNews } = incoming.merge(entry, replicaId);
+      if (isNews && known !== undefined && known !== replicaId) isSpreading = true;
+    }
+    for (const position of session.known)
+      if (position.replicaId === replicaId) this.#cover(position);
+    return isSpreading;
+  }
+
+  #cover(position: OriginPosition): void {
+    const peer = this.#options.peerOf(position.replicaId);
+    if (peer !== undefined) this.#options.apply(peer.received.markMergedUpTo(position));
+  }
+
+  #failed(peer: Peer, error: unknown): void {
+    const { log, clock } = this.#options;
+    // A timed-out chunk is requested again. Any other error fails the pull immediately.
+    if (error instanceof BusRequestError && error.reason === "timeout") return;
+    const { replicaId } = peer.received;
+    if (!(error instanceof BusRequestError)) log.error({ err: error, replicaId }, "a pull failed");
+    peer.catchUp.failed(clock.nowMs());
+  }
+}

@@ -1,0 +1,124 @@
+import type { Random } from "../shared/core/random.ts";
+import type { PullCounts } from "./cluster-view.ts";
+import { CatchUp } from "./core/catch-up.ts";
+import type { ChangeBatch, PullSelection } from "./core/messages.ts";
+import type { PullSlots } from "./core/pull-slots.ts";
+import { ReceivedChanges } from "./core/received-changes.ts";
+
+/** The wait for reordered messages before a pull. Jitter adds up to 100 %, so that replicas do not pull at once. */
+const GAP_WAIT_MS = 100;
+
+/** The silence after which a peer counts as unreachable. */
+const UNHEARD_AFTER_MS = 5_000;
+
+/** The interval between full comparisons with a peer, with ±50 % jitter so that replicas do not compare at once. */
+const COMPARE_EVERY_MS = 60_000;
+
+/** Shortest pause between two comparisons with a peer: each reads all instances. */
+const COMPARE_AGAIN_MS = 5_000;
+
+/** The replication state of one other replica. */
+export class Peer {
+  readonly received: ReceivedChanges;
+  readonly catchUp: CatchUp;
+  /** The monotonic time of the peer's last message or, before any message, of its first mention by another replica. */
+  heardAtMs: number;
+  /** False for a replica that was only mentioned by others. */
+  #hasSpoken = false;
+  /** The number of full comparisons that found changes which normal replication had missed. */
+  mismatchCount = 0;
+  loadCount = 0;
+  repairCount = 0;
+  #wasBehind = false;
+  #echo: { readonly epoch: number; readonly aheadMs: number } | undefined;
+  #comparedAtMs = Number.NEGATIVE_INFINITY;
+  #compareAtMs = Number.POSITIVE_INFINITY;
+  readonly #random: Random;
+
+  /** @param wake schedules a check for due pulls at the given time */
+  constructor(
+    replicaId: string,
+    nowMs: number,
+    random: Random,
+    slots: PullSlots,
+    wake: (dueMs: number) => void,
+  ) {
+    this.received = new ReceivedChanges(replicaId);
+    this.catchUp = new CatchUp(random, slots, wake);
+    this.heardAtMs = nowMs;
+    this.#random = random;
+  }
+
+  get pulls(): PullCounts {
+    return { ...this.catchUp.counts, loadCount: this.loadCount, repairCount: this.repairCount };
+  }
+
+  /** Whether the peer has sent a message recently, so that it can be pulled from. */
+  isHeard(nowMs: number): boolean {
+    return this.#hasSpoken && this.isAwaited(nowMs);
+  }
+
+  /** Whether to wait for the peer's missing changes. Includes peers known only through others, which have the changes. */
+  isAwaited(nowMs: number): boolean {
+    return nowMs - this.heardAtMs < UNHEARD_AFTER_MS;
+  }
+
+  /** True when no reported change is missing. */
+  get isSynced(): boolean {
+    return this.received.isLoaded && this.received.lag === 0;
+  }
+
+  /** Records a message from the peer. @returns whether the message belongs to the peer's latest epoch */
+  spoke(epoch: number, seq: number, nowMs: number): boolean {
+    // Messages that the peer sent during a silence are lost, so pull them.
+    if (!this.isHeard(nowMs)) this.want("changes", nowMs);
+    // A third replica may have relayed the peer's changes, but not its guesses about this replica's instances.
+    if (!this.isHeard(nowMs) && this.received.isLoaded) this.compare(nowMs);
+    this.heardAtMs = nowMs;
+    this.#hasSpoken = true;
+    const isNew = epoch > this.received.epoch;
+    if (isNew) this.catchUp.cancel();
+    if (isNew || !this.received.isLoaded) this.want("differences", nowMs);
+    return this.received.recordReportedPosition(epoch, seq);
+  }
+
+  /** @returns the batches to apply now */
+  batch(batch: ChangeBatch, nowMs: number): readonly ChangeBatch[] {
+    const ready = this.received.batch(batch);
+    if (this.received.lag > 0) this.want("changes", nowMs);
+    return ready;
+  }
+
+  /** Handles a heartbeat. Changes that are missing at two consecutive heartbeats are considered lost, and are pulled. */
+  beat(nowMs: number, sentMs?: number): void {
+    if (sentMs !== undefined) this.#echo = { epoch: this.received.epoch, aheadMs: sentMs - nowMs };
+    const isBehind = this.received.lag > 0;
+    if (isBehind && this.#wasBehind) this.want("changes", nowMs);
+    this.#wasBehind = isBehind;
+  }
+
+  /** See `ReceivedPosition.echoMs`. */
+  echoMs(nowMs: number): number | undefined {
+    return this.#echo?.epoch === this.received.epoch ? nowMs + this.#echo.aheadMs : undefined;
+  }
+
+  want(kind: PullSelection["kind"], dueMs: number): void {
+    this.catchUp.schedulePull(kind, dueMs + GAP_WAIT_MS * (1 + this.#random()));
+  }
+
+  /** Schedules a full comparison, at least `COMPARE_AGAIN_MS` after the previous one. */
+  compare(nowMs: number): void {
+    this.want("differences", Math.max(nowMs, this.#comparedAtMs + COMPARE_AGAIN_MS));
+  }
+
+  compared(nowMs: number): void {
+    this.#comparedAtMs = nowMs;
+    this.#compareAtMs = nowMs + COMPARE_EVERY_MS * (0.5 + this.#random());
+  }
+
+  /** Cancels pulls from a silent peer, or schedules the periodic comparison. Called each second. */
+  review(nowMs: number): void {
+    if (!this.isHeard(nowMs)) this.catchUp.cancel();
+    else if (nowMs >= this.#compareAtMs) this.compare(nowMs);
+  }
+}

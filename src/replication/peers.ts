@@ -1,0 +1,27 @@
+import type {
+  PendingAnswer,
+  PendingQuestion,
+} from "../discovery/core/drain-state/drain-question.ts";
+import type { LeaseOwners } from "../registry/renewals.ts";
+import type { MemberView } from "./core/member.ts";
+
+/** Access to the other replicas, for the leases and agents that only they manage. */
+export interface Peers extends LeaseOwners {
+  /** True while this replica reaches too few peers to know which replicas have failed. */
+  readonly isIsolated: boolean;
+  members(): readonly MemberView[];
+  /** Returns the replicas that have sent nothing since this process started, and that may have clients. */
+  unmet(): readonly { readonly replicaId: string; readonly silentMs: number }[];
+  /** Asks a replica which of its agents are pending. Never rejects. @returns the answer, or the reason for its absence */
+  pending(replicaId: string, question: PendingQuestion): Promise<PendingAnswer | string>;
+}
+
+/** The `Peers` of a standalone replica, which owns all leases. */
+export const NO_PEERS: Peers = {
+  isSynced: true,
+  isIsolated: false,
+  members: () => [],
+  unmet: () => [],
+  renew: () => Promise.resolve(undefined),
+  pending: () => Promise.resolve("there are no others"),
+};

@@ -1,0 +1,196 @@
+import type { PendingAgent } from "../../discovery/core/drain-state/drain-barrier.ts";
+import type {
+  PendingAnswer,
+  PendingQuestion,
+} from "../../discovery/core/drain-state/drain-question.ts";
+import {
+  type Call as CallMessage,
+  type LeaseName,
+  LeaseOutcome as OutcomeCode,
+  type PendingCall,
+  type PendingEntry,
+  type PendingReply,
+  type CallReply as ReplyMessage,
+} from "../../gen/weir/replication/v1/replication.ts";
+import type { LeaseOutcome } from "../../registry/core/lease.ts";
+import type { LeaseKey } from "../../registry/core/registry.ts";
+import {
+  type InstanceId,
+  isInstanceId,
+  isName,
+  type RegistrationId,
+  serviceKey,
+  splitServiceKey,
+} from "../../shared/core/names.ts";
+import { type ResourceKey, serviceOfResource } from "../../shared/core/resource.ts";
+import { isRegistrationId } from "../../shared/core/validate-names.ts";
+import { malformedReplicationError, safeIntegerFromWire } from "../../shared/wire/parts.ts";
+import { pendingReasonFromWire, pendingReasonToWire } from "../../shared/wire/pending-reason.ts";
+import type { Call, CallReply, ReplicaCallAnswer, ReplicaCallRequest } from "../core/calls.ts";
+import { originFromWire, originToWire } from "./state-entry.ts";
+
+export function callToWire({ origin, ask }: Call): CallMessage {
+  return { origin: originToWire(origin), call: askToWire(ask) };
+}
+
+/** @throws Error for a malformed call */
+export function callFromWire({ origin, call }: CallMessage): Call {
+  return { type: "call", origin: originFromWire(origin), ask: askFromWire(call) };
+}
+
+export function replyToWire({ origin, answer }: CallReply): ReplyMessage {
+  return { origin: originToWire(origin), reply: answerToWire(answer) };
+}
+
+/** @throws Error for a malformed reply */
+export function replyFromWire({ origin, reply }: ReplyMessage): CallReply {
+  return { type: "call-reply", origin: originFromWire(origin), answer: answerFromWire(reply) };
+}
+
+function askToWire(ask: ReplicaCallRequest): CallMessage["call"] {
+  switch (ask.kind) {
+    case "renew":
+      return { $case: "renew", value: { leases: ask.leases.map(leaseToWire) } };
+    case "pending":
+      return { $case: "pending", value: questionToWire(ask.question) };
+  }
+}
+
+function askFromWire(call: CallMessage["call"]): ReplicaCallRequest {
+  switch (call?.$case) {
+    case "renew":
+      return { kind: "renew", leases: call.value.leases.map(leaseFromWire) };
+    case "pending":
+      return { kind: "pending", question: questionFromWire(call.value) };
+    default:
+      throw malformedReplicationError("a call is of an unknown kind");
+  }
+}
+
+function answerToWire(answer: ReplicaCallAnswer): ReplyMessage["reply"] {
+  switch (answer.kind) {
+    case "renew": {
+      const outcomes = answer.outcomes.map((outcome) => OUTCOMES[outcome]);
+      return { $case: "renew", value: { outcomes } };
+    }
+    case "pending":
+      return { $case: "pending", value: pendingToWire(answer) };
+    case "failure":
+      return { $case: "failure", value: { message: answer.message } };
+  }
+}
+
+function answerFromWire(reply: ReplyMessage["reply"]): ReplicaCallAnswer {
+  switch (reply?.$case) {
+    case "renew":
+      return { kind: "renew", outcomes: reply.value.outcomes.map(outcomeFromWire) };
+    case "pending":
+      return { kind: "pending", ...pendingFromWire(reply.value) };
+    case "failure":
+      return { kind: "failure", message: reply.value.message };
+    default:
+      throw malformedReplicationError("a reply is of an unknown kind");
+  }
+}
+
+function questionToWire(question: PendingQuestion): PendingCall {
+  const drain = "resource" in question ? undefined : question;
+  const resource = "resource" in question ? question.resource : undefined;
+  return {
+    lease: drain && leaseToWire(drain),
+    operatorRevision: BigInt(drain?.operatorRevision ?? 0),
+    lostAgentIds: [...question.lostAgentIds],
+    resource: resource?.key ?? "",
+    resourceRevision: BigInt(resource?.revision ?? 0),
+  };
+}
+
+function questionFromWire(message: PendingCall): PendingQuestion {
+  if (message.resource !== "") {
+    const key = message.resource as ResourceKey;
+    const resource = {
+      key,
+      revision: safeIntegerFromWire(message.resourceRevision, "resource_revision"),
+    };
+    return { service: serviceOfResource(key), resource, lostAgentIds: message.lostAgentIds };
+  }
+  const { service, instanceId, registrationId } = leaseFromWire(message.lease);
+  if (registrationId === "") throw malformedReplicationError("a drain names no registration");
+  return {
+    service,
+    instanceId,
+    registrationId,
+    operatorRevision: safeIntegerFromWire(message.operatorRevision, "operator_revision"),
+    lostAgentIds: message.lostAgentIds,
+  };
+}
+
+function pendingToWire({
+  pending,
+  moreCount,
+  agentCount,
+  backAgentIds,
+}: PendingAnswer): PendingReply {
+  return {
+    pending: pending.map(entryToWire),
+    moreCount,
+    agentCount,
+    backAgentIds: [...backAgentIds],
+  };
+}
+
+function pendingFromWire(message: PendingReply): PendingAnswer {
+  const { moreCount, agentCount, backAgentIds } = message;
+  return { pending: message.pending.map(entryFromWire), moreCount, agentCount, backAgentIds };
+}
+
+function entryToWire({ agentId, kind, detail }: PendingAgent): PendingEntry {
+  return { agentId, reason: pendingReasonToWire(kind), detail };
+}
+
+/** An unknown reason still keeps the drain pending. */
+function entryFromWire({ agentId, reason, detail }: PendingEntry): PendingAgent {
+  return { agentId, kind: pendingReasonFromWire(reason) ?? "not-acknowledged", detail };
+}
+
+function leaseToWire(lease: LeaseKey): LeaseName {
+  const { instanceId, registrationId } = lease;
+  return { ...splitServiceKey(lease.service), instanceId, registrationId };
+}
+
+function leaseFromWire(message: LeaseName | undefined): LeaseKey {
+  const { namespace = "", service = "", instanceId = "", registrationId = "" } = message ?? {};
+  if (!isName(namespace) || !isName(service) || !isInstanceId(instanceId)) {
+    throw malformedReplicationError("a call names no instance");
+  }
+  if (registrationId !== "" && !isRegistrationId(registrationId)) {
+    throw malformedReplicationError("a call names no registration");
+  }
+  return {
+    service: serviceKey(namespace, service),
+    instanceId: instanceId as InstanceId,
+    registrationId: registrationId as RegistrationId | "",
+  };
+}
+
+const OUTCOMES: Readonly<Record<LeaseOutcome, OutcomeCode>> = {
+  done: OutcomeCode.LEASE_OUTCOME_DONE,
+  "not-found": OutcomeCode.LEASE_OUTCOME_NOT_FOUND,
+  superseded: OutcomeCode.LEASE_OUTCOME_SUPERSEDED,
+  "not-owner": OutcomeCode.LEASE_OUTCOME_NOT_OWNER,
+};
+
+function outcomeFromWire(code: OutcomeCode): LeaseOutcome {
+  switch (code) {
+    case OutcomeCode.LEASE_OUTCOME_DONE:
+      return "done";
+    case OutcomeCode.LEASE_OUTCOME_NOT_FOUND:
+      return "not-found";
+    case OutcomeCode.LEASE_OUTCOME_SUPERSEDED:
+      return "superseded";
+    case OutcomeCode.LEASE_OUTCOME_NOT_OWNER:
+      return "not-owner";
+    default:
+      throw malformedReplicationError("a lease has an unknown outcome");
+  }
+}

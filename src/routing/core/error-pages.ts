@@ -1,0 +1,50 @@
+import type { ServiceKey } from "../../shared/core/names.ts";
+import { normalPath } from "../../shared/core/normal-path.ts";
+import { locationTest } from "./locations.ts";
+import type { RouteRequest } from "./request-match.ts";
+import { withoutQuery } from "./request-target.ts";
+import type { ErrorPageSpec, SpecReaders } from "./route-spec.ts";
+
+/** The content of one error response. */
+export interface ErrorPage {
+  readonly contentType: string;
+  readonly text: string;
+}
+
+/** Finds the custom page for an error that a gateway generates. @param request has the client's original path */
+export type ErrorPages = (
+  request: RouteRequest & { readonly path: string },
+  status: number,
+  reason: string,
+) => ErrorPage | undefined;
+
+/** Replaces the placeholders in the body of an error page. */
+export function renderErrorPage(body: string, status: number, reason: string): string {
+  return body.replaceAll("{{status}}", String(status)).replaceAll("{{reason}}", reason);
+}
+
+/** Prepares a Route's error pages. No placeholder contains text from the client, so none needs escaping. */
+export function compileErrorPages(
+  specs: readonly ErrorPageSpec[],
+  service: ServiceKey,
+  readers: SpecReaders,
+): ErrorPages {
+  const pages = specs.map((spec) => ({
+    ...spec,
+    isAt: locationTest(spec.matches ?? [{}], service, readers),
+  }));
+  return (request, status, reason) => {
+    if (status < 400) return undefined;
+    const sent = withoutQuery(request.path);
+    const path = normalPath(sent) ?? sent;
+    const page = pages.find(
+      ({ statuses, isAt }) => statuses?.includes(status) !== false && isAt(request, path),
+    );
+    if (page === undefined) return undefined;
+    const { body, contentType = "text/html; charset=utf-8" } = page;
+    return {
+      contentType,
+      text: renderErrorPage(body, status, reason),
+    };
+  };
+}

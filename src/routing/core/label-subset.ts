@@ -1,0 +1,31 @@
+import type { Metadata } from "../../shared/core/instance.ts";
+import type { Labels } from "./route-spec.ts";
+
+/** Selects the instances that have `labels` and match none of the label sets in `without`. */
+export interface LabelSubset {
+  readonly labels: Labels;
+  readonly without: readonly Labels[];
+}
+
+export function hasLabels(metadata: Metadata, labels: Labels): boolean {
+  return Object.entries(labels).every(([key, value]) => (metadata.get(key) ?? "") === value);
+}
+
+/** @param subset `undefined` for all instances */
+export function isInSubset(metadata: Metadata, subset: LabelSubset | undefined): boolean {
+  if (subset === undefined) return true;
+  const { labels, without } = subset;
+  return hasLabels(metadata, labels) && !without.some((other) => hasLabels(metadata, other));
+}
+
+/** Formats labels as `track=canary,version=v2`, sorted by key. */
+export function labelsText(labels: Labels): string {
+  return Object.keys(labels)
+    .sort()
+    .map((key) => `${key}=${labels[key]}`)
+    .join(",");
+}
+
+export function sharesKey(a: Labels, b: Labels): boolean {
+  return Object.keys(a).some((key) => Object.hasOwn(b, key));
+}

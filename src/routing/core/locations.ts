@@ -1,0 +1,71 @@
+import type { ServiceKey } from "../../shared/core/names.ts";
+import { MatchIndex } from "./match-index.ts";
+import { compileMatch, type RouteRequest } from "./request-match.ts";
+import type { GuardSpec, LocationSpec, SpecReaders } from "./route-spec.ts";
+import { looseMatch, normalMatch, withLowerCase } from "./rule-path.ts";
+
+/** Tests the host of a request and its path. @param path normalised, without its query */
+export type LocationTest = (request: RouteRequest, path: string) => boolean;
+
+/** Tests whether a guard covers a request. @param readings the result of `loosePaths(path)`, shared by all guards */
+export type GuardScope = (
+  request: RouteRequest,
+  path: string,
+  readings: readonly string[],
+) => boolean;
+
+const NO_CALLER = (): string => "";
+
+/** Characters that only some servers treat as path separators. */
+const UNCERTAIN_SEPARATOR = /[;\\]|%2F|%5C/;
+
+/** Builds a test of whether a request matches any of the locations. */
+export function locationTest(
+  locations: readonly LocationSpec[],
+  service: ServiceKey,
+  { regExp }: SpecReaders,
+): LocationTest {
+  if (locations.length === 0) return () => false;
+  const index = new MatchIndex(
+    locations.map((one) => compileMatch(normalMatch(one), true, service, regExp)),
+  );
+  return (request, path) => index.find(request, path, NO_CALLER) !== undefined;
+}
+
+/**
+ * Builds a test of whether a guard applies to a request. The test fails safe: a guard covers every spelling that a
+ * lenient server could resolve to a protected path, while an exception covers only its exact spelling.
+ */
+export function guardScope(
+  { matches = [{}], except = [] }: GuardSpec,
+  service: ServiceKey,
+  readers: SpecReaders,
+): GuardScope {
+  const testOf = (locations: readonly LocationSpec[]): LocationTest =>
+    locationTest(locations, service, readers);
+  const isPattern = ({ path }: LocationSpec): boolean => path?.regex !== undefined;
+  const loose = new MatchIndex(
+    matches
+      .filter((one) => !isPattern(one))
+      .map((one) => compileMatch(looseMatch(one), true, service, readers.regExp)),
+  );
+  const matchesPattern = locationTest(matches.filter(isPattern), service, {
+    ...readers,
+    regExp: (source) => readers.regExp(withLowerCase(source)),
+  });
+  const isExempt = testOf(except.filter((one) => !isPattern(one)));
+  const isExemptByPattern = testOf(except.filter(isPattern));
+  return (request, path, readings) => {
+    const isMatched =
+      matchesPattern(request, path) ||
+      readings.some(
+        (one) =>
+          loose.find(request, one, NO_CALLER) !== undefined ||
+          matchesPattern(request, one) ||
+          matchesPattern(request, `${one}/`),
+      );
+    if (!isMatched || isExempt(request, path)) return false;
+    // An exception for `.*\.css` must not admit `/admin;.css`.
+    return !isExemptByPattern(request, path) || UNCERTAIN_SEPARATOR.test(path);
+  };
+}

@@ -1,0 +1,81 @@
+import { PORTS_LABEL } from "../../shared/core/agent-labels.ts";
+import type { Instance, Port, Protocol } from "../../shared/core/instance.ts";
+
+/** The kind of traffic that a client sends to an instance. */
+export type Traffic = "http" | "grpc" | "tcp";
+
+/** The protocols that can carry each kind of traffic, the best first. */
+const PREFERRED_PROTOCOLS: Readonly<Record<Traffic, readonly Protocol[]>> = {
+  http: ["http1", "http2", "grpc"],
+  grpc: ["grpc", "http2"],
+  tcp: ["tcp"],
+};
+
+/**
+ * Chooses the endpoint's port for a kind of traffic.
+ * @param name the port name in the service's settings. Without a name, the port with the best protocol is chosen, or
+ * else the first port, because many ports are registered without a protocol.
+ * @returns `undefined` if no port has that name
+ */
+export function choosePort(
+  ports: readonly Port[],
+  traffic: Traffic,
+  name: string | undefined,
+): Port | undefined {
+  if (name !== undefined) return ports.find((port) => port.name === name);
+  const first = ports[0];
+  if (ports.length === 1) return first;
+  for (const wanted of PREFERRED_PROTOCOLS[traffic]) {
+    const port = ports.find(({ protocol }) => protocol === wanted);
+    if (port !== undefined) return port;
+  }
+  return first;
+}
+
+/** The protocol to use on a port. gRPC servers accept HTTP/2 only, whatever protocol their port registered. */
+export function protocolToUse(port: Port, traffic: Traffic): Protocol {
+  return traffic === "grpc" ? "grpc" : port.protocol;
+}
+
+/** The port and instance of a service that a caller addresses. */
+export interface Destination {
+  /** The port number that the application called. */
+  readonly calledPort?: number | undefined;
+  /** The name of the instance's port, if an upstream sets one. */
+  readonly targetPort?: string | undefined;
+  /** The id of the only instance that may be used. */
+  readonly instance?: string | undefined;
+}
+
+type PortsOf = Pick<Instance, "ports" | "metadata">;
+
+/**
+ * The name of the endpoint's port that a destination selects.
+ * @param configured the `port` in the caller's settings for the service, which takes precedence over the called number
+ * @returns `undefined` to choose by protocol
+ */
+export function portNameFor(
+  endpoint: PortsOf,
+  traffic: Traffic,
+  { calledPort, targetPort }: Destination,
+  configured: string | undefined,
+): string | undefined {
+  const { ports } = endpoint;
+  if (targetPort !== undefined) return targetPort;
+  if (configured !== undefined || calledPort === undefined || ports.length === 1) return configured;
+  const called = portNumbered(endpoint, calledPort);
+  if (called === undefined) return undefined;
+  // A gRPC client that calls the number of an HTTP/1.1 port can only be served by the gRPC port.
+  const carries = ({ protocol }: Port): boolean => PREFERRED_PROTOCOLS[traffic].includes(protocol);
+  return called.protocol === "tcp" || carries(called) || !ports.some(carries)
+    ? called.name
+    : undefined;
+}
+
+/** Finds a port by the application's own port number. Behind an agent, the registered numbers are the agent's ports. */
+function portNumbered({ ports, metadata }: PortsOf, number: number): Port | undefined {
+  const own = metadata.get(PORTS_LABEL);
+  return own === undefined
+    ? ports.find(({ port }) => port === number)
+    : ports[own.split(",").indexOf(String(number))];
+}

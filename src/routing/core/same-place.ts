@@ -1,0 +1,22 @@
+import type { Address } from "../../shared/core/instance.ts";
+import type { EndpointTls } from "../../shared/core/mesh-tls.ts";
+
+interface Place {
+  readonly address: Address;
+  readonly port: number;
+  readonly tls?: EndpointTls | undefined;
+}
+
+/** Whether two endpoints have the same address, port and TLS settings, so that they can share connections. */
+export function isSameConnectionTarget(a: Place, b: Place): boolean {
+  if (a === b) return true;
+  if (a.tls !== b.tls) return false;
+  return (
+    a.port === b.port && a.address.kind === b.address.kind && a.address.value === b.address.value
+  );
+}
+
+/** Returns the pool key for upstreams that are pinned to this instance. A failback must not close their connections. */
+export function pinnedKey(key: string): string {
+  return `${key}\npinned`;
+}

@@ -1,0 +1,287 @@
+import type { ServiceKey } from "../../shared/core/names.ts";
+import { compileErrorPages, type ErrorPages } from "./error-pages.ts";
+import type { Fault } from "./fault.ts";
+import type { FilterField, FilterSpecs } from "./filter-spec.ts";
+import { commonRequestHeaders, hasGuards } from "./guarded-route.ts";
+import type { LabelSubset } from "./label-subset.ts";
+import { type GuardScope, guardScope } from "./locations.ts";
+import { MatchIndex } from "./match-index.ts";
+import {
+  combineHeaderChanges,
+  type HeaderList,
+  headerChanges,
+  type MessageChanges,
+} from "./message-changes.ts";
+import { compileMatch } from "./request-match.ts";
+import { FILTER_FIELDS, mandatoryFiltersOf } from "./route-fields.ts";
+import {
+  DEFAULT_RULE,
+  type GuardSpec,
+  guardName,
+  type Labels,
+  type MatchSpec,
+  type RetrySpec,
+  type RolloutTraffic,
+  type RouteSpec,
+  type RuleSpec,
+  ruleName,
+  type SpecReaders,
+  type SplitSpec,
+} from "./route-spec.ts";
+import { looseMatch, normalMatch } from "./rule-path.ts";
+import { type Backend, BackendBuilder, type Split, serviceNamed } from "./split.ts";
+import { visitorFieldOf } from "./visitor-key.ts";
+
+/** One filter of one rule. */
+export interface FilterUse<Field extends FilterField = FilterField> {
+  readonly field: Field;
+  readonly spec: NonNullable<FilterSpecs[Field]>;
+  /** The service that owns the Route. */
+  readonly service: ServiceKey;
+  /** The name of the rule or guard. */
+  readonly rule: string;
+  readonly owner: "rule" | "guard";
+}
+
+/** How a rule's requests are sent. An `undefined` field falls back to the caller's own settings. */
+export interface Handling {
+  readonly timeoutMs: number | undefined;
+  readonly attemptTimeoutMs: number | undefined;
+  readonly retries: RetrySpec | undefined;
+  readonly changes: MessageChanges | undefined;
+  readonly mirror: { readonly backend: Backend; readonly share: number } | undefined;
+  readonly fault: Fault | undefined;
+  /** The filters in execution order; `undefined` if there are none. */
+  readonly filters: readonly FilterUse[] | undefined;
+}
+
+export interface Rule {
+  readonly name: string;
+  readonly spec: RuleSpec;
+  readonly split: Split;
+  readonly handling: Handling;
+  /** Whether the rule has mandatory filters, so that only a caller that applies filters may serve it. */
+  readonly isGuarded: boolean;
+}
+
+/** One of a Route's `guards`. */
+export interface Guard {
+  readonly name: string;
+  readonly spec: GuardSpec;
+  readonly appliesTo: GuardScope;
+  /** Adds the guard's filters to those of a rule. The result is cached. */
+  protect(handling: Handling): Handling;
+}
+
+/** A service's Route and Rollout, compiled for routing requests. */
+export interface ServiceRules {
+  readonly service: ServiceKey;
+  readonly spec: RouteSpec;
+  readonly rollout: RolloutTraffic | undefined;
+  /** In the order of the document. */
+  readonly rules: readonly Rule[];
+  readonly index: MatchIndex<Rule>;
+  /** The index for requests whose path is normalised. */
+  readonly normalIndex: MatchIndex<Rule>;
+  /** The index of the guarded rules, for the paths that `loosePaths` returns; `undefined` if no rule is guarded. */
+  readonly guardIndex: MatchIndex<Rule> | undefined;
+  readonly guards: readonly Guard[];
+  /** Whether the Route has guards or guarded rules. */
+  readonly isGuarded: boolean;
+  readonly errorPages: ErrorPages | undefined;
+  readonly hasFilters: boolean;
+  /** The headers for responses that the caller generates itself. */
+  readonly ownHeaders: HeaderList | undefined;
+  /** The rule for TCP connections, and for requests that match no other rule. */
+  readonly fallback: Rule;
+  /** The whole service as a backend: the last resort when all of a request's backends are empty. */
+  readonly whole: Backend;
+  /** The other services that receive routed or mirrored requests. */
+  readonly others: readonly ServiceKey[];
+  /** The services in `others`, plus the external authorization services. */
+  readonly needed: readonly ServiceKey[];
+  /** Returns rules that apply only the rollout, within a subset that another Route chose; `undefined` without a rollout. */
+  within(subset: LabelSubset | undefined): ServiceRules | undefined;
+}
+
+/**
+ * @param route must already be validated, as must `rollout`
+ * @param bounds the labels that an instance must have to receive requests, even as the last resort
+ */
+export function compileRules(
+  service: ServiceKey,
+  route: RouteSpec,
+  rollout: RolloutTraffic | undefined,
+  readers: SpecReaders,
+  bounds: Labels = {},
+): ServiceRules {
+  const builder = new BackendBuilder(service, rollout);
+  const whole = builder.plain({ subset: bounds });
+  const splits = new Map<string, Split>();
+  const splitOf = (name: string, spec: SplitSpec): Split => {
+    const { backends: given = [{}], whenEmpty = route.whenEmpty } = spec;
+    const sticky = spec.sticky ?? route.sticky ?? rollout?.sticky;
+    const key = JSON.stringify([given, sticky, whenEmpty]);
+    const known = splits.get(key);
+    if (known !== undefined) return known;
+    // Top-level backends keep separate origins, so that each can fail its own share of requests.
+    const [first = whole, ...more] =
+      spec.backends === undefined
+        ? builder.build(route.backends ?? given)
+        : builder.build(given, route.backends);
+    const backends = [first, ...more] as const;
+    const visitorField = more.length > 0 ? visitorFieldOf(sticky, service) : undefined;
+    const split = { name, backends, sticky, visitorField, failsWhenEmpty: whenEmpty === "fail" };
+    splits.set(key, split);
+    return split;
+  };
+  const common = {
+    request: headerChanges(commonRequestHeaders(route)),
+    response: headerChanges(route.responseHeaders),
+  };
+  const ruleOf = (name: string, spec: RuleSpec): Rule => ({
+    name,
+    spec,
+    split: splitOf(
+      name,
+      spec.response ? { backends: [{ status: spec.response.status ?? 200 }] } : spec,
+    ),
+    handling: {
+      ...handlingOf(spec, common, builder, readers),
+      filters: filtersOf({ service, rule: name, owner: "rule" }, spec, route),
+    },
+    isGuarded: mandatoryFiltersOf(spec).length > 0,
+  });
+  const fallback = ruleOf(DEFAULT_RULE, {});
+  const rules = (route.rules ?? []).map((spec, i) => ruleOf(ruleName(spec, i), spec));
+  return {
+    service,
+    spec: route,
+    rollout,
+    rules,
+    fallback,
+    whole,
+    ...indexesOf(service, rules, readers),
+    ...servicesOf(service, rules, route),
+    guards: (route.guards ?? []).map((spec, i) =>
+      guardOf(guardName(spec, i), spec, service, readers),
+    ),
+    isGuarded: hasGuards(route),
+    errorPages: route.errorPages && compileErrorPages(route.errorPages, service, readers),
+    hasFilters: [fallback, ...rules].some(({ handling }) => handling.filters !== undefined),
+    ownHeaders: common.response?.added,
+    within: narrowing(service, route, rollout, readers),
+  };
+}
+
+function guardOf(name: string, spec: GuardSpec, service: ServiceKey, readers: SpecReaders): Guard {
+  const filters = filtersOf({ service, rule: name, owner: "guard" }, spec, {});
+  const cache = new WeakMap<Handling, Handling>();
+  const protect = (handling: Handling): Handling => {
+    const known = cache.get(handling);
+    if (known !== undefined) return known;
+    const guarded = { ...handling, filters: mergeFilterLists(filters, handling.filters) };
+    cache.set(handling, guarded);
+    return guarded;
+  };
+  return { name, spec, appliesTo: guardScope(spec, service, readers), protect };
+}
+
+/** Merges two lists of filters that a request must both pass. */
+export function mergeFilterLists(
+  first: Handling["filters"],
+  second: Handling["filters"],
+): Handling["filters"] {
+  if (first === undefined || second === undefined) return first ?? second;
+  const all = [...first, ...second];
+  return FILTER_FIELDS.flatMap((field) => all.filter((use) => use.field === field));
+}
+
+function servicesOf(own: ServiceKey, rules: readonly Rule[], route: RouteSpec) {
+  const named = rules.flatMap(({ split, handling }) => [
+    ...split.backends.map(({ service }) => service),
+    handling.mirror?.backend.service ?? own,
+  ]);
+  const asked = [...(route.guards ?? []), ...(route.rules ?? [])].map((spec) =>
+    serviceNamed(spec.externalAuth?.service, own),
+  );
+  const othersIn = (keys: ServiceKey[]) => [...new Set(keys)].filter((key) => key !== own);
+  return { others: othersIn(named), needed: othersIn([...named, ...asked]) };
+}
+
+function filtersOf(
+  origin: Omit<FilterUse, "field" | "spec">,
+  own: FilterSpecs,
+  common: FilterSpecs,
+) {
+  const uses = FILTER_FIELDS.flatMap((field): FilterUse[] => {
+    const spec = own[field] ?? common[field] ?? false;
+    return spec === false ? [] : [{ field, spec, ...origin }];
+  });
+  return uses.length === 0 ? undefined : uses;
+}
+
+function indexesOf(service: ServiceKey, rules: readonly Rule[], { regExp }: SpecReaders) {
+  const all = rules.flatMap((rule) =>
+    (rule.spec.matches ?? [{}]).map((match) => ({ match, rule })),
+  );
+  const indexOf = (spell: (match: MatchSpec) => MatchSpec, those = all) =>
+    new MatchIndex(
+      those.map(({ match, rule }) => compileMatch(spell(match), rule, service, regExp)),
+    );
+  const index = indexOf((match) => match);
+  const isNormal = all.every(({ match }) => normalMatch(match) === match);
+  const guarded = all.filter(({ rule }) => rule.isGuarded);
+  const guardIndex = guarded.length === 0 ? undefined : indexOf(looseMatch, guarded);
+  return { index, normalIndex: isNormal ? index : indexOf(normalMatch), guardIndex };
+}
+
+const ALL: LabelSubset = { labels: {}, without: [] };
+
+function narrowing(
+  service: ServiceKey,
+  { sticky }: RouteSpec,
+  rollout: RolloutTraffic | undefined,
+  readers: SpecReaders,
+): ServiceRules["within"] {
+  const compiled = new WeakMap<LabelSubset, ServiceRules>();
+  return (subset = ALL) => {
+    if (rollout === undefined) return undefined;
+    const known = compiled.get(subset);
+    if (known !== undefined) return known;
+    const route = { sticky, backends: [{ subset: subset.labels }] };
+    const rules = compileRules(service, route, rollout, readers, subset.labels);
+    compiled.set(subset, rules);
+    return rules;
+  };
+}
+
+function handlingOf(
+  spec: RuleSpec,
+  common: Omit<MessageChanges, "host">,
+  builder: BackendBuilder,
+  readers: SpecReaders,
+): Omit<Handling, "filters"> {
+  const { mirror, fault, retries, rewrite } = spec;
+  const ms = (text: string | undefined) => (text === undefined ? text : readers.durationMs(text));
+  const request = combineHeaderChanges(common.request, headerChanges(spec.requestHeaders));
+  const response = combineHeaderChanges(common.response, headerChanges(spec.responseHeaders));
+  const hasChanges = (request ?? response ?? rewrite?.host) !== undefined;
+  return {
+    timeoutMs: ms(spec.timeout),
+    attemptTimeoutMs: ms(spec.attemptTimeout),
+    retries,
+    changes: hasChanges ? { host: rewrite?.host, request, response } : undefined,
+    mirror: mirror && { backend: builder.plain(mirror), share: shareOf(mirror) },
+    fault: fault && {
+      delayMs: ms(fault.delay?.duration) ?? 0,
+      delayShare: shareOf(fault.delay),
+      abortStatus: fault.abort?.status ?? 0,
+      abortShare: shareOf(fault.abort),
+    },
+  };
+}
+
+function shareOf(part: { readonly percent?: number | undefined } | undefined): number {
+  return part === undefined ? 0 : (part.percent ?? 100) / 100;
+}

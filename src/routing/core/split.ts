@@ -1,0 +1,169 @@
+import { hash32, mix32 } from "../../shared/core/hash.ts";
+import type { Metadata } from "../../shared/core/instance.ts";
+import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import type { Random } from "../../shared/core/random.ts";
+import { hasLabels, type LabelSubset, labelsText, sharesKey } from "./label-subset.ts";
+import type { BackendSpec, Labels, RolloutTraffic } from "./route-spec.ts";
+
+/** Instances that get a share of a rule's requests. */
+export interface Backend {
+  readonly service: ServiceKey;
+  /** `undefined` for all instances. */
+  readonly subset: LabelSubset | undefined;
+  /** The name of the instances' port; `undefined` leaves it to the caller. */
+  readonly port?: string | undefined;
+  /** If set, the caller responds with this status itself, and `subset` matches no instance. */
+  readonly status?: number | undefined;
+  /** The explanation for a status that the rule did not configure, as a sentence without a full stop. */
+  readonly why?: string;
+  /** The name in output and metrics: `version=v2`, `not version=v2`, `shop/carts`, `all`. */
+  readonly name: string;
+  /** The relative weight, always above 0. */
+  readonly weight: number;
+  /** The index of the Route's backend from which this one derives. A rollout divides a Route's backend in two. */
+  readonly origin: number;
+  /** A hash that identifies the backend in sticky splits, independent of its weight and position. */
+  readonly seed: number;
+  /** The labels that the Route selects, if a rollout narrows them further. */
+  readonly routeLabels?: Labels;
+}
+
+/** How requests are divided among backends. */
+export interface Split {
+  /** The name of the first rule that uses this split. */
+  readonly name: string;
+  readonly backends: readonly [Backend, ...Backend[]];
+  readonly sticky: string | undefined;
+  /** The cookie with the mesh's own key for new visitors, which takes precedence over `sticky`. */
+  readonly visitorField: string | undefined;
+  /** Whether requests for a backend without healthy instances fail instead of going to other backends. */
+  readonly failsWhenEmpty: boolean;
+}
+
+/** The maximum number of excluded versions in a backend's name, which is used as a metric label. */
+const MAX_NAMED = 3;
+
+const NO_INSTANCE: LabelSubset = { labels: {}, without: [{}] };
+
+/** Resolves `orders` or `shop/orders` to a service key. `own` provides the default namespace and service. */
+export function serviceNamed(text: string | undefined, own: ServiceKey): ServiceKey {
+  if (text === undefined) return own;
+  return text.includes("/") ? (text as ServiceKey) : serviceKey(own.split("/")[0] ?? "", text);
+}
+
+/** Creates a backend for which the caller itself responds with `status`. */
+export function statusBackend(service: ServiceKey, status: number): Backend {
+  const name = `status ${status}`;
+  return { service, subset: NO_INSTANCE, status, name, weight: 1, origin: 0, seed: hash32(name) };
+}
+
+/** Compiles the backend specs of a service's Route and Rollout. Equal subsets share one object. */
+export class BackendBuilder {
+  readonly #own: ServiceKey;
+  readonly #rollout: RolloutTraffic | undefined;
+  readonly #subsets = new Map<string, LabelSubset>();
+
+  constructor(own: ServiceKey, rollout: RolloutTraffic | undefined) {
+    this.#own = own;
+    this.#rollout = rollout;
+  }
+
+  /** @param whole the backends that replace a spec which names the service itself without a subset */
+  build(specs: readonly BackendSpec[], whole: readonly BackendSpec[] = [{}]): Backend[] {
+    const wholeWeight = whole.reduce((sum, { weight = 1 }) => sum + weight, 0);
+    const partsOf = (spec: BackendSpec, origin: number): Backend[] => {
+      const { subset, status, weight = 1 } = spec;
+      const service = serviceNamed(spec.service, this.#own);
+      if (status !== undefined) return [{ ...statusBackend(service, status), weight, origin }];
+      if (service !== this.#own) return [this.#backend(service, subset ?? {}, weight, origin)];
+      if (subset !== undefined) return this.#divided(subset, weight, origin);
+      return whole.flatMap((part) =>
+        this.#divided(part.subset ?? {}, (weight * (part.weight ?? 1)) / wholeWeight, origin),
+      );
+    };
+    return specs
+      .flatMap((spec, origin) => partsOf(spec, origin).map((part) => atPort(part, spec.port)))
+      .filter(({ weight }) => weight > 0);
+  }
+
+  /** Builds a backend without applying the rollout. */
+  plain({ service, subset = {}, port }: BackendSpec): Backend {
+    return atPort(this.#backend(serviceNamed(service, this.#own), subset, 1, 0), port);
+  }
+
+  #divided(routeLabels: Labels, weight: number, origin: number): Backend[] {
+    const parts = this.#byVersion(routeLabels, weight, origin);
+    return this.#rollout === undefined ? parts : parts.map((part) => ({ ...part, routeLabels }));
+  }
+
+  /** Divides a backend between the old and new versions, unless its subset already selects by the rollout's label. */
+  #byVersion(labels: Labels, weight: number, origin: number): Backend[] {
+    const { to = {}, percent, retired = [] } = this.#rollout ?? {};
+    const without = retired.filter((other) => !sharesKey(other, labels));
+    if (percent === undefined || sharesKey(to, labels)) {
+      return [this.#backend(this.#own, labels, weight, origin, without)];
+    }
+    const oldWeight = (weight * (100 - percent)) / 100;
+    return [
+      this.#backend(this.#own, labels, oldWeight, origin, [...without, to]),
+      this.#backend(this.#own, { ...labels, ...to }, (weight * percent) / 100, origin),
+    ];
+  }
+
+  #backend(
+    service: ServiceKey,
+    labels: Labels,
+    weight: number,
+    origin: number,
+    without: readonly Labels[] = [],
+  ): Backend {
+    const own = labelsText(labels);
+    const excluded = without.slice(-MAX_NAMED).map((other) => `not ${labelsText(other)}`);
+    const more = without.length > MAX_NAMED ? ["not earlier versions"] : [];
+    const text = [own, ...more, ...excluded].join(" ").trim();
+    const key = JSON.stringify([labels, without]);
+    const subset = text === "" ? undefined : (this.#subsets.get(key) ?? { labels, without });
+    if (subset !== undefined) this.#subsets.set(key, subset);
+    const name = `${service === this.#own ? "" : service} ${text}`.trim() || "all";
+    return { service, subset, name, weight, origin, seed: hash32(`${service} ${own}`) };
+  }
+}
+
+/** Whether the Route selects an instance for this backend, whichever versions the service's rollout excludes. */
+export function selectsWithoutRollout({ routeLabels }: Backend, metadata: Metadata): boolean {
+  return routeLabels !== undefined && hasLabels(metadata, routeLabels);
+}
+
+function atPort(backend: Backend, port: string | undefined): Backend {
+  if (port === undefined) return backend;
+  const name = `${backend.name} port ${port}`;
+  return { ...backend, port, name, seed: mix32(backend.seed ^ hash32(port)) };
+}
+
+/**
+ * Chooses by weight among the backends that `isEligible` accepts. With a key, this is weighted rendezvous hashing: a
+ * key moves only to a backend whose relative weight has grown.
+ * Source: Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005.
+ * @param key hash of the request's sticky key; `undefined` for a random choice
+ */
+export function chooseBackend(
+  backends: readonly Backend[],
+  key: number | undefined,
+  random: Random,
+  isEligible?: (backend: Backend) => boolean,
+): Backend | undefined {
+  let best: Backend | undefined;
+  let score = 0;
+  for (const backend of backends) {
+    if (isEligible?.(backend) === false) continue;
+    if (key === undefined) {
+      score += backend.weight;
+      if (best === undefined || random() * score < backend.weight) best = backend;
+      continue;
+    }
+    const draw = (mix32(key ^ backend.seed) + 0.5) / 2 ** 32;
+    const own = backend.weight / -Math.log(draw);
+    if (own > score) [best, score] = [backend, own];
+  }
+  return best;
+}

@@ -1,0 +1,97 @@
+import { expect, test } from "vitest";
+import { decideRoute } from "../core/decide.ts";
+import { hasFilterFields, withoutFilterFields } from "../core/guarded-route.ts";
+import type { RouteSpec } from "../core/route-spec.ts";
+import type { ServiceRules } from "../core/service-rules.ts";
+import { readRules } from "./route-documents.ts";
+import { routeSchema } from "./route-schema.ts";
+
+const jwt = { issuer: "a", audiences: ["b"], jwksUri: "https://a.example/keys" };
+
+test.each([
+  [{ jwt: { ...jwt, jwksUri: "http://a.example/keys" } }, "must be a URL with https"],
+  [{ jwt: { ...jwt, jwksUri: "http://127.a.example/keys" } }, "must be a URL with https"],
+  [{ jwt: { ...jwt, audiences: [] } }, "needs at least one"],
+  [{ jwt: { ...jwt, claimHeaders: { "x-weir-caller": "sub" } } }, "no rule may change"],
+  [{ jwt, matches: [{ path: { regex: "/[[:digit:]]" } }] }, "[:digit:] is no syntax"],
+  [{ networks: {} }, "needs allow or deny"],
+  [{ networks: { allow: ["10.0.0.0/33"] } }, "is not a network"],
+  [{ cors: { allowOrigins: ["https://a.example/"] } }, "without a path"],
+  [{ maxBody: "10m" }, "a size like"],
+  [{ response: { status: 204, body: "a" } }, "allows no body"],
+  [{ response: {}, backends: [{ service: "a" }] }, "no effect in a rule with a response"],
+])("the rule %j is rejected", (rule, message) => {
+  expect(routeSchema.safeParse({ rules: [rule] }).error?.issues[0]?.message).toContain(message);
+});
+
+test.each([2_048, "2048", "2KiB"])("the size %j is stored in bytes", (maxBody) => {
+  expect(routeSchema.parse({ maxBody })).toEqual({ maxBody: 2_048 });
+});
+
+const GUARDED: RouteSpec = routeSchema.parse({
+  maxBody: "1KiB",
+  responseHeaders: { set: { "strict-transport-security": "max-age=1" } },
+  rules: [
+    {
+      matches: [{ path: { prefix: "/admin" } }],
+      jwt: { ...jwt, claimHeaders: { "X-User": "sub" } },
+    },
+    { matches: [{ path: { prefix: "/moved" } }], networks: { allow: [] }, redirect: { path: "/" } },
+    { matches: [{ path: { prefix: "/admin/open" } }, {}], cors: { allowOrigins: ["*"] } },
+  ],
+});
+
+function decided(documents: Record<string, object>, path: string, appliesFilters = true) {
+  const resources = Object.entries(documents).map(([kind, spec]) => ({
+    kind,
+    spec: JSON.stringify(spec),
+  }));
+  const rules = readRules("default/edge" as never, resources) as ServiceRules;
+  return decideRoute(
+    rules,
+    { method: "GET", host: "", header: () => "" },
+    { path, strippedPrefix: "" },
+    {
+      random: () => 0,
+      caller: () => "",
+      rulesOf: () => undefined,
+      canServe: () => true,
+      stickyKey: () => "",
+      appliesFilters: () => appliesFilters,
+    },
+  );
+}
+
+test.each([
+  ["/admin/a", "jwt"],
+  ["/open/../admin", "jwt"],
+  ["//%61dmin", "jwt"],
+  ["/ADMIN/a", 400],
+  ["/admin;a", 400],
+  ["/admin%2Fa", 400],
+  ["/a/..%2Fadmin", 400],
+  ["/admin/open/A;b", "cors"],
+  ["/administrator", "cors"],
+])("an alternative spelling of a path cannot bypass a filter: %s", (path, expected) => {
+  const { backend, handling } = decided({ Route: GUARDED }, path);
+  const filter = handling.filters?.find(({ field }) => field !== "maxBody")?.field;
+  expect(backend.status ?? filter).toBe(expected);
+});
+
+test("a caller without filter support returns 503 for guarded rules, and serves the other rules", () => {
+  const results = ["/admin", "/moved", "/"].map((path) => decided({ Route: GUARDED }, path, false));
+  expect(results.map(({ backend, redirect }) => redirect ?? backend.status)).toEqual([
+    503,
+    503,
+    undefined,
+  ]);
+});
+
+test("a Route converted for earlier releases has no filter fields, fails guarded rules, and strips claim headers", () => {
+  const earlier = JSON.parse(JSON.stringify(withoutFilterFields(GUARDED)));
+  expect(hasFilterFields(earlier)).toBe(false);
+  const later = { rules: [{ clientCertificate: {} }] };
+  const ask = (path: string) => decided({ Route: earlier, FilteredRoute: later }, path);
+  expect([ask("/admin").backend.status, ask("/moved").backend.status]).toEqual([503, 503]);
+  expect(ask("/").changes?.request?.removed).toEqual(new Set(["x-user", "x_user"]));
+});

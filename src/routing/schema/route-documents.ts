@@ -1,0 +1,67 @@
+import { z } from "zod";
+import { errorMessage } from "../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { DeliveredResource } from "../../shared/core/resource.ts";
+import {
+  FILTERED_ROUTE_KIND,
+  GUARDED_ROUTE_KIND,
+  ROLLOUT_KIND,
+  ROUTE_KIND,
+  type RouteSpec,
+} from "../core/route-spec.ts";
+import { compileRules, type ServiceRules } from "../core/service-rules.ts";
+import { rolloutTrafficShape, routeSchema, SPEC_READERS } from "./route-schema.ts";
+
+/** The Rollout fields that clients need for routing. Only the control plane uses the other fields. */
+const rolloutTraffic = z.object({
+  ...rolloutTrafficShape,
+  state: z.string().optional(),
+  changedAtMs: z.number().optional(),
+});
+
+const ROUTING_KINDS = [ROUTE_KIND, FILTERED_ROUTE_KIND, GUARDED_ROUTE_KIND, ROLLOUT_KIND];
+
+/** Filters a service's resources to the kinds that route requests. */
+export function routingResources(all: readonly DeliveredResource[] = []): DeliveredResource[] {
+  return all.filter(({ kind }) => ROUTING_KINDS.includes(kind));
+}
+
+/** Compiles only a service's Rollout, for callers that do not apply Routes. */
+export function readRollout(
+  service: ServiceKey,
+  all: readonly DeliveredResource[] = [],
+): ReturnType<typeof readRules> {
+  return readRules(
+    service,
+    all.filter(({ kind }) => kind === ROLLOUT_KIND),
+  );
+}
+
+/** @returns the compiled rules; `undefined` if there are none; or an error message if this release cannot apply them */
+export function readRules(
+  service: ServiceKey,
+  resources: readonly Pick<DeliveredResource, "kind" | "spec">[],
+): ServiceRules | string | undefined {
+  const specOf = <Spec>(kind: string, schema: z.ZodType<Spec>): Spec | undefined => {
+    const json = resources.find((one) => one.kind === kind)?.spec;
+    if (json === undefined) return undefined;
+    const { data, error } = schema.safeParse(JSON.parse(json));
+    const { path = [], message } = error?.issues[0] ?? {};
+    if (error !== undefined) throw new Error(`${kind}: ${["spec", ...path].join(".")}: ${message}`);
+    return data;
+  };
+  const ifReadable = (kind: string): RouteSpec | undefined => {
+    const form = resources.find((one) => one.kind === kind);
+    return form && routeSchema.safeParse(JSON.parse(form.spec)).data;
+  };
+  try {
+    // If a form uses a filter from a later release, fall back to the older form, in which that rule fails closed.
+    const whole = ifReadable(GUARDED_ROUTE_KIND) ?? ifReadable(FILTERED_ROUTE_KIND);
+    const route = whole ?? specOf(ROUTE_KIND, routeSchema);
+    const rollout = specOf(ROLLOUT_KIND, rolloutTraffic);
+    if (route === undefined && rollout === undefined) return undefined;
+    return compileRules(service, route ?? {}, rollout, SPEC_READERS);
+  } catch (error) {
+    return errorMessage(error).slice(0, 300);
+  }
+}

@@ -1,0 +1,50 @@
+import { z } from "zod";
+import { durationText, parseDuration } from "../core/duration-text.ts";
+import { parseHostPort } from "../core/host-port.ts";
+
+/** Building blocks of settings: each parses user input, and its error names the expected format. */
+
+const DAY_MS = 86_400_000;
+
+/** A schema that parses a duration such as `5s` to milliseconds, and checks its bounds. */
+export function duration(bounds: { readonly minMs: number; readonly maxMs: number }) {
+  return z.union([z.string(), z.number()]).transform((text, context) => {
+    const ms = parseDuration(String(text).trim()) ?? Number.NaN;
+    if (ms >= bounds.minMs && ms <= bounds.maxMs) return ms;
+    const range = `${durationText(bounds.minMs)}..${boundText(bounds.maxMs)}`;
+    context.addIssue(`${text} is not a duration of ${range}; write 250ms, 5s, 5m or 1h`);
+    return z.NEVER;
+  });
+}
+
+/** Formats large bounds in days, because a value such as the timer limit 2147483647ms is hard to read. */
+function boundText(ms: number): string {
+  return ms < DAY_MS ? durationText(ms) : `${Math.floor(ms / DAY_MS)}d`;
+}
+
+/** `127.0.0.1:7400`, `[::1]:7400` or `host:7400`. */
+export const address = z.string().refine((text) => parseHostPort(text) !== undefined, {
+  error: ({ input }) => `${input} is not an address; write HOST:PORT, for example 127.0.0.1:7400`,
+});
+
+/** One or more addresses, as a list or separated by commas. */
+export const addresses = z.preprocess(splitCommas, z.array(address).min(1));
+
+/** Several words, as a list or separated by commas. */
+export const words = z.preprocess(splitCommas, z.array(z.string()));
+
+/** A switch: `--flag`, `WEIR_FLAG=true`, `flag: true`. */
+export const flag = z.preprocess(switched, z.boolean());
+
+function splitCommas(value: unknown): unknown {
+  if (typeof value !== "string") return value;
+  return value
+    .split(",")
+    .map((part) => part.trim())
+    .filter((part) => part !== "");
+}
+
+function switched(value: unknown): unknown {
+  if (value === "true" || value === "1") return true;
+  return value === "false" || value === "0" ? false : value;
+}

@@ -1,0 +1,221 @@
+import { z } from "zod";
+import { durationText } from "../core/duration-text.ts";
+import { conditionDetail } from "../core/error-condition.ts";
+import { type FieldViolation, MeshError } from "../core/mesh-error.ts";
+import { shortened } from "../core/text.ts";
+import { closest } from "./closest.ts";
+import { keysAt, leavesOf, type SettingLeaf } from "./schema-shape.ts";
+import { flagAndVariableNames, isDuration } from "./setting.ts";
+import {
+  type LoadedSettingsFile,
+  type RawValues,
+  readSettingsFile,
+  type SettingsFile,
+} from "./settings-file.ts";
+import { parseNumberOrBoolean } from "./typed-values.ts";
+import { textWithoutSecrets, withoutSecrets } from "./without-secrets.ts";
+
+/** The sources of settings, in order of precedence; defaults come from the schema. */
+export interface RawSettings {
+  /** By camel-case name: `controlPlane`, `timeoutsConnect`. `undefined` when the flag was not given. */
+  readonly flags: Readonly<Record<string, unknown>>;
+  /** `WEIR_STATE_DIR` sets `stateDir`, `WEIR_TIMEOUTS_CONNECT` sets `timeouts.connect`. */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** A file's text, or settings passed by a program. */
+  readonly file?: SettingsFile | LoadedSettingsFile | undefined;
+}
+
+/** One effective setting, for `weir config`. Contains no secret. */
+export interface SettingSource {
+  /** Dotted, for example `timeouts.connect`. */
+  readonly name: string;
+  readonly value: unknown;
+  /** The readable form of a duration, such as `15s`. `value` holds the milliseconds. */
+  readonly text?: string;
+  /** `--state-dir`, `WEIR_STATE_DIR`, `FILE:LINE`, or `default`. */
+  readonly source: string;
+}
+
+export interface ParsedSettings<T> {
+  readonly settings: T;
+  readonly sources: readonly SettingSource[];
+  /** The source of a setting, for errors that are found later. */
+  readonly placeOf: (path: readonly PropertyKey[]) => string;
+}
+
+/** CLI variables that override a setting's default. The value still counts as a default, so a join token's address wins. */
+const DEFAULT_OVERRIDE_VARIABLES: Readonly<Record<string, string>> = {
+  controlPlane: "WEIR_SERVER",
+};
+
+/** The value of a flag or variable, and its name. */
+interface Given {
+  readonly value: unknown;
+  readonly source: string;
+}
+
+/**
+ * Merges the sources: flag > WEIR_* > file > default. Unknown keys of the file are errors with a
+ * suggestion; unknown variables are ignored, because they may belong to other programs.
+ *
+ * @param schema made strict at its top level; nested objects must be strict themselves.
+ * @throws MeshError INVALID_ARGUMENT that lists every invalid setting with its source.
+ */
+export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): ParsedSettings<T> {
+  const file = raw.file && ("values" in raw.file ? raw.file : readSettingsFile(raw.file, schema));
+  const leaves = leavesOf(schema);
+  const merged = structuredClone(file?.values ?? {}) as Record<string, unknown>;
+  const [places, standIns] = [new Map<string, string>(), new Map<string, string>()];
+  for (const leaf of leaves) {
+    const given = givenOf(leaf, raw);
+    if (given === undefined) {
+      const name = DEFAULT_OVERRIDE_VARIABLES[leaf.path.join(".")] ?? "";
+      if (!raw.env[name] || valueAt(merged, leaf.path) !== undefined) continue;
+      standIns.set(leaf.path.join("."), name);
+      put(merged, leaf.path, convertSettingText(raw.env[name], leaf));
+      continue;
+    }
+    places.set(leaf.path.join("."), given.source);
+    put(merged, leaf.path, given.value);
+  }
+  const placeOf = (path: readonly PropertyKey[]): string => {
+    const isInFile = file !== undefined && valueAt(file.values, path.slice(0, 1)) !== undefined;
+    for (let length = path.length; length > 0; length--) {
+      const place = places.get(path.slice(0, length).join("."));
+      if (place !== undefined) return place;
+    }
+    return isInFile ? file.placeOf(path) : "default";
+  };
+  const strict =
+    schema instanceof z.ZodObject ? (schema.strict() as unknown as z.ZodType<T>) : schema;
+  const result = strict.safeParse(merged);
+  const sourceOf = (path: readonly PropertyKey[]) => standIns.get(String(path[0])) ?? placeOf(path);
+  if (!result.success) throw settingsError(violationsOf(schema, result.error), sourceOf);
+  const sources = leaves.map((leaf) => {
+    const { path } = leaf;
+    const isSaid = valueAt(merged, path) !== undefined;
+    const value = withoutSecrets(valueAt(result.data, path));
+    const text = typeof value === "number" && isDuration(leaf) && { text: durationText(value) };
+    return { name: path.join("."), value, source: isSaid ? sourceOf(path) : "default", ...text };
+  });
+  return { settings: result.data, sources, placeOf };
+}
+
+/** Shorter names, such as WEIR_CA and WEIR_ID, are too similar to each other for typo detection. */
+const MIN_GUESSED_LENGTH = 12;
+
+/** Returns warnings for variables that look like misspelt settings. They may belong to another program. */
+export function misspeltVariables(env: RawSettings["env"], settings: readonly string[]): string[] {
+  const known = settings.map((name) => flagAndVariableNames(name.split(".")).variable);
+  return Object.keys(env).flatMap((name) => {
+    const isOwn = name.startsWith("WEIR_") && name.length >= MIN_GUESSED_LENGTH;
+    const guess = isOwn ? closest(name, known) : undefined;
+    return guess === undefined || guess === name
+      ? []
+      : `${name} is ignored; did you mean ${guess}?`;
+  });
+}
+
+/** An invalid setting: its path, and what is wrong. */
+export interface SettingViolation {
+  readonly path: readonly PropertyKey[];
+  readonly description: string;
+}
+
+/** The maximum number of violations shown. More than a screenful usually means that the file is the wrong one. */
+const MAX_SHOWN = 20;
+const MAX_FIELD_CHARACTERS = 100;
+/** Long enough for a description that lists all setting names. */
+const MAX_DESCRIPTION_CHARACTERS = 600;
+
+/** One error for all invalid settings, each with its source. */
+export function settingsError(
+  violations: readonly SettingViolation[],
+  placeOf: (path: readonly PropertyKey[]) => string,
+): MeshError {
+  const shown = violations.slice(0, MAX_SHOWN);
+  const fields: FieldViolation[] = shown.map(({ path, description }) => ({
+    field: shortened(dotted(path), MAX_FIELD_CHARACTERS),
+    description: shortened(textWithoutSecrets(description), MAX_DESCRIPTION_CHARACTERS),
+  }));
+  const lines = fields.map(
+    ({ field, description }, i) => `${placeOf(shown[i]?.path ?? [])}: ${field}: ${description}`,
+  );
+  if (violations.length > MAX_SHOWN)
+    lines.push(`and ${violations.length - MAX_SHOWN} more; only the first ${MAX_SHOWN} are shown`);
+  const message = `settings cannot be used:\n  ${lines.join("\n  ")}`;
+  return new MeshError("INVALID_ARGUMENT", message, {
+    violations: fields,
+    ...conditionDetail("INVALID_SETTINGS"),
+  });
+}
+
+function givenOf(leaf: SettingLeaf, { flags, env }: RawSettings): Given | undefined {
+  const { flag, variable } = flagAndVariableNames(leaf.path);
+  const given = flags[flag.slice(2).replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())];
+  if (given !== undefined) return { value: convertSettingText(given, leaf), source: flag };
+  if (leaf.kind === "whole") return undefined;
+  const text = env[variable];
+  // Shells and compose files use an empty variable to mean "not set".
+  if (text === undefined || text === "") return undefined;
+  return { value: convertSettingText(text, leaf), source: variable };
+}
+
+/** Converts a flag's or variable's text to the setting's type. Invalid text is left for the schema to reject. */
+function convertSettingText(given: unknown, { kind }: SettingLeaf): unknown {
+  if (typeof given !== "string") return given;
+  if (kind === "number" || kind === "switch") return parseNumberOrBoolean(given, kind);
+  if (kind !== "list") return given;
+  const parts = given.split(",").map((part) => part.trim());
+  return parts.filter((part) => part !== "");
+}
+
+/** Sets a nested value. A scalar along the path is left for the schema to reject. */
+function put(target: Record<string, unknown>, path: readonly string[], value: unknown): void {
+  const [key, ...rest] = path;
+  if (key === undefined) return;
+  if (rest.length === 0) {
+    target[key] = value;
+    return;
+  }
+  const child = target[key] ?? {};
+  target[key] = child;
+  if (typeof child === "object") put(child as Record<string, unknown>, rest, value);
+}
+
+function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
+  return path.reduce<unknown>(
+    (value, key) =>
+      typeof value === "object" && value !== null ? (value as RawValues)[String(key)] : undefined,
+    root,
+  );
+}
+
+function violationsOf(schema: z.ZodType, { issues }: z.ZodError): SettingViolation[] {
+  return issues.flatMap((issue) => {
+    if (issue.code !== "unrecognized_keys") {
+      return [{ path: issue.path, description: issue.message }];
+    }
+    const known = keysAt(schema, issue.path);
+    return issue.keys.map((key, i) => ({
+      path: [...issue.path, key],
+      description: i < MAX_SHOWN ? unknownKey(key, known) : "",
+    }));
+  });
+}
+
+function unknownKey(key: string, known: readonly string[]): string {
+  const guess = closest(key, known);
+  const hint = guess === undefined ? `known: ${known.join(", ")}` : `did you mean ${guess}?`;
+  return `is not a setting; ${hint}`;
+}
+
+/** Formats a setting's path, for example `instances[0].ports[1].name`. */
+function dotted(path: readonly PropertyKey[]): string {
+  return path
+    .map((step, i) => {
+      if (typeof step === "number") return `[${step}]`;
+      return i === 0 ? String(step) : `.${String(step)}`;
+    })
+    .join("");
+}

@@ -1,0 +1,107 @@
+import type { z } from "zod";
+import type { FieldViolation } from "../core/mesh-error.ts";
+import { invalidArgument } from "../core/violations.ts";
+import { closest } from "./closest.ts";
+import { typedValues } from "./typed-values.ts";
+import { readYaml, unreadableFileError, type YamlDocument } from "./yaml-reader.ts";
+
+/** Describes a kind of YAML document: its schema, and the texts for error messages. */
+export interface DocumentKind<Content> {
+  /** The kind's name in error messages, such as `a policy`. */
+  readonly name: string;
+  readonly schema: z.ZodType<Content>;
+  /** A schema that determines the types of scalars, for cases where `schema` does not. */
+  readonly types?: z.ZodType;
+  /** The known field names, used to suggest corrections for typos. */
+  readonly fields: readonly string[];
+  /** Example content, suggested when the file is empty. */
+  readonly example: string;
+  /** Explains that a document is meant for another program. The message replaces the schema errors. */
+  readonly whyForeign?: (content: unknown) => string | undefined;
+  /** The maximum file size in MiB. Default: 1. */
+  readonly maxMib?: number;
+}
+
+/**
+ * Parses YAML or JSON text with one or more documents, or lists of documents.
+ * @param path the file's path, for error messages
+ * @param accept converts a validated document to a result, and returns any further violations
+ * @throws MeshError INVALID_ARGUMENT that lists every invalid field with its location.
+ */
+export function parseDocuments<Content, Result>(
+  path: string,
+  text: string,
+  kind: DocumentKind<Content>,
+  accept: (
+    content: Content,
+    place: string,
+    lineOf: YamlDocument["lineOf"],
+  ) => { result: Result; violations: readonly FieldViolation[] },
+): Result[] {
+  const found: FieldViolation[] = [];
+  const results: Result[] = [];
+  const documents = documentsOf(path, text, kind);
+  for (const [index, { content, lineOf }] of documents.entries()) {
+    const place = documents.length === 1 ? path : `${path} #${index + 1}`;
+    const { data, error } = kind.schema.safeParse(typedValues(content, kind.types ?? kind.schema));
+    if (error !== undefined) {
+      for (const one of violationsOf(place, content, error, kind)) found.push(one);
+      continue;
+    }
+    const { result, violations } = accept(data, place, lineOf);
+    results.push(result);
+    for (const { field, description } of violations) {
+      found.push({ field: `${place}: ${field}`, description });
+    }
+  }
+  if (found.length > 0) throw invalidArgument(found);
+  return results;
+}
+
+function documentsOf(
+  path: string,
+  text: string,
+  { name, example, maxMib }: Pick<DocumentKind<unknown>, "name" | "example" | "maxMib">,
+): YamlDocument[] {
+  // A parsed document uses 100 times the memory of its text, so parse again when a line number is needed.
+  const lineIn = (index: number, at: readonly PropertyKey[]): number => {
+    let before = index;
+    for (const { lineOf } of readYaml(path, text, maxMib)) if (before-- === 0) return lineOf(at);
+    return 1;
+  };
+  const contents = Array.from(readYaml(path, text, maxMib), ({ content }) => content);
+  const all = contents.flatMap((content, index): YamlDocument[] =>
+    Array.isArray(content)
+      ? content.map((item, i) => ({ content: item, lineOf: (at) => lineIn(index, [i, ...at]) }))
+      : [{ content, lineOf: (at) => lineIn(index, at) }],
+  );
+  const present = all.filter(({ content }) => content !== null);
+  if (present.length > 0) return present;
+  throw unreadableFileError(`${path} holds no ${name.replace(/^an? /, "")}; write ${example}`);
+}
+
+function violationsOf(
+  place: string,
+  content: unknown,
+  { issues }: z.ZodError,
+  kind: Pick<DocumentKind<unknown>, "name" | "fields" | "whyForeign">,
+): FieldViolation[] {
+  const description = kind.whyForeign?.(content);
+  if (description !== undefined) return [{ field: place, description }];
+  return issues.map((issue) => violationOf(place, issue, kind));
+}
+
+function violationOf(
+  place: string,
+  issue: z.core.$ZodIssue,
+  { name, fields }: Pick<DocumentKind<unknown>, "name" | "fields">,
+): FieldViolation {
+  if (issue.code !== "unrecognized_keys") {
+    const field = [place, issue.path.join(".")].filter((part) => part !== "").join(": ");
+    return { field, description: issue.message };
+  }
+  const [key = ""] = issue.keys;
+  const meant = closest(key, fields);
+  const hint = meant === undefined ? "" : `; did you mean "${meant}"?`;
+  return { field: `${place}: ${key}`, description: `is not a setting of ${name}${hint}` };
+}

@@ -1,0 +1,49 @@
+import { isName, type ServiceKey, serviceKey, splitServiceKey } from "./names.ts";
+
+export const ROLES = ["service", "reader", "operator", "replica"] as const;
+export type Role = (typeof ROLES)[number];
+
+/** The parsed parts of a mesh SPIFFE ID. */
+export interface MeshName {
+  readonly trustDomain: string;
+  readonly role: Role;
+  /** `namespace/service` for a service. */
+  readonly name: string;
+}
+
+/** Source: SPIFFE ID, 2.1 and 2.2. */
+const TRUST_DOMAIN = /^[a-z0-9._-]{1,255}$/;
+const SEGMENT = /^(?!\.\.?$)[A-Za-z0-9._-]{1,128}$/;
+
+const ID = /^spiffe:\/\/([^/]+)\/(?:ns\/([^/]+)\/svc\/([^/]+)|(reader|operator|replica)\/([^/]+))$/;
+
+export function isTrustDomain(text: string): boolean {
+  return TRUST_DOMAIN.test(text);
+}
+
+/** Whether `text` can name a reader, an operator or a replica. */
+export function isIdSegment(text: string): boolean {
+  return SEGMENT.test(text);
+}
+
+/** `spiffe://DOMAIN/ns/NAMESPACE/svc/SERVICE` */
+export function serviceId(trustDomain: string, key: ServiceKey): string {
+  const { namespace, service } = splitServiceKey(key);
+  return `spiffe://${trustDomain}/ns/${namespace}/svc/${service}`;
+}
+
+/** Formats a SPIFFE ID: like `serviceId` for a service, otherwise `spiffe://DOMAIN/ROLE/NAME`. */
+export function spiffeId({ trustDomain, role, name }: MeshName): string {
+  if (role === "service") return serviceId(trustDomain, name as ServiceKey);
+  return `spiffe://${trustDomain}/${role}/${name}`;
+}
+
+/** @returns `undefined` if `id` is not a mesh SPIFFE ID, for example the name of a token's holder */
+export function parseSpiffeId(id: string): MeshName | undefined {
+  const [, trustDomain = "", namespace = "", service = "", role, name = ""] = ID.exec(id) ?? [];
+  if (!isTrustDomain(trustDomain)) return undefined;
+  if (role !== undefined)
+    return isIdSegment(name) ? { trustDomain, role: role as Role, name } : undefined;
+  if (!isName(namespace) || !isName(service)) return undefined;
+  return { trustDomain, role: "service", name: serviceKey(namespace, service) };
+}

@@ -1,0 +1,112 @@
+import { closeSync, openSync, readdirSync, readSync } from "node:fs";
+import { join } from "node:path";
+import { LaterFormatError } from "../core/later-format.ts";
+import { storageFailed } from "./storage-error.ts";
+
+/** Every file begins with `MAGIC VERSION`, in all releases, so that `head -1` and older releases identify it. */
+export interface FileFormat {
+  /** For example `weir-snapshot`. */
+  readonly magic: string;
+  /**
+   * The latest version. It increases when older releases cannot read the body. A new version is written only once a
+   * feature in use requires it (test/compat/README.md).
+   */
+  readonly version: number;
+}
+
+export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
+/** The instances of other replicas: the time of writing, then messages of the replication protocol, each with its length. */
+export const PEER_COPIES_FILE: FileFormat = { magic: "weir-peer-copies", version: 1 };
+export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
+/**
+ * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies; 3 adds guarded rules, and 4
+ * `route-guards`.
+ */
+export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 4 };
+export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };
+export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
+/** The CA's state as JSON, signed by the root. The root's key is stored only in encrypted form. */
+export const AUTHORITY_FILE: FileFormat = { magic: "weir-authority", version: 1 };
+/** A member's key, certificates and trust configuration, as JSON. */
+export const IDENTITY_FILE: FileFormat = { magic: "weir-identity", version: 1 };
+/** An agent's saved endpoints. Version 1 lacks the replicas' replication positions. */
+export const ENDPOINTS_FILE: FileFormat = { magic: "weir-last-known-good", version: 2 };
+/** The key and URL of a gateway's account at a certificate authority, as JSON. */
+export const ACME_ACCOUNT_FILE: FileFormat = { magic: "weir-acme-account", version: 1 };
+/** A host's certificate and key, pending ACME order and last failure, as JSON. */
+export const ACME_HOST_FILE: FileFormat = { magic: "weir-acme-host", version: 1 };
+
+/** The public keys of one issuer of tokens, with the time of their download, as JSON. */
+export const KEY_SET_FILE: FileFormat = { magic: "weir-key-set", version: 1 };
+
+/** The files in a server's state directory. */
+const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
+  [/^snapshot$/, SNAPSHOT_FILE],
+  [/^peer-copies$/, PEER_COPIES_FILE],
+  [/^journal-\d{8}\.log$/, JOURNAL_FILE],
+  [/^policies(-last-good)?$/, POLICY_FILE],
+  [/^alarms$/, ALARMS_FILE],
+  [/^consul$/, CONSUL_FILE],
+  [/^authority$/, AUTHORITY_FILE],
+];
+
+/** Returns the format of a file in a server's state directory, or `undefined` for an unknown name. */
+export function formatOfServerFile(name: string): FileFormat | undefined {
+  return SERVER_FILES.find(([pattern]) => pattern.test(name))?.[1];
+}
+
+/** The number of bytes that always covers a file's magic string and version. */
+const HEAD_BYTES = 64;
+
+/**
+ * @param start the first bytes of the file
+ * @returns the version, or `undefined` for another kind of file.
+ * @throws LaterFormatError
+ */
+export function readFileFormatVersion(
+  path: string,
+  format: FileFormat,
+  start: Buffer,
+): number | undefined {
+  const head = start.toString("latin1", 0, HEAD_BYTES);
+  const [, magic, digits] = /^(\S+) ([1-9]\d{0,8})\s/.exec(head) ?? [];
+  if (magic !== format.magic) return undefined;
+  const version = Number(digits);
+  if (version <= format.version) return version;
+  const remedy = "move the file away to continue without its content";
+  throw new LaterFormatError(path, version, format.version, remedy);
+}
+
+/** Rejects a file from a later release. Ignores missing and unreadable files. @throws LaterFormatError */
+export function assertSupportedFileVersion(path: string, format: FileFormat): void {
+  const start = Buffer.alloc(HEAD_BYTES);
+  try {
+    const file = openSync(path, "r");
+    try {
+      readSync(file, start);
+    } finally {
+      closeSync(file);
+    }
+  } catch {
+    return;
+  }
+  readFileFormatVersion(path, format, start);
+}
+
+/**
+ * Rejects a state directory that contains files from a later release. Call before changing the directory.
+ *
+ * @throws LaterFormatError, or MeshError STORAGE_FAILED when it cannot be listed.
+ */
+export function assertSupportedStateDir(stateDir: string): void {
+  let names: string[];
+  try {
+    names = readdirSync(stateDir);
+  } catch (error) {
+    throw storageFailed("list", stateDir, error);
+  }
+  for (const name of names) {
+    const format = formatOfServerFile(name);
+    if (format !== undefined) assertSupportedFileVersion(join(stateDir, name), format);
+  }
+}

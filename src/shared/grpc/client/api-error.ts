@@ -1,0 +1,62 @@
+import { conditionDetail } from "../../core/error-condition.ts";
+import { MeshError } from "../../core/mesh-error.ts";
+import { fromServiceError } from "../status.ts";
+import type { ChannelAccess } from "./channel-access.ts";
+import type { ConnectFailure } from "./connect-diagnosis.ts";
+
+/** Plain English for the system errors that grpc-js quotes in its messages. */
+const CAUSES: readonly (readonly [RegExp, string])[] = [
+  [/ECONNREFUSED/, "connection refused"],
+  [/ENOTFOUND|EAI_AGAIN|Name resolution failed/, "no such host name"],
+  [/EHOSTUNREACH|ENETUNREACH/, "no route to it"],
+  [/ETIMEDOUT/, "the connection timed out"],
+  [/Protocol error|NGHTTP2|Parse Error|ERR_HTTP2/i, "it does not speak gRPC"],
+  [/ECONNRESET|EPIPE|socket hang up|Connection dropped/i, "it closed the connection"],
+];
+
+/**
+ * Converts a failed call into a user-facing error. The server's messages are kept unchanged, and connection failures
+ * get the address and a suggested fix.
+ */
+export async function apiError(
+  error: unknown,
+  address: string,
+  access: ChannelAccess,
+): Promise<MeshError> {
+  const known = fromServiceError(error);
+  const why =
+    known.code === "UNREACHABLE" ? await access.explain(address, known.message) : undefined;
+  return withAdvice(known, address, why);
+}
+
+/** @param why the diagnosis of a failed connection, if there is one */
+export function withAdvice(error: MeshError, address: string, why?: ConnectFailure): MeshError {
+  const sentence = why?.message ?? sentenceFor(error, address);
+  if (sentence === undefined) return error;
+  const info = { address, ...conditionDetail(why?.condition).info };
+  return new MeshError(error.code, sentence, { cause: error, info });
+}
+
+function sentenceFor({ code, message }: MeshError, address: string): string | undefined {
+  switch (code) {
+    case "UNREACHABLE":
+      return (
+        `cannot reach the control plane at ${address} (${causeInWords(message)}); ` +
+        "start one with `weir server` or name it with --server"
+      );
+    case "TIMEOUT":
+      return (
+        `the control plane at ${address} did not answer in time; ` +
+        "is it overloaded, or does something else listen there?"
+      );
+    case "UNIMPLEMENTED":
+      return `${address} speaks gRPC, but not this version of weir.v1; is it a control plane?`;
+    default:
+      return undefined;
+  }
+}
+
+/** Translates a grpc-js connection error message into plain English. */
+export function causeInWords(message: string): string {
+  return CAUSES.find(([pattern]) => pattern.test(message))?.[1] ?? message;
+}

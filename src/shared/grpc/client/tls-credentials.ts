@@ -1,0 +1,78 @@
+import { connect, createSecureContext, type SecureContext } from "node:tls";
+import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
+import { hostOf } from "../../core/host-port.ts";
+import { clientContext, serverIdentity } from "../../listener/tls-options.ts";
+import type { ClientCertificate } from "../../tls/certificates.ts";
+
+type CreateArguments = Parameters<ChannelCredentials["_createSecureConnector"]>;
+
+/**
+ * TLS for a channel. grpc-js's own credentials send an IP address as the server name, which TLS forbids
+ * and Node warns about at every start. Source: RFC 6066, 3; grpc-js 1.14, channel-credentials.ts.
+ */
+export class TlsCredentials extends ChannelCredentials {
+  readonly #certificate: () => ClientCertificate;
+  readonly #isChecked: boolean;
+  #made: { readonly of: ClientCertificate; readonly context: SecureContext } | undefined;
+  readonly #serverName: string | undefined;
+
+  /**
+   * @param certificate called for each connection, because a channel outlives its certificates.
+   * @param serverName the name in the server's certificate, if it differs from the address.
+   * @param isChecked false only if the caller verifies the response by a pin or a signature.
+   */
+  constructor(
+    certificate: () => ClientCertificate,
+    serverName: string | undefined,
+    isChecked = true,
+  ) {
+    super();
+    this.#serverName = serverName;
+    this.#certificate = certificate;
+    this.#isChecked = isChecked;
+  }
+
+  /** Returns the TLS context, cached until the certificates change, since parsing a CA bundle takes milliseconds. */
+  #context(): SecureContext {
+    const of = this.#certificate();
+    if (this.#made?.of !== of) this.#made = { of, context: createSecureContext(clientContext(of)) };
+    return this.#made.context;
+  }
+
+  _isSecure(): boolean {
+    return true;
+  }
+
+  _equals(other: ChannelCredentials): boolean {
+    return this === other;
+  }
+
+  _createSecureConnector(
+    target: CreateArguments[0],
+    channel: CreateArguments[1],
+    callCredentials: CallCredentials = CallCredentials.createEmpty(),
+  ): experimental.SecureConnector {
+    const authority: unknown = channel["grpc.default_authority"];
+    const name = typeof authority === "string" ? authority : target.path;
+    const options = {
+      rejectUnauthorized: this.#isChecked,
+      ALPNProtocols: ["h2"],
+      ...serverIdentity(this.#serverName ?? hostOf(name)),
+    };
+    return {
+      connect: (socket) =>
+        new Promise((resolve, reject) => {
+          const secured = connect({ ...options, socket, secureContext: this.#context() }, () =>
+            resolve({ socket: secured, secure: true }),
+          );
+          secured.on("error", reject);
+          secured.once("close", () =>
+            reject(new Error("the connection closed during its handshake")),
+          );
+        }),
+      waitForReady: async () => undefined,
+      getCallCredentials: () => callCredentials,
+      destroy: () => undefined,
+    };
+  }
+}

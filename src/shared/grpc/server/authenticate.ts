@@ -1,0 +1,159 @@
+import type { Http2Session } from "node:http2";
+import {
+  type Metadata,
+  ServerInterceptingCall,
+  type ServerInterceptingCallInterface,
+  type ServerInterceptor,
+} from "@grpc/grpc-js";
+import { MeshError } from "../../core/mesh-error.ts";
+import {
+  ANONYMOUS,
+  Authenticator,
+  type Grant,
+  type Identity,
+} from "../../listener/authenticator.ts";
+import { bearerToken, nameInCertificate, type Peer, peerOf } from "../../listener/credentials.ts";
+import type { ListenerSecurity } from "../../listener/listener-security.ts";
+import { toServiceError } from "../status.ts";
+import type { FinishedCalls } from "./finished-calls.ts";
+import { http2StreamOf } from "./unread-answers.ts";
+
+/** Health checks need no token: orchestrators have none for their probes, and learn only whether the server is up. */
+const PROBES = "/grpc.health.v1.Health/";
+
+/** Methods that need no authentication: the request carries its own credential, or the response is public anyway. */
+const ENROLMENT =
+  /^\/weir\.v1\.(IdentityService\/(GetRoots|Join|RenewCertificates)|PeerService\/CheckPeer)$/;
+
+/** Each call's grant, keyed by the call's metadata. Empty on a port without client certificates and tokens. */
+const grants = new WeakMap<Metadata, Grant>();
+
+/** Returns the caller's identity, which is `anonymous` on a port without client certificates and tokens. */
+export function identityOf(metadata: Metadata): Identity {
+  return grants.get(metadata)?.identity ?? ANONYMOUS;
+}
+
+/** Calls `end` when the credential that opened a stream is revoked. */
+export function onRevoked(metadata: Metadata, end: (error: MeshError) => void): void {
+  const grant = grants.get(metadata);
+  if (grant !== undefined) grant.end = () => end(revoked(grant.identity));
+}
+
+/**
+ * Creates the interceptors that authenticate callers by token or certificate. An unauthenticated call is rejected
+ * before any message is read, and counted here because no handler sees it. Removing a token ends its calls.
+ *
+ * @returns no interceptor for a port that is open to every caller, to avoid the overhead.
+ */
+export function authenticators(
+  security: ListenerSecurity,
+  finished: FinishedCalls,
+): ServerInterceptor[] {
+  const { certificates, tokens, mesh } = security;
+  const knowsCertificates = certificates?.current().clientCa !== undefined;
+  if (tokens === undefined && !knowsCertificates && mesh === undefined) return [];
+  const authenticator = new Authenticator(tokens, security);
+  const peerOfCall = peersOfCalls(security);
+  const identify = (path: string, metadata: Metadata, call: ServerInterceptingCallInterface) => {
+    const isOpen =
+      (tokens ?? mesh) !== undefined && (path.startsWith(PROBES) || ENROLMENT.test(path));
+    if (isOpen) return ANONYMOUS;
+    const headers = metadata.get("authorization");
+    const token = headers.length === 1 ? bearerToken(String(headers[0])) : undefined;
+    const peer = peerOfCall(call);
+    const identity = authenticator.authenticate(peer, token);
+    if (identity !== undefined) return identity;
+    const why = authenticator.whyRefused(peer, token);
+    if (why === undefined) return refusalOf(headers.length, token);
+    // The client's next connection may have a renewed certificate.
+    sessionOf(call)?.close();
+    return unauthenticated(why);
+  };
+  return [
+    ({ path }, call) => {
+      let grant: Grant | undefined;
+      let isHandled = false;
+      const refuse = (error: MeshError): void => {
+        const failure = toServiceError(error);
+        if (!isHandled) finished.of(path)(failure.code);
+        call.sendStatus(failure);
+      };
+      return new ServerInterceptingCall(call, {
+        start: (next) =>
+          next({
+            onReceiveMetadata(metadata, pass) {
+              const identity = identify(path, metadata, call);
+              if (identity instanceof MeshError) return refuse(identity);
+              grant = authenticator.hold(identity, () => refuse(revoked(identity)));
+              grants.set(metadata, grant);
+              pass(metadata);
+            },
+            // After a revocation, also drop messages that were sent earlier.
+            onReceiveMessage(message, pass) {
+              if (grant?.isRevoked !== true) pass(message);
+            },
+            onReceiveHalfClose(pass) {
+              if (grant?.isRevoked === true) return;
+              isHandled = true;
+              pass();
+            },
+            onCancel() {
+              if (grant !== undefined) authenticator.release(grant);
+            },
+          }),
+      });
+    },
+  ];
+}
+
+function sessionOf(call: ServerInterceptingCallInterface): Http2Session | undefined {
+  return http2StreamOf({ call })?.session;
+}
+
+/**
+ * Returns a lookup of a call's peer. Certificates are slow to read, so it caches per connection, or skips them for
+ * tokens.
+ */
+function peersOfCalls(security: ListenerSecurity) {
+  const peers = new WeakMap<Http2Session, { readonly peer: Peer; readonly staleAtMs: number }>();
+  return (call: ServerInterceptingCallInterface): Omit<Peer, "address"> => {
+    const session = security.mesh && sessionOf(call);
+    if (session === undefined) {
+      const certificate = security.tokens ? undefined : call.getAuthContext().sslPeerCertificate;
+      return { certificateName: security.mesh ? undefined : nameInCertificate(certificate) };
+    }
+    const known = peers.get(session) ?? withStaleTime(peerOf(session.socket, security));
+    peers.set(session, known);
+    // Close gracefully, so that open calls finish and the client reconnects before its certificate expires.
+    if (known.staleAtMs < Date.now()) session.close();
+    return known.peer;
+  };
+}
+
+function withStaleTime(peer: Peer): { readonly peer: Peer; readonly staleAtMs: number } {
+  const endMs = typeof peer.member === "object" ? peer.member.expiresAtMs : Number.MAX_VALUE;
+  return { peer, staleAtMs: endMs - (endMs - Date.now()) / 4 };
+}
+
+function revoked({ member }: Identity): MeshError {
+  return unauthenticated(member?.whyRefused() ?? REVOKED);
+}
+
+const REVOKED =
+  "the token that opened this call was removed from the control plane's --token-file: give this client another one that is in it";
+
+function refusalOf(headerCount: number, token: string | undefined): MeshError {
+  if (headerCount === 0) {
+    return unauthenticated(
+      "this control plane requires a token: give one with --token-file, or in WEIR_TOKEN",
+    );
+  }
+  if (token === undefined) return unauthenticated("send one header: authorization: Bearer TOKEN");
+  return unauthenticated(
+    "this control plane does not accept that token: was it replaced? Compare the client's --token-file with the server's",
+  );
+}
+
+function unauthenticated(message: string): MeshError {
+  return new MeshError("UNAUTHENTICATED", message);
+}

@@ -1,0 +1,102 @@
+import type { Socket } from "node:net";
+import {
+  type AdmissionLoop,
+  type AdmissionPolicy,
+  AdmissionQueue,
+} from "../../core/admission-queue.ts";
+import { admitConnection } from "../../listener/admission.ts";
+import { BrokenConnections } from "./broken-connections.ts";
+import type { PendingHandshakes } from "./pending-handshakes.ts";
+
+/**
+ * The most connections admitted per event loop turn, which takes 15 ms. While thousands of clients reconnect, a turn
+ * takes 100 ms, and with a lower limit many clients would time out.
+ */
+export const MAX_OPENED_A_TURN = 64;
+
+/** The connections admitted after each pause despite full handshake slots, so silent clients cannot block others. */
+export const OPENED_AFTER_A_PAUSE = 2;
+
+/** The longest queue wait. Clients time out after 5 s, so an older connection is not worth admitting. */
+export const PATIENCE_MS = 4_000;
+
+/** The most queued connections. Each may buffer 64 KiB: 512 MiB at worst, and 40 MB in a reconnect storm. */
+export const MAX_WAITING = 8_192;
+
+export interface ConnectionGateOptions
+  extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded" | "yieldsTo"> {
+  /** Hands an admitted connection to the server. */
+  readonly open: (socket: Socket) => void;
+  /** The pending handshakes. While they are at their limit, few connections are admitted. */
+  readonly handshakes: PendingHandshakes;
+  /** Runs the task some milliseconds later. */
+  readonly later: (task: () => void) => void;
+}
+
+const POLICY: AdmissionPolicy = {
+  perTurn: MAX_OPENED_A_TURN,
+  newestFirstAfterMs: 0,
+  oldestEvery: Number.POSITIVE_INFINITY,
+  maxWaitMs: PATIENCE_MS,
+  maxWaiting: MAX_WAITING,
+};
+
+/**
+ * Admits new connections a few at a time. When a replica dies, all of its clients connect to the others at
+ * once. Admitted together, they would block the event loop until they time out, reconnect and time out
+ * again. The newest connection goes first, because its client will wait the longest. A connection that
+ * waited too long is reset, which is cheap and makes its client back off and try another replica. Broken
+ * connections are cleaned up before new ones are admitted.
+ */
+export class ConnectionGate {
+  readonly #options: ConnectionGateOptions;
+  readonly #queue: AdmissionQueue;
+  readonly #broken = new BrokenConnections(() => this.#queue.awaitTurn());
+  #spareCount = 0;
+  #isClosed = false;
+
+  constructor(options: ConnectionGateOptions) {
+    this.#options = options;
+    this.#queue = new AdmissionQueue(POLICY, {
+      nowMs: options.nowMs,
+      overloaded: options.overloaded,
+      nextTurn: (turn) => this.#schedule(turn),
+      yieldsTo: options.yieldsTo,
+      hasRoom: () => this.#broken.isEmpty && (this.#spareCount > 0 || !options.handshakes.isFull),
+    });
+  }
+
+  get waitingCount(): number {
+    return this.#queue.stats.waiting;
+  }
+
+  admit(socket: Socket): void {
+    if (this.#isClosed) socket.destroy();
+    else admitConnection(this.#queue, socket, () => this.#open(socket));
+  }
+
+  /** Closes waiting connections and refuses new ones. */
+  close(): void {
+    this.#isClosed = true;
+    this.#queue.rejectAll();
+  }
+
+  #schedule(turn: () => void): void {
+    const { handshakes, later, nextTurn } = this.#options;
+    // Pause while the handshake slots are full, because idle turns would take CPU time from the handshakes.
+    const isIdle = this.#broken.isEmpty && handshakes.isFull;
+    (isIdle ? later : nextTurn)(() => {
+      this.#broken.cleanUpSome();
+      this.#spareCount = isIdle ? OPENED_AFTER_A_PAUSE : 0;
+      turn();
+      if (!this.#broken.isEmpty) this.#queue.awaitTurn();
+    });
+  }
+
+  #open(socket: Socket): void {
+    this.#spareCount--;
+    this.#broken.watch(socket);
+    this.#options.handshakes.started(socket);
+    this.#options.open(socket);
+  }
+}

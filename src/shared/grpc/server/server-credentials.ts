@@ -1,0 +1,26 @@
+import { ServerCredentials } from "@grpc/grpc-js";
+import { handshakeOptions, serverContext } from "../../listener/tls-options.ts";
+import type { ServerCertificates } from "../../tls/certificates.ts";
+
+/** TLS with certificates that may be replaced at run time, or plaintext without certificates. */
+export function serverCredentials(certificates: ServerCertificates | undefined): ServerCredentials {
+  if (certificates === undefined) return ServerCredentials.createInsecure();
+  return new ReplaceableCertificate(certificates);
+}
+
+/**
+ * New connections use the current certificate, and open ones keep theirs. Certificate and CA change
+ * together, and only to files that passed their checks. grpc-js's own provider replaces them one after
+ * the other and refuses all connections while one is unreadable. Source: grpc-js 1.14, server-credentials.ts.
+ */
+class ReplaceableCertificate extends ServerCredentials {
+  constructor(certificates: ServerCertificates) {
+    super(handshakeOptions(certificates), serverContext(certificates));
+    certificates.onChange(() => this.updateSecureContextOptions(serverContext(certificates)));
+  }
+
+  /** Compares by identity, because servers with equal credentials may share a port. */
+  _equals(other: ServerCredentials): boolean {
+    return this === other;
+  }
+}

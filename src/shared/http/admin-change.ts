@@ -1,0 +1,61 @@
+import type { IncomingMessage } from "node:http";
+import { limitJson } from "../core/json-limits.ts";
+import { invalidArgument } from "../core/violations.ts";
+import type { AdminChange } from "./admin-http.ts";
+import type { HttpAnswer } from "./http-answer.ts";
+
+/** A change request only names an instance or a policy, so its body has a few hundred bytes. */
+const MAX_BODY_BYTES = 16 * 1_024;
+
+/**
+ * Rejects a change request that may be cross-site (CSRF). Requiring JSON forces a CORS preflight, which this port
+ * rejects. Browsers also send an Origin header, which must match the Host.
+ */
+export function rejectCrossSiteChange({ headers }: IncomingMessage): HttpAnswer | undefined {
+  const [type = ""] = (headers["content-type"] ?? "").split(";");
+  if (type.trim().toLowerCase() !== "application/json") {
+    return {
+      status: 415,
+      body: "a change is a JSON object: send Content-Type: application/json\n",
+    };
+  }
+  if (headers.origin === undefined || hostOf(headers.origin) === headers.host) return undefined;
+  return {
+    status: 403,
+    body: "another web page asked for this change: use this port's own page\n",
+  };
+}
+
+function hostOf(origin: string): string | undefined {
+  return URL.canParse(origin) ? new URL(origin).host : undefined;
+}
+
+/** Reads the request's body as a JSON object. @throws MeshError INVALID_ARGUMENT */
+export async function readJsonObjectBody(request: IncomingMessage): Promise<AdminChange["fields"]> {
+  const pieces: Buffer[] = [];
+  let size = 0;
+  for await (const piece of request as AsyncIterable<Buffer>) {
+    size += piece.length;
+    // An oversized body is still read to its end, because stopping would close the connection without a response.
+    if (size <= MAX_BODY_BYTES) pieces.push(piece);
+  }
+  if (size > MAX_BODY_BYTES) throw wrongBody(`is longer than ${MAX_BODY_BYTES} bytes`);
+  const fields = parsed(Buffer.concat(pieces).toString());
+  if (typeof fields === "object" && fields !== null && !Array.isArray(fields)) {
+    return fields as AdminChange["fields"];
+  }
+  throw wrongBody('is not a JSON object, such as {"service": "orders"}');
+}
+
+function parsed(text: string): unknown {
+  limitJson(text);
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function wrongBody(description: string): Error {
+  return invalidArgument([{ field: "body", description }]);
+}

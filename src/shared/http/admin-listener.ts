@@ -1,0 +1,172 @@
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { ANONYMOUS, Authenticator } from "../listener/authenticator.ts";
+import { bearerToken, type Peer, peerOf } from "../listener/credentials.ts";
+import { type Listener, listen } from "../listener/listen.ts";
+import type { BindOptions } from "../listener/listener.ts";
+import type { ListenerSecurity } from "../listener/listener-security.ts";
+import { isOwnHost } from "../listener/own-host.ts";
+import { portSecurity } from "../listener/port-security.ts";
+import { readJsonObjectBody, rejectCrossSiteChange } from "./admin-change.ts";
+import type { AdminChanges, AdminFiles, AdminRequest, AdminRoutes } from "./admin-http.ts";
+import { adminServer } from "./admin-server.ts";
+import type { HttpAnswer } from "./http-answer.ts";
+import {
+  type AuthenticatedCaller,
+  CALLER_DISCONNECTED,
+  errorToHttpAnswer,
+  portFullAnswer,
+  runHttpHandler,
+} from "./http-caller.ts";
+
+/** Twice the limit of blocking queries, so that they leave connections free for other requests. */
+const MAX_CONNECTIONS = 2_048;
+
+const PORT = {
+  name: "the admin port",
+  usesReserve: true,
+  flag: "--admin",
+  protocols: ["http/1.1"],
+  maxConnections: MAX_CONNECTIONS,
+};
+
+/** Paths without authentication: orchestrators probe them without a token, and they only reveal health. */
+const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready", "/serving"]);
+
+/**
+ * Serves an admin port: GET and HEAD for pages, and POST for changes. To prevent DNS rebinding, rejects a `Host` that
+ * is not an IP address, `localhost` or the name in the listen address.
+ * @param options `security` configures authentication; without it the port serves anyone in plaintext.
+ * @throws MeshError LISTEN_FAILED with advice on how to fix it
+ */
+export async function startAdmin(
+  address: string,
+  routes: AdminRoutes,
+  { security = {}, changes = {}, files, unreadMs, ...options }: AdminOptions = {},
+): Promise<Listener> {
+  const { tokens } = security;
+  const authenticator = new Authenticator(tokens, security);
+  const peers = new WeakMap<Socket, Peer>();
+  const spares = new WeakSet<Socket>();
+  const refusalOfConnection = (request: IncomingMessage, response: ServerResponse) => {
+    // TLS connections need no Host check: DNS rebinding fails because the certificate is for another name.
+    if (!("encrypted" in request.socket) && !isOwnHost(request.headers.host ?? "", address))
+      return FOREIGN_HOST;
+    if (!spares.has(request.socket)) return undefined;
+    response.shouldKeepAlive = false;
+    // Probes are served even when the port is full, because a failed probe would restart a healthy process.
+    return OPEN_PATHS.has(targetOf(request).path) ? undefined : portFullAnswer(MAX_CONNECTIONS);
+  };
+  const server = adminServer((request, response) => {
+    const early =
+      refusalOfConnection(request, response) ??
+      refusalOfMethod(request, changes) ??
+      fileFor(request, files);
+    if (early !== undefined) return early;
+    const peer = peers.get(request.socket) ?? peerOf(request.socket, security);
+    peers.set(request.socket, peer);
+    const token = bearerToken(request.headers.authorization);
+    const identity = authenticator.authenticate(peer, token);
+    // Respond with 401 instead of the permission check's 403, so that the dashboard prompts for a token.
+    const isUnknown = identity === undefined || (identity === ANONYMOUS && security.mesh?.isStrict);
+    if (isUnknown && !OPEN_PATHS.has(targetOf(request).path))
+      return noToken(request, authenticator.whyRefused(peer, token), security);
+    const pages = request.method === "POST" ? changeRoute(request, changes) : routes;
+    const admitted = { identity: identity ?? ANONYMOUS, peer: peer.address, authenticator };
+    return pageFor(request, response, pages, admitted);
+  }, unreadMs);
+  const accept = (socket: Socket, isFull: boolean): void => {
+    if (isFull) spares.add(socket);
+    server.accept(socket);
+  };
+  const port = { ...PORT, ...options, ...portSecurity(security) };
+  const listener = await listen(address, port, accept).catch((error: unknown) => {
+    server.close();
+    throw error;
+  });
+  return { ...listener, stop: () => listener.stop().then(server.close) };
+}
+
+const FOREIGN_HOST: HttpAnswer = {
+  status: 403,
+  body: "use this machine's address or localhost as the host name\n",
+};
+
+export interface AdminOptions extends BindOptions {
+  readonly security?: ListenerSecurity;
+  /** The timeout for a client that stops reading its response. Default: 30 s. */
+  readonly unreadMs?: number;
+  /** The POST handlers. Default: none. */
+  readonly changes?: AdminChanges;
+  /** Static files for browsers. Default: none. */
+  readonly files?: AdminFiles;
+}
+
+function refusalOfMethod(request: IncomingMessage, changes: AdminChanges): HttpAnswer | undefined {
+  if (request.method === "GET" || request.method === "HEAD") return undefined;
+  if (request.method === "POST" && Object.hasOwn(changes, targetOf(request).path)) {
+    return rejectCrossSiteChange(request);
+  }
+  return { status: 405, body: "this page is for reading: use GET\n" };
+}
+
+function fileFor(
+  request: IncomingMessage,
+  files: AdminFiles | undefined,
+): Promise<HttpAnswer> | undefined {
+  if (files === undefined || request.method === "POST") return undefined;
+  const acceptsGzip = /\bgzip\b/.test(request.headers["accept-encoding"]?.toString() ?? "");
+  return files(targetOf(request).path, acceptsGzip)?.catch(errorToHttpAnswer);
+}
+
+/** Returns a route table that holds only the handler for this POST request. */
+function changeRoute(request: IncomingMessage, changes: AdminChanges): AdminRoutes {
+  const { path } = targetOf(request);
+  const change = changes[path];
+  if (change === undefined) return {};
+  return {
+    [path]: async (target) => change({ ...target, fields: await readJsonObjectBody(request) }),
+  };
+}
+
+function noToken(
+  request: IncomingMessage,
+  why: string | undefined,
+  { mesh }: ListenerSecurity,
+): HttpAnswer {
+  if (why !== undefined || mesh?.isStrict) {
+    const bearer =
+      "browsers and Prometheus use a token of `weir token create --role reader --name NAME --bearer`";
+    return {
+      status: 401,
+      body: `${why ?? "anonymous callers are refused in a strict cluster"}; ${bearer}\n`,
+    };
+  }
+  const which = request.headers.authorization === undefined ? "a" : "another";
+  const body = `give ${which} token that this program's --token-file accepts: Authorization: Bearer TOKEN\n`;
+  return { status: 401, body };
+}
+
+/** Splits the request target by hand, because an untrusted target may be an invalid URL and make `URL` throw. */
+function targetOf({ url = "/" }: IncomingMessage): Pick<AdminRequest, "path" | "query"> {
+  const mark = url.indexOf("?");
+  const path = mark < 0 ? url : url.slice(0, mark);
+  return { path, query: new Map(new URLSearchParams(mark < 0 ? "" : url.slice(mark + 1))) };
+}
+
+function pageFor(
+  request: IncomingMessage,
+  response: ServerResponse,
+  routes: AdminRoutes,
+  admitted: AuthenticatedCaller,
+): HttpAnswer | Promise<HttpAnswer> {
+  const target = targetOf(request);
+  const route = Object.hasOwn(routes, target.path) ? routes[target.path] : undefined;
+  if (route === undefined) {
+    return { status: 404, body: `there is no such page; try ${Object.keys(routes).join(" ")}\n` };
+  }
+  const gone = new AbortController();
+  // Abort only if the response is unfinished: nothing waits afterwards, and an abort costs more than many responses.
+  response.once("close", () => response.writableFinished || gone.abort(CALLER_DISCONNECTED));
+  return runHttpHandler(admitted, gone, (of) => route({ ...target, ...of }));
+}

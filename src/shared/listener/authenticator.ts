@@ -1,0 +1,160 @@
+import { parseSpiffeId } from "../core/spiffe-id.ts";
+import type { BearerTokens } from "../tls/bearer-tokens.ts";
+import type { Principal } from "./authorizer.ts";
+import { HOW_TO_JOIN_HINT, type Peer } from "./credentials.ts";
+import type { ListenerSecurity } from "./listener-security.ts";
+import type { Member, MeshCallers } from "./mesh-callers.ts";
+
+/** The maximum delay between a credential's expiry and the end of its streams. */
+const EXPIRY_CHECK_MS = 1_000;
+
+type Caller = Omit<Peer, "address">;
+
+/** The number of revoked grants to end per event loop turn. A shared token may have ten thousand streams. */
+const ENDED_A_TURN = 100;
+
+/** The pause between batches of revoked grants, which spreads the clients' reconnects over seconds. */
+const PAUSE_MS = 20;
+
+/** A caller's authenticated identity. */
+export interface Identity {
+  readonly name: string;
+  /** `undefined` on a port without tokens. */
+  readonly token?: string;
+  /** Set for a member of an initialised cluster. */
+  readonly member?: Member;
+}
+
+export function principalOf({ name, member }: Identity, peer: string): Principal {
+  return member ? { name, peer, holder: member.holder, services: member.services } : { name, peer };
+}
+
+export const ANONYMOUS: Identity = { name: "anonymous" };
+
+export function isRevocableIdentity({ token, member }: Identity): boolean {
+  return token !== undefined || member !== undefined;
+}
+
+/** A long-lived activity of an authenticated caller: a stream, a tunnel or a blocking request. */
+export interface Grant {
+  readonly identity: Identity;
+  /** Set as soon as the token is removed or reassigned, or the member's credential becomes invalid. */
+  isRevoked: boolean;
+  /** Ends the activity. Called shortly after `isRevoked` is set. */
+  end: () => void;
+}
+
+/** Authenticates the callers of one port, and ends their streams when their credentials become invalid. */
+export class Authenticator {
+  readonly #tokens: BearerTokens | undefined;
+  readonly #mesh: MeshCallers | undefined;
+  readonly #needsCertificate: boolean;
+  readonly #grants = new Set<Grant>();
+  #expiryCheck: NodeJS.Timeout | undefined;
+
+  /** @param tokens the accepted tokens; `undefined` accepts every caller that passed the TLS handshake */
+  constructor(tokens: BearerTokens | undefined, { mesh, certificates }: ListenerSecurity = {}) {
+    this.#tokens = tokens;
+    this.#mesh = mesh;
+    this.#needsCertificate = certificates?.current().clientCa !== undefined;
+    tokens?.onChange(() => this.#revoke());
+    mesh?.onChange(() => this.#revokeMembers(Number.POSITIVE_INFINITY));
+  }
+
+  /** Identifies a caller by its token, or else by its certificate. @returns `undefined` to reject the caller */
+  authenticate(peer: Caller, token: string | undefined): Identity | undefined {
+    const member = this.#memberOf(peer, token);
+    if (member !== undefined)
+      return typeof member === "string" ? undefined : { name: member.name, member };
+    if (this.#tokens === undefined) {
+      return peer.certificateName === undefined ? ANONYMOUS : { name: peer.certificateName };
+    }
+    if (!token) return undefined;
+    const name = this.#tokens.nameOf(token);
+    return name === undefined ? undefined : { name, token };
+  }
+
+  /** Why an initialised cluster rejects a caller; `undefined` if the caller only lacks a `--token-file` token. */
+  whyRefused(peer: Caller, token: string | undefined): string | undefined {
+    const member = this.#memberOf(peer, token);
+    return typeof member === "string" ? member : undefined;
+  }
+
+  /** Registers a grant. Calls `end` if the identity's credential becomes invalid before `release`. */
+  hold(identity: Identity, end: () => void): Grant {
+    const grant = { identity, isRevoked: false, end };
+    if (isRevocableIdentity(identity)) this.#grants.add(grant);
+    if (identity.member !== undefined) this.#expiryCheck ??= this.#checkExpiry();
+    return grant;
+  }
+
+  release(grant: Grant): void {
+    this.#grants.delete(grant);
+  }
+
+  /** @returns the member, a reason for rejection, or `undefined` to authenticate as in a cluster without a CA */
+  #memberOf(peer: Caller, token: string | undefined): Member | string | undefined {
+    const mesh = this.#mesh;
+    if (mesh === undefined) return undefined;
+    const bearer = token ? mesh.ofToken(token) : undefined;
+    if (bearer !== undefined)
+      return peer.isExposed
+        ? "a token is not accepted in plaintext from another machine; use TLS"
+        : bearer;
+    if (typeof peer.member === "object") return peer.member.whyRefused() ?? peer.member;
+    return peer.member ?? this.#whyNoStranger(mesh, peer);
+  }
+
+  #whyNoStranger(mesh: MeshCallers, { certificateName, isLocal }: Caller): string | undefined {
+    if (parseSpiffeId(certificateName ?? "")?.trustDomain === mesh.trustDomain)
+      return `only this cluster's CA names the identities of ${mesh.trustDomain}; ${HOW_TO_JOIN_HINT}`;
+    const isAllowed = this.#needsCertificate
+      ? certificateName !== undefined
+      : isLocal || mesh.allowsStrangers;
+    return isAllowed
+      ? undefined
+      : `this control plane takes no caller without an identity; ${HOW_TO_JOIN_HINT}`;
+  }
+
+  /** Polls the wall clock for expired credentials, because per-grant timers would miss clock changes. */
+  #checkExpiry(): NodeJS.Timeout {
+    return setTimeout(() => {
+      this.#revokeMembers(Date.now());
+      this.#expiryCheck = this.#grants.size > 0 ? this.#checkExpiry() : undefined;
+    }, EXPIRY_CHECK_MS).unref();
+  }
+
+  /** Rechecks the members whose credentials expire by `untilMs`, and ends the grants of rejected members. */
+  #revokeMembers(untilMs: number): void {
+    const revoked: Grant[] = [];
+    for (const grant of this.#grants) {
+      const { member } = grant.identity;
+      if (member === undefined || grant.isRevoked || member.expiresAtMs > untilMs) continue;
+      grant.isRevoked = member.whyRefused() !== undefined;
+      if (grant.isRevoked) revoked.push(grant);
+    }
+    // Delayed, so that a call that revoked its own credential still gets its response.
+    if (revoked.length > 0) setTimeout(() => this.#end(revoked), PAUSE_MS);
+  }
+
+  #revoke(): void {
+    /** Caches holder names by token, because each lookup compares the token with all known tokens. */
+    const names = new Map<string, string | undefined>();
+    const revoked: Grant[] = [];
+    for (const grant of this.#grants) {
+      const { token, name } = grant.identity;
+      if (token === undefined) continue;
+      if (!names.has(token)) names.set(token, this.#tokens?.nameOf(token));
+      if (names.get(token) === name) continue;
+      grant.isRevoked = true;
+      revoked.push(grant);
+    }
+    this.#end(revoked);
+  }
+
+  #end(grants: readonly Grant[]): void {
+    for (const grant of grants.slice(0, ENDED_A_TURN)) if (this.#grants.delete(grant)) grant.end();
+    const rest = grants.slice(ENDED_A_TURN);
+    if (rest.length > 0) setTimeout(() => this.#end(rest), PAUSE_MS);
+  }
+}

@@ -1,0 +1,38 @@
+import type { ServiceKey } from "../core/names.ts";
+
+/** The caller of a request. `anonymous` on a listener without TLS and without a token. */
+export interface Principal {
+  readonly name: string;
+  /** `host:port` of the connection, for the audit line. */
+  readonly peer: string;
+  /** The holder to which the caller's mesh certificate was issued. `name` is then the certificate's SPIFFE ID. */
+  readonly holder?: string;
+  /** For a caller with a mesh certificate: all services for which its holder joined. */
+  readonly services?: readonly ServiceKey[];
+  /** Set on ports whose clients cannot authenticate. A client without an identity acts as the port's identity. */
+  readonly port?: "dns" | "nacos";
+}
+
+/** The action to authorise; docs/tasks/permissions.md describes each verb. */
+export type Verb =
+  | "register"
+  | "deregister"
+  | "drain"
+  | "list"
+  | "watch"
+  | "policy"
+  | "admin"
+  | "inspect"
+  | "tap"
+  | "identity";
+
+/** Decides what callers may do. `service` is `"*"` for a whole namespace, `namespace` is `"*"` for all. */
+export interface Authorizer {
+  /** @returns `undefined` if the action is allowed, otherwise the error message for the caller. */
+  refusal(principal: Principal, verb: Verb, namespace: string, service: string): string | undefined;
+  /**
+   * Returns why this replica cannot authorise right now, so that the caller tries another replica. Without `principal`,
+   * the result applies to most callers.
+   */
+  whyUnsure?(principal?: Principal): string | undefined;
+}

@@ -1,0 +1,51 @@
+import { connect, type LookupFunction, type Socket } from "node:net";
+import { joinHostPort, splitHostPort } from "../core/host-port.ts";
+import type { Address } from "../core/instance.ts";
+import { lookupHost } from "../network/host-lookup.ts";
+
+type DialOptions = { readonly noDelay: true } & (
+  | { readonly path: string }
+  | { readonly host: string; readonly port: number; readonly lookup: LookupFunction }
+);
+
+/** Addresses that this process must not dial, with their listener counts. Listeners overlap during a reload. */
+const OWN_PORTS = new Map<string, number>();
+
+/** Returns options for `net.connect`. They use the shared resolver, so that slow DNS cannot block all of Node's threads. */
+export function dialOptions({ kind, value }: Address, port: number): DialOptions {
+  if (kind === "unix") return { path: value, noDelay: true };
+  if (OWN_PORTS.size === 0) return { host: value, port, lookup: lookupHost, noDelay: true };
+  // Only a lookup can fail the connect, and Node skips it for IP addresses, so substitute a dummy name.
+  const host = OWN_PORTS.has(joinHostPort(value, port)) ? "loop.invalid" : value;
+  return { host, port, lookup: lookupOther(value, port), noDelay: true };
+}
+
+/** Prevents this process from dialling one of its own forwarding ports, which would loop. */
+export function blockDialing(address: string): void {
+  OWN_PORTS.set(address, (OWN_PORTS.get(address) ?? 0) + 1);
+}
+
+export function unblockDialing(address: string): void {
+  const left = (OWN_PORTS.get(address) ?? 0) - 1;
+  if (left > 0) OWN_PORTS.set(address, left);
+  else OWN_PORTS.delete(address);
+}
+
+/** Returns a lookup that fails for the agent's own ports, to which a hosts file shared with the application may point. */
+function lookupOther(host: string, port: number): LookupFunction {
+  return (_name, options, callback) =>
+    lookupHost(host, options, (error, found, family) => {
+      const ips = typeof found === "string" ? [found] : (found ?? []).map(({ address }) => address);
+      if (!ips.some((ip) => OWN_PORTS.has(joinHostPort(ip, port))))
+        return callback(error, found, family);
+      const message = `${joinHostPort(host, port)} is a port of this agent itself; register the instance with its own IP address and port`;
+      callback(new Error(message), "");
+    });
+}
+
+/** Opens a connection. @param address `host:port`, or the path of a Unix socket */
+export function dial(address: string): Socket {
+  if (address.includes("/")) return connect(dialOptions({ kind: "unix", value: address }, 0));
+  const { host, port } = splitHostPort(address);
+  return connect(dialOptions({ kind: "hostname", value: host }, port));
+}

@@ -1,0 +1,39 @@
+import type { MeshErrorCode } from "../core/mesh-error.ts";
+
+/** How to bind a port. Without an option, a port that is in use is an error. */
+export interface BindOptions {
+  /** Shares the port with the process that holds it. `undefined` where `--take-over` cannot help, so that no error suggests it. */
+  readonly takeOver?: boolean | undefined;
+  /** Shares the port with a listener of this process, which keeps receiving the connections until it stops. */
+  readonly inherits?: boolean;
+  /** Uses any free port if the port is in use. */
+  readonly mayMove?: boolean;
+  /** Accepted connections wait for this promise, so that a prepared listener serves nothing before its configuration applies. */
+  readonly serveAfter?: Promise<void>;
+  /** The setting that an error names, in place of the listener's usual flag. */
+  readonly flag?: string;
+  readonly errorCode?: MeshErrorCode;
+}
+
+export interface OpenListener {
+  /** `host:port`, with the port that was bound. */
+  readonly address: string;
+  /**
+   * Stops accepting connections immediately, and resolves when all connections are closed.
+   * @param graceMs closes the remaining connections after this time
+   * @param idleGraceMs closes idle HTTP connections after this time
+   */
+  stop(graceMs: number, idleGraceMs?: number): Promise<void>;
+}
+
+export interface ListenerSpec {
+  /** Identifies what the listener serves. A reload keeps a listener whose key and address have not changed. */
+  readonly key: string;
+  /** `host:port`; port 0 lets the system choose. */
+  readonly address: string;
+  readonly mayMove?: boolean;
+  /** For an inbound listener: the service whose callers connect to it. */
+  readonly inboundOf?: string;
+  /** @throws MeshError if the address cannot be bound */
+  open(address: string, bind: BindOptions): Promise<OpenListener>;
+}

@@ -1,0 +1,31 @@
+import { createSecureContext, type SecureContext, type TlsOptions } from "node:tls";
+import { CONTROL_PLANE_NAME } from "../core/trust.ts";
+import type { ServerCertificate, ServerCertificates } from "../tls/certificates.ts";
+import type { ListenOptions } from "./listen.ts";
+import type { ListenerSecurity } from "./listener-security.ts";
+import { MESH_SERVER_TLS, serverContext } from "./tls-options.ts";
+
+type PortSecurity = Pick<ListenOptions, "certificates" | "tls" | "alsoPlaintext">;
+
+/**
+ * Returns the TLS options of a control plane port. With only the mesh certificate, it also accepts plaintext for probes
+ * and readable errors. An operator's certificate is the default; members select the mesh's by SNI.
+ */
+export function portSecurity({ certificates, mesh }: ListenerSecurity): PortSecurity {
+  if (mesh === undefined) return { certificates };
+  if (certificates === undefined)
+    return { certificates: mesh.certificates, tls: MESH_SERVER_TLS, alsoPlaintext: {} };
+  const { requestCert, rejectUnauthorized, secureOptions } = MESH_SERVER_TLS;
+  const SNICallback = byName(mesh.certificates);
+  return { certificates, tls: { requestCert, rejectUnauthorized, secureOptions, SNICallback } };
+}
+
+function byName(certificates: ServerCertificates): NonNullable<TlsOptions["SNICallback"]> {
+  let made: { readonly of: ServerCertificate; readonly context: SecureContext } | undefined;
+  return (name, use) => {
+    if (name !== CONTROL_PLANE_NAME) return use(null, undefined);
+    const of = certificates.current();
+    if (made?.of !== of) made = { of, context: createSecureContext(serverContext(certificates)) };
+    use(null, made.context);
+  };
+}

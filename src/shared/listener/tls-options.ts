@@ -1,0 +1,60 @@
+import { constants } from "node:crypto";
+import { isIP } from "node:net";
+import type { ClientCertificate, ServerCertificates } from "../tls/certificates.ts";
+
+/** A handshake takes two round trips, so a slower client only holds a socket. Node's default is 120 s. */
+export const HANDSHAKE_TIMEOUT_MS = 10_000;
+
+const [OPENSSL_MAJOR = 0, OPENSSL_MINOR = 0] = process.versions.openssl.split(".").map(Number);
+
+/**
+ * Lets a server use the key share that a client has sent. By default, Node 24 can reject an X25519 share in favour of P-384, which
+ * adds a round trip and a much slower key exchange. The syntax needs OpenSSL 3.5, and keeps all default groups available.
+ */
+export const SERVER_GROUPS: string =
+  OPENSSL_MAJOR * 100 + OPENSSL_MINOR >= 305
+    ? "?X25519MLKEM768/?X25519:P-256:P-384/DEFAULT"
+    : "auto";
+
+/** For both ends of a connection within the mesh. AES-128 and X25519 cost less than Node's defaults. */
+export const MESH_TLS = {
+  ciphers:
+    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:ECDHE+AESGCM",
+  ecdhCurve: "X25519:P-256",
+} as const;
+
+/**
+ * TLS options for a port that checks client certificates itself, because a failed handshake gives the client no reason.
+ * Session resumption is disabled, because it skips the certificate check.
+ */
+export const MESH_SERVER_TLS = {
+  ...MESH_TLS,
+  requestCert: true,
+  rejectUnauthorized: false,
+  secureOptions: constants.SSL_OP_NO_TICKET,
+} as const;
+
+/** Returns the TLS options that do not change when a port's certificates are reloaded. */
+export function handshakeOptions(certificates: ServerCertificates) {
+  const requestCert = certificates.current().clientCa !== undefined;
+  return { requestCert, rejectUnauthorized: requestCert, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
+}
+
+/** Returns the TLS context options for a port's current certificate. */
+export function serverContext(certificates: ServerCertificates) {
+  const { cert, key, clientCa } = certificates.current();
+  return { cert, key, ecdhCurve: SERVER_GROUPS, ...(clientCa !== undefined && { ca: clientCa }) };
+}
+
+/** Returns a client's TLS options: its CA, certificate and key. Without a CA, the system's CAs apply. */
+export function clientContext({ ca, cert, key }: Partial<ClientCertificate> = {}) {
+  return { ...(ca && { ca }), ...(cert && key && { cert, key }) };
+}
+
+/** Returns TLS options to verify the server as `host`. SNI is omitted for an IP address. Source: RFC 6066, 3. */
+export function serverIdentity(host: string): {
+  readonly host: string;
+  readonly servername?: string;
+} {
+  return isIP(host) === 0 ? { host, servername: host } : { host };
+}

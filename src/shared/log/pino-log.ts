@@ -1,0 +1,25 @@
+import { type DestinationStream, pino } from "pino";
+import type { Log } from "./log.ts";
+
+/** Writes JSON lines to stderr, so that stdout is free for data. @param name of the program. */
+export function pinoLog(
+  level: string,
+  name: string,
+  target: DestinationStream = standardError(),
+): Log {
+  return pino({ level, name, redact: ["token", "*.token", "headers.authorization"] }, target);
+}
+
+/**
+ * Writes synchronously, so that a crash loses no line. A line that cannot be written is dropped, because a full disk or a closed
+ * terminal must not end a program that carries traffic.
+ */
+export function standardError(): DestinationStream {
+  // After an error, pino's stream would keep all later lines in memory, so a new stream replaces it.
+  const open = (): DestinationStream =>
+    pino.destination({ fd: 2, sync: true }).on("error", () => {
+      stream = open();
+    });
+  let stream = open();
+  return { write: (line) => stream.write(line) };
+}

@@ -1,0 +1,110 @@
+import { hash64 } from "../../core/hash.ts";
+import { MeshError } from "../../core/mesh-error.ts";
+import { isName } from "../../core/names.ts";
+
+/**
+ * The subjects of replicas: `weir.CLUSTER.v1.SHARD.KIND.ORIGIN`. No unchecked text becomes a token: origins are
+ * hashed, and the cluster's name is validated.
+ */
+
+/** Version of the subject layout; messages have their own. */
+const VERSION = "v1";
+
+/** The only shard in use. The token is reserved so that a replica could hold a subset of the records. */
+export const ONLY_SHARD = "0";
+
+/**
+ * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: leave messages.
+ * `call`: requests that only the addressed replica can answer. `traffic`: agents' request statistics.
+ * `limits`: demand for shared rate limits. `gateways`: connected gateways' names. `gateway-reports`: their reports.
+ * `tap`: requests to tap the traffic of the addressed replica's agents.
+ * `consul`: TTL reports for the replica that runs the check.
+ * `resources`: digests of the active resources.
+ * `alarms`: problems that only one replica sees, and sent notifications. `weights`: the factors of `weights: auto`.
+ */
+export type SubjectKind =
+  | "delta"
+  | "hb"
+  | "pull"
+  | "ctl"
+  | "call"
+  | "traffic"
+  | "alarms"
+  | "resources"
+  | "consul"
+  | "gateways"
+  | "gateway-reports"
+  | "limits"
+  | "tap"
+  | "weights";
+
+const SUBJECT = /^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/;
+const PATTERN = /^([A-Za-z0-9_-]+|\*)(\.([A-Za-z0-9_-]+|\*))*(\.>)?$/;
+
+/** Longer than every subject here, and far below the 4,096 bytes of a NATS control line. */
+const MAX_LENGTH = 512;
+
+/** True for a valid subject to publish to. */
+export function isSubject(text: string): boolean {
+  return text.length <= MAX_LENGTH && SUBJECT.test(text);
+}
+
+/** True for a valid pattern to subscribe to. */
+export function isSubjectPattern(text: string): boolean {
+  return text.length <= MAX_LENGTH && PATTERN.test(text);
+}
+
+/** True when `subject` matches `pattern`. */
+export function matchesSubject(pattern: string, subject: string): boolean {
+  if (pattern === subject) return true;
+  const wanted = pattern.split(".");
+  const tokens = subject.split(".");
+  for (const [i, want] of wanted.entries()) {
+    if (want === ">") return tokens.length > i;
+    if (tokens[i] === undefined || (want !== "*" && want !== tokens[i])) return false;
+  }
+  return wanted.length === tokens.length;
+}
+
+/**
+ * Hashes any text to a valid token; two different texts collide with a probability of 2^-64. Receivers read
+ * the origin from the message, never from the subject.
+ */
+export function originToken(origin: string): string {
+  return hash64(origin).toString(32).padStart(13, "0");
+}
+
+/** The subjects of one cluster. */
+export class ClusterSubjects {
+  /** The configured name. */
+  readonly cluster: string;
+  readonly #prefix: string;
+  /** Prefix of reply subjects; inside the cluster's subjects, so that one permission covers everything. */
+  readonly inboxPrefix: string;
+  /** Pattern of all subjects that a replica uses, for permissions. */
+  readonly everything: string;
+
+  /** @throws MeshError INVALID_ARGUMENT when `cluster` is not a valid name */
+  constructor(cluster: string) {
+    if (!isName(cluster)) {
+      throw new MeshError(
+        "INVALID_ARGUMENT",
+        `"${cluster}" cannot name a cluster: use 1 to 63 of a-z, 0-9 and -, with no - at either end`,
+      );
+    }
+    this.cluster = cluster;
+    this.#prefix = `weir.${cluster}.${VERSION}.${ONLY_SHARD}`;
+    this.inboxPrefix = `weir.${cluster}.inbox`;
+    this.everything = `weir.${cluster}.>`;
+  }
+
+  /** The subject that `origin` publishes to, or for `pull` and `call` subscribes to. */
+  of(kind: SubjectKind, origin: string): string {
+    return `${this.#prefix}.${kind}.${originToken(origin)}`;
+  }
+
+  /** The pattern for all origins. */
+  all(kind: SubjectKind): string {
+    return `${this.#prefix}.${kind}.*`;
+  }
+}

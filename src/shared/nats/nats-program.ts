@@ -1,0 +1,61 @@
+import { execFile } from "node:child_process";
+import { accessSync, constants, statSync } from "node:fs";
+import { delimiter, dirname, join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { errorMessage, MeshError } from "../core/mesh-error.ts";
+import { isOlderNats, natsDefectsOf, RECOMMENDED_NATS } from "../core/nats-versions.ts";
+
+/** Generous, because it only guards against a hanging `nats-server -v`. */
+const VERSION_TIMEOUT_MS = 20_000;
+
+/** Debian installs nats-server here, which is not in every user's PATH. */
+const SYSTEM_FOLDER = "/usr/sbin";
+
+/** 2.9 cannot sync each write to disk, and after a crash its server may never catch up with the others. */
+const OLDEST_RELEASE = "2.10.0";
+
+/**
+ * Finds nats-server: beside Node as in Weir's packages, or on `searchPath`.
+ * @param given the file that a setting names
+ * @param isNewCluster rejects versions with known defects, which an existing cluster may keep using
+ * @returns its absolute path
+ * @throws MeshError INVALID_ARGUMENT
+ */
+export async function findNatsProgram(
+  given: string | undefined,
+  searchPath = "",
+  isNewCluster = false,
+): Promise<string> {
+  const unusable = (why: string): MeshError => {
+    const needs = isNewCluster
+      ? `a new cluster needs nats-server ${RECOMMENDED_NATS}`
+      : "this replica runs nats-server 2.10";
+    const message = `${needs} or newer, but ${why}; install it or Weir's own package, or name it with --nats-program`;
+    return new MeshError("INVALID_ARGUMENT", message);
+  };
+  const folders = [dirname(process.execPath), ...searchPath.split(delimiter), SYSTEM_FOLDER];
+  const found = folders.flatMap((folder) => (folder === "" ? [] : join(folder, "nats-server")));
+  const path = (given === undefined ? found : [given]).find(isProgram);
+  if (path === undefined)
+    throw unusable(given === undefined ? "there is none on PATH" : `${given} is no program`);
+  const { stdout } = await promisify(execFile)(resolve(path), ["-v"], {
+    timeout: VERSION_TIMEOUT_MS,
+  }).catch((error: unknown) => Promise.reject(unusable(errorMessage(error))));
+  const [version] = /(?<=^nats-server: v)\d+\.\d+\S*/.exec(stdout) ?? [];
+  if (version === undefined || isOlderNats(version, OLDEST_RELEASE))
+    throw unusable(`${path} is ${version ?? "another program"}`);
+  if (isNewCluster && natsDefectsOf(version).length > 0)
+    throw unusable(
+      `${path} is ${version}, which has known defects (docs/reference/nats-versions.md)`,
+    );
+  return resolve(path);
+}
+
+function isProgram(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,27 @@
+import { peerTimeout } from "../core/peer-timeout.ts";
+import type { Clock } from "../timing/clock.ts";
+
+/** An operation took longer than its limit. */
+export class TimedOutError extends Error {
+  override readonly name = "TimedOutError";
+}
+
+/**
+ * Settles with `work`, or rejects after `limitMs`. Promises of the client of `nats` may never settle once
+ * the connection is closed.
+ *
+ * @throws TimedOutError
+ */
+export function withinTime<T>(
+  work: Promise<T>,
+  limitMs: number,
+  clock: Clock,
+  what: string,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const cancel = peerTimeout(clock, limitMs, () => {
+      reject(new TimedOutError(`${what} took longer than ${limitMs} ms`));
+    });
+    work.then(resolve, reject).finally(cancel);
+  });
+}

@@ -1,0 +1,170 @@
+import type { LookupAddress } from "node:dns";
+import { lookup } from "node:dns/promises";
+import type { LookupFunction, Socket } from "node:net";
+import type { NameResolver } from "./name-resolver.ts";
+
+/** How long a lookup result is cached. Short, because a restarted container has a new address. */
+const FRESH_MS = 5_000;
+
+/** How often a host name with open connections is resolved again, to detect an address change. */
+export const HOST_RECHECK_MS = 10_000;
+
+/** How long a cached address is used while lookups fail. Later, it may belong to another machine. */
+const MAX_STALE_MS = 60_000;
+
+/**
+ * The limit of concurrent lookups. The system resolver blocks a thread while it waits, for 10 s or more if a name has
+ * been removed, and Node has only four threads, which file access also needs.
+ */
+const MAX_AT_ONCE = 2;
+
+/** The size of the name cache: more than the instances on one machine use. The oldest entry is evicted first. */
+const MAX_NAMES = 10_000;
+
+interface Name {
+  readonly text: string;
+  addresses: readonly LookupAddress[];
+  answeredAtMs: number;
+  /** When the last lookup was queued, whether it succeeded or not. */
+  askedAtMs: number;
+  /** The running or queued lookup, shared by all callers for this name. */
+  pending: Promise<void> | undefined;
+  failure: NodeJS.ErrnoException | undefined;
+}
+
+/** The resolver and the clock, which tests replace. */
+export interface HostLookupOptions {
+  readonly resolve: (host: string) => Promise<readonly LookupAddress[]>;
+  readonly nowMs: () => number;
+}
+
+/**
+ * Resolves host names for connections to endpoints. A known name is answered at once and refreshed in the
+ * background, so that an unresponsive name server does not delay connections to known hosts.
+ */
+export class HostLookup {
+  readonly #options: HostLookupOptions;
+  readonly #names = new Map<string, Name>();
+  readonly #waiting: { readonly name: Name; readonly start: () => void }[] = [];
+  #running = 0;
+
+  constructor(options: HostLookupOptions) {
+    this.#options = options;
+  }
+
+  /** For the option `lookup` of `net.connect`. */
+  readonly lookup: LookupFunction = (host, { all }, callback) => {
+    this.addresses(host).then(
+      (addresses) => {
+        const [first = { address: "", family: 0 }] = addresses;
+        if (all === true) callback(null, [...addresses]);
+        else callback(null, first.address, first.family);
+      },
+      (error: NodeJS.ErrnoException) => callback(error, ""),
+    );
+  };
+
+  /** @throws Error of `node:dns` when the name has no address. */
+  async addresses(host: string): Promise<readonly LookupAddress[]> {
+    const name = this.#name(host);
+    const isFresh = this.#options.nowMs() - name.answeredAtMs < FRESH_MS;
+    const lookup = isFresh ? undefined : this.#refresh(name);
+    if (name.addresses.length === 0) await lookup;
+    if (name.addresses.length > 0) return name.addresses;
+    throw name.failure ?? Object.assign(new Error(`${host} has no address`), { code: "ENOTFOUND" });
+  }
+
+  /** Returns the cached addresses of a host, if any. Stale entries are refreshed in the background. */
+  known(host: string): readonly LookupAddress[] {
+    const name = this.#name(host);
+    if (this.#options.nowMs() - name.askedAtMs >= HOST_RECHECK_MS) void this.#refresh(name);
+    return name.addresses;
+  }
+
+  #name(text: string): Name {
+    const known = this.#names.get(text);
+    if (known !== undefined) return known;
+    const [oldest] = this.#names.keys();
+    if (oldest !== undefined && this.#names.size >= MAX_NAMES) this.#names.delete(oldest);
+    const never = { answeredAtMs: Number.NEGATIVE_INFINITY, askedAtMs: Number.NEGATIVE_INFINITY };
+    const name = { text, addresses: [], ...never, pending: undefined, failure: undefined };
+    this.#names.set(text, name);
+    return name;
+  }
+
+  #refresh(name: Name): Promise<void> {
+    name.pending ??= new Promise<void>((start) => {
+      name.askedAtMs = this.#options.nowMs();
+      this.#waiting.push({ name, start });
+      this.#startNext();
+    })
+      .then(() => this.#options.resolve(name.text))
+      .then(
+        (addresses) => this.#answered(name, addresses),
+        (error: NodeJS.ErrnoException) => this.#failed(name, error),
+      )
+      .finally(() => {
+        name.pending = undefined;
+        this.#running--;
+        this.#startNext();
+      });
+    return name.pending;
+  }
+
+  /** Starts the next queued lookup. Names whose last lookup failed go last, because they are slow to resolve. */
+  #startNext(): void {
+    if (this.#running >= MAX_AT_ONCE) return;
+    const healthy = this.#waiting.findIndex(({ name }) => name.failure === undefined);
+    const [next] = this.#waiting.splice(Math.max(healthy, 0), 1);
+    if (next === undefined) return;
+    this.#running++;
+    next.start();
+  }
+
+  #answered(name: Name, addresses: readonly LookupAddress[]): void {
+    name.addresses = addresses;
+    name.answeredAtMs = this.#options.nowMs();
+    name.failure = undefined;
+  }
+
+  /** Drops the cached addresses if the name does not exist. After other failures they last up to MAX_STALE_MS. */
+  #failed(name: Name, error: NodeJS.ErrnoException): void {
+    name.failure = error;
+    const isTooOld = this.#options.nowMs() - name.answeredAtMs > MAX_STALE_MS;
+    if (error.code === "ENOTFOUND" || isTooOld) name.addresses = [];
+  }
+}
+
+/** One instance for the whole process, because it limits the use of the process-wide thread pool. */
+export const sharedLookup = new HostLookup({
+  resolve: (host) => lookup(host, { all: true }),
+  nowMs: () => performance.now(),
+});
+
+export const { lookup: lookupHost } = sharedLookup;
+
+/**
+ * Whether any socket is connected to an address that `host` no longer resolves to. Returns false if the host has no
+ * address, for example while the name server is down, because only the open connections still work then.
+ */
+export function hasHostAddressChanged(host: string, sockets: Iterable<Socket>): boolean {
+  const addresses = sharedLookup.known(host).map(({ address }) => withoutZone(address));
+  if (addresses.length === 0) return false;
+  for (const { remoteAddress, destroyed } of sockets) {
+    if (destroyed || remoteAddress === undefined) continue;
+    if (!addresses.includes(withoutZone(remoteAddress))) return true;
+  }
+  return false;
+}
+
+/** A link-local address may end in `%eth0`. */
+function withoutZone(address: string): string {
+  return address.replace(/%.*/, "");
+}
+
+/** `sharedLookup` as a NameResolver, for callers that choose among a host's addresses themselves. */
+export const systemNameResolver: NameResolver = {
+  async addresses(host) {
+    return (await sharedLookup.addresses(host)).map(({ address }) => address);
+  },
+};

@@ -1,0 +1,78 @@
+import { peerTimeout } from "../core/peer-timeout.ts";
+import { socketShortage } from "../network/error-text.ts";
+import { systemClock } from "../timing/system-clock.ts";
+import type { ProbeResult } from "./prober.ts";
+
+/** Callbacks that end a running probe. */
+export interface ProbeCallbacks {
+  /** Ends the probe; later calls change nothing. */
+  readonly settle: (ok: boolean, detail: string, more?: Omit<ProbeResult, "ok" | "detail">) => void;
+  /** Ends the probe because the connection failed. */
+  readonly fail: (error: unknown) => void;
+}
+
+/**
+ * Runs a probe until it settles, times out or is aborted.
+ *
+ * @param start begins the probe and returns a function that closes its connection, called once at the end.
+ */
+export function settleProbe(
+  timeoutMs: number,
+  signal: AbortSignal,
+  start: (probe: ProbeCallbacks) => () => void,
+): Promise<ProbeResult> {
+  return new Promise((resolve) => {
+    let close: (() => void) | undefined;
+    let isSettled = false;
+    const settle: ProbeCallbacks["settle"] = (ok, detail, more) => {
+      if (isSettled) return;
+      isSettled = true;
+      cancelTimeout();
+      signal.removeEventListener("abort", onAbort);
+      close?.();
+      resolve({ ok, detail, ...more });
+    };
+    const fail = (error: unknown): void => {
+      const shortage = socketShortage(error);
+      if (shortage) settle(false, `the probe was not sent: ${shortage}`, { isUnsent: true });
+      else settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
+    };
+    const onAbort = (): void => settle(false, "the probe was cancelled");
+    const cancelTimeout = peerTimeout(systemClock, timeoutMs, () =>
+      settle(false, `no answer within ${timeoutMs} ms`),
+    );
+    signal.addEventListener("abort", onAbort);
+    if (signal.aborted) {
+      onAbort();
+      return;
+    }
+    try {
+      close = start({ settle, fail });
+    } catch (error) {
+      // Node throws at once for a port or a path that cannot exist.
+      fail(error);
+      return;
+    }
+    if (isSettled) close();
+  });
+}
+
+/** True when the connection was refused; for a name with several addresses, by all of them. */
+function wasRefused(error: unknown): boolean {
+  if (error instanceof AggregateError) return error.errors.every(wasRefused);
+  if (!(error instanceof Error)) return false;
+  return ("code" in error && error.code === "ECONNREFUSED") || wasRefused(error.cause);
+}
+
+function describeFailure(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const code = "code" in error ? error.code : undefined;
+  switch (code) {
+    case "ECONNREFUSED":
+      return "connection refused: nothing listens there";
+    case "ECONNRESET":
+      return "the connection was reset before an answer";
+    default:
+      return error.message === "" ? String(code ?? error.name) : error.message;
+  }
+}

@@ -1,0 +1,16 @@
+import { connect } from "node:net";
+import { dialOptions } from "../listener/dial.ts";
+import type { Prober, TcpProbeTarget } from "./prober.ts";
+import { settleProbe } from "./settle-probe.ts";
+
+/** Opens a connection and closes it at once. */
+export const tcpProber: Prober<TcpProbeTarget> = {
+  probe(target, timeoutMs, signal) {
+    return settleProbe(timeoutMs, signal, ({ settle, fail }) => {
+      const socket = connect(dialOptions({ kind: "hostname", value: target.host }, target.port));
+      socket.on("error", fail);
+      socket.on("connect", () => settle(true, "connection accepted"));
+      return () => socket.destroy();
+    });
+  },
+};

@@ -1,0 +1,62 @@
+import { PerformanceObserver } from "node:perf_hooks";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import type { Admission } from "../listener/admission.ts";
+
+interface HeapLimits {
+  /** The size of both semi-spaces of V8's young generation together. */
+  readonly youngBytes: number;
+  /** How far the old generation grows between two full collections. */
+  readonly growthPercent: number;
+}
+
+/** With a smaller young generation, requests in flight survive two collections, which costs a quarter more CPU time. */
+const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
+
+/**
+ * With the usual limits, queued HTTP/2 requests would cause full collections that take a quarter of the CPU time.
+ * Other backlogs keep the usual limits, because a larger heap costs them much memory for little throughput.
+ */
+const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
+
+/**
+ * Frees the memory that only startup needed, about half of the heap, which V8 would retain in a mostly idle process.
+ * Takes about 60 ms.
+ */
+export function releaseStartMemory(): void {
+  setFlagsFromString("--expose-gc");
+  const collect: (options: object) => void = runInNewContext("gc");
+  collect({ type: "major", execution: "sync", flavor: "last-resort" });
+}
+
+/**
+ * Limits heap growth in a process with rare bursts of work. By default, V8 keeps a young generation of up to 130 MB
+ * after a burst, and lets the old generation grow to four times its live size. Call before loading the program's code.
+ */
+export function keepHeapSmall(): void {
+  setFlagsFromString(growthFlags(USUAL, Number.POSITIVE_INFINITY));
+}
+
+/**
+ * Limits a proxy's heap, which a burst of short connections would grow by 150 MB. Adjusts the growth factor after each
+ * collection, because V8 reads `--max-semi-space-size` only at startup.
+ */
+export function limitHeapGrowth(admission: Admission): void {
+  let flags = "";
+  const update = (): void => {
+    const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
+    const wanted = growthFlags(
+      admission.hadStreamBacklog ? WITH_BACKLOG : USUAL,
+      young?.space_size ?? 0,
+    );
+    if (wanted !== flags) setFlagsFromString(wanted);
+    flags = wanted;
+  };
+  update();
+  new PerformanceObserver(update).observe({ type: "gc" });
+}
+
+function growthFlags(limits: HeapLimits, youngBytes: number): string {
+  const factor = youngBytes >= limits.youngBytes ? 1 : 2;
+  return `--semi-space-growth-factor=${factor} --heap-growing-percent=${limits.growthPercent}`;
+}

@@ -1,0 +1,39 @@
+/** Log levels for the systemd journal, which takes a line's priority from a prefix and removes that prefix. Source: sd-daemon(3). */
+import { fstatSync } from "node:fs";
+import type { Log } from "../log/log.ts";
+
+const PRIORITIES = { debug: 7, info: 6, warn: 4, error: 3 } as const;
+
+type Level = keyof typeof PRIORITIES;
+
+/** Whether standard error goes to the journal. A process with redirected output also inherits JOURNAL_STREAM. */
+export function isJournal(env: Readonly<Record<string, string | undefined>>): boolean {
+  if (!env["JOURNAL_STREAM"]) return false;
+  const { dev, ino } = fstatSync(2, { bigint: true });
+  return env["JOURNAL_STREAM"] === `${dev}:${ino}`;
+}
+
+/** Prefixes each line with the journal priority of the level. */
+export function journalText(level: Level, text: string): string {
+  return text.replace(/[^\n]+/g, `<${PRIORITIES[level]}>$&`);
+}
+
+/** @param open creates a synchronous log that passes its output through `prefixed` */
+export function journalLog(open: (prefixed: (text: string) => string) => Log): Log {
+  let current: Level = "info";
+  const log = open((text) => journalText(current, text));
+  const at =
+    (level: Level) =>
+    (fields: object, message: string): void => {
+      current = level;
+      log[level](fields, message);
+      current = "info";
+    };
+  return {
+    debug: at("debug"),
+    info: at("info"),
+    warn: at("warn"),
+    error: at("error"),
+    ...(log.request && { request: log.request.bind(log) }),
+  };
+}

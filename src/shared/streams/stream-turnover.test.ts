@@ -1,0 +1,148 @@
+import { expect, test } from "vitest";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import type { Random } from "../core/random.ts";
+import {
+  LEAVE_WITHIN_MS,
+  REBALANCE_WINDOW_MS,
+  STREAM_AGE_MS,
+  StreamTurnover,
+} from "./stream-turnover.ts";
+
+class TestStream {
+  drainedAtMs: number | undefined;
+  endedAtMs: number | undefined;
+  readonly #clock: FakeClock;
+
+  constructor(clock: FakeClock) {
+    this.#clock = clock;
+  }
+
+  drain(): void {
+    this.drainedAtMs = this.#clock.nowMs();
+  }
+
+  end(): void {
+    this.endedAtMs = this.#clock.nowMs();
+  }
+}
+
+function turning(count: number, random: Random = seededRandom(1), hasElsewhere = () => true) {
+  const clock = new FakeClock();
+  const turnover = new StreamTurnover({ clock, random, hasElsewhere });
+  const streams = Array.from({ length: count }, () => new TestStream(clock));
+  for (const stream of streams) turnover.opened(stream, "watch");
+  return { clock, turnover, streams };
+}
+
+const asked = (streams: readonly TestStream[]) =>
+  streams.filter(({ drainedAtMs }) => drainedAtMs !== undefined);
+
+/** Advances the clock in steps short enough for every sweep to run. */
+function advance(clock: FakeClock, ms: number): void {
+  for (let passedMs = 0; passedMs < ms; passedMs += 1_000) clock.advance(1_000);
+}
+
+test("old streams are drained, each at a different time", () => {
+  const { clock, streams } = turning(200);
+  advance(clock, STREAM_AGE_MS / 2 - 1_000);
+  expect(asked(streams)).toEqual([]);
+  advance(clock, STREAM_AGE_MS / 2);
+  const half = asked(streams).length;
+  expect(half).toBeGreaterThan(70);
+  expect(half).toBeLessThan(130);
+  advance(clock, STREAM_AGE_MS / 2 + 2_000);
+  expect(asked(streams)).toHaveLength(200);
+});
+
+test("a stream that stays open after a drain request is ended, and a closed stream is not", () => {
+  const { clock, turnover, streams } = turning(2, () => 0);
+  advance(clock, STREAM_AGE_MS / 2);
+  const [stays, leaves] = streams;
+  if (stays === undefined || leaves === undefined) throw new Error("two streams were opened");
+  expect(asked(streams)).toHaveLength(2);
+  turnover.closed(leaves);
+  advance(clock, LEAVE_WITHIN_MS);
+  expect(stays.endedAtMs).toBe(STREAM_AGE_MS / 2 + LEAVE_WITHIN_MS);
+  expect(leaves.endedAtMs).toBeUndefined();
+});
+
+test("streams are drained only when there is another replica", () => {
+  let hasElsewhere = false;
+  const { clock, turnover, streams } = turning(
+    1,
+    () => 0,
+    () => hasElsewhere,
+  );
+  advance(clock, STREAM_AGE_MS);
+  turnover.rebalance(1);
+  advance(clock, REBALANCE_WINDOW_MS);
+  expect(asked(streams)).toEqual([]);
+  hasElsewhere = true;
+  advance(clock, STREAM_AGE_MS);
+  expect(asked(streams)).toHaveLength(1);
+});
+
+test("a rebalance drains a share of the streams within 10 s, and leaves the others open", () => {
+  const { clock, turnover, streams } = turning(1_000);
+  const chosen = turnover.rebalance(1 / 3);
+  expect(chosen).toBeGreaterThan(270);
+  expect(chosen).toBeLessThan(400);
+  advance(clock, REBALANCE_WINDOW_MS / 2);
+  const early = asked(streams).length;
+  expect(early).toBeGreaterThan(chosen / 3);
+  expect(early).toBeLessThan(chosen);
+  advance(clock, REBALANCE_WINDOW_MS / 2 + 1_000);
+  expect(asked(streams)).toHaveLength(chosen);
+});
+
+test("no stream is drained twice", () => {
+  const { clock, turnover } = turning(10);
+  expect(turnover.rebalance(1)).toBe(10);
+  advance(clock, REBALANCE_WINDOW_MS);
+  expect(turnover.rebalance(1)).toBe(0);
+});
+
+test("no stream is drained after the turnover has stopped", () => {
+  const { clock, turnover, streams } = turning(10);
+  turnover.stop();
+  advance(clock, 2 * STREAM_AGE_MS);
+  expect(asked(streams)).toEqual([]);
+});
+
+test("a partitioned replica drains clients that know no other replica, and keeps returning clients longer", () => {
+  const { clock, turnover } = turning(0, seededRandom(1), () => false);
+  turnover.setCutOff(true);
+  const staysMs = Array.from({ length: 10 }, () => {
+    const [stream, openedAtMs] = [new TestStream(clock), clock.nowMs()];
+    turnover.opened(stream, "xds", "client");
+    while (stream.drainedAtMs === undefined) clock.advance(1_000);
+    turnover.closed(stream);
+    return stream.drainedAtMs - openedAtMs;
+  });
+  expect(Math.max(...staysMs.slice(0, 3))).toBeLessThanOrEqual(REBALANCE_WINDOW_MS);
+  expect(staysMs.at(-1)).toBeGreaterThanOrEqual(150_000);
+  expect(staysMs.at(-1)).toBeLessThanOrEqual(300_000);
+});
+
+test("clients are not drained if the replica's partition ends in time", () => {
+  const { clock, turnover, streams } = turning(20);
+  turnover.setCutOff(true);
+  turnover.setCutOff(false);
+  advance(clock, 60_000);
+  expect(asked(streams)).toEqual([]);
+});
+
+test("a pinned stream leaves only a partitioned replica", () => {
+  const { clock, turnover } = turning(0);
+  const stream = Object.assign(new TestStream(clock), { isPinned: true });
+  turnover.opened(stream, "watch");
+  advance(clock, 2 * STREAM_AGE_MS);
+  turnover.rebalance(1);
+  turnover.move("watch", ["other"]);
+  advance(clock, 2 * REBALANCE_WINDOW_MS);
+  expect(asked([stream])).toEqual([]);
+  turnover.setCutOff(true);
+  advance(clock, 2 * REBALANCE_WINDOW_MS);
+  expect(asked([stream])).toEqual([stream]);
+});

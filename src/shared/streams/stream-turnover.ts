@@ -1,0 +1,250 @@
+import type { Random } from "../core/random.ts";
+import type { Clock } from "../timing/clock.ts";
+import type { StreamCounts, StreamKind } from "./core/stream-shares.ts";
+
+/**
+ * The mean lifetime of a stream, randomized by ±50 %. Any imbalance of agents evens out in about an hour, and 10,000
+ * agents cause two to four reconnects a second.
+ */
+export const STREAM_AGE_MS = 45 * 60_000;
+
+/** Streams that move to a new replica are spread over this time. */
+export const REBALANCE_WINDOW_MS = 10_000;
+
+/** A stream that is still open this long after its agent was asked to leave is ended. */
+export const LEAVE_WITHIN_MS = 5_000;
+
+/** A small number of streams moves at this rate, and so finishes before `REBALANCE_WINDOW_MS`. */
+const MOVES_PER_SECOND = 100;
+
+/** A younger stream may not have had its first response, and gRPC's xDS clients would treat its end as a failure. */
+const MIN_MOVED_AGE_MS = 2_000;
+
+const SWEEP_MS = 1_000;
+
+/**
+ * Behind a load balancer, a client may return to a partitioned replica this often by chance. After that, it stays
+ * longer.
+ */
+const QUICK_VISITS = 3;
+
+/** The longest a partitioned replica keeps a stream. If all are partitioned, 10,000 agents cause 40 reconnects a second. */
+const MAX_CUT_OFF_STAY_MS = 300_000;
+
+/** The number of clients whose returns are counted: three times the streams that a replica accepts. */
+const MAX_VISITORS = 120_000;
+
+/** A stream that can be asked to move to another replica. */
+export interface MovableStream {
+  /** A pinned stream is never moved for its age or for balance, but still leaves a partitioned replica. */
+  readonly isPinned?: boolean;
+  /** @param moveTo the id of the replica that its client should try first; `""` for any */
+  drain(retryAfterMs: number, reason: string, moveTo: string): void;
+  /** Ends the stream with status OK. */
+  end(): void;
+}
+
+interface TrackedStream {
+  readonly kind: StreamKind;
+  readonly isPinned: boolean;
+  readonly client: string;
+  readonly openedAtMs: number;
+  moveTo: string;
+  dueAtMs: number;
+  reason: string;
+  isAsked: boolean;
+}
+
+export interface TurnoverOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** The mean lifetime of a stream, randomized by ±50 %. Default: `STREAM_AGE_MS`. */
+  readonly streamAgeMs?: number | undefined;
+  /** Whether another replica exists. If not, streams are not moved. */
+  readonly hasElsewhere: () => boolean;
+}
+
+/**
+ * Asks streams to move to another replica: when they are old, when a replica joins, and while this one is partitioned.
+ * xDS streams never move for age: their clients choose the replica, and a drain waits for each client that left.
+ */
+export class StreamTurnover {
+  readonly #options: TurnoverOptions;
+  readonly #stays = new Map<MovableStream, TrackedStream>();
+  readonly #counts = { watch: 0, attach: 0, xds: 0 };
+  /** How often each client was drained since this replica was partitioned; `undefined` without a partition. */
+  #visits: Map<string, number> | undefined;
+  #cancelSweep: () => void;
+
+  constructor(options: TurnoverOptions) {
+    this.#options = options;
+    this.#cancelSweep = this.#scheduleSweep();
+  }
+
+  get counts(): StreamCounts {
+    return { ...this.#counts };
+  }
+
+  /** @param client identifies the client across reconnects */
+  opened(stream: MovableStream, kind: StreamKind, client = ""): void {
+    this.closed(stream);
+    const { isPinned = false } = stream;
+    const times = {
+      openedAtMs: this.#options.clock.nowMs(),
+      dueAtMs: this.#oldAtMs({ kind, isPinned }),
+    };
+    const stay = {
+      kind,
+      isPinned,
+      client: `${kind} ${client}`,
+      ...times,
+      moveTo: "",
+      reason: OLD,
+      isAsked: false,
+    };
+    this.#stays.set(stream, stay);
+    if (this.#visits !== undefined) this.#shorten(stay);
+    this.#counts[kind]++;
+  }
+
+  closed(stream: MovableStream): void {
+    const stay = this.#stays.get(stream);
+    if (stay !== undefined) this.#counts[stay.kind]--;
+    this.#stays.delete(stream);
+  }
+
+  /**
+   * Asks randomly chosen streams to move, within 10 s.
+   * @param moves one target replica id per stream to move
+   */
+  move(kind: StreamKind, moves: readonly string[]): { asked: number; withinMs: number } {
+    const { clock, random } = this.#options;
+    const nowMs = clock.nowMs();
+    const withinMs = Math.min(REBALANCE_WINDOW_MS, (1_000 * moves.length) / MOVES_PER_SECOND);
+    const stays = [...this.#stays.values()].filter(
+      (stay) =>
+        stay.kind === kind &&
+        !stay.isPinned &&
+        !stay.isAsked &&
+        nowMs - stay.openedAtMs >= MIN_MOVED_AGE_MS,
+    );
+    let asked = 0;
+    for (const [i, stay] of stays.entries()) {
+      // Selection sampling. Source: Knuth, TAOCP 3.4.2, algorithm S.
+      if (random() * (stays.length - i) >= moves.length - asked) continue;
+      stay.dueAtMs = Math.min(stay.dueAtMs, nowMs + random() * withinMs);
+      stay.reason = REBALANCED;
+      stay.moveTo = moves[asked++] ?? "";
+    }
+    return { asked, withinMs };
+  }
+
+  /** Sets the replicas that streams move to when this replica stops. @param moves one replica id per stream */
+  setShutdownTargets(kind: StreamKind, moves: readonly string[]): void {
+    let next = 0;
+    for (const stay of this.#stays.values())
+      if (stay.kind === kind) stay.moveTo = moves[next++] ?? "";
+  }
+
+  /** The replica that was chosen for a stream; `""` for none. */
+  destinationOf(stream: MovableStream): string {
+    return this.#stays.get(stream)?.moveTo ?? "";
+  }
+
+  /**
+   * Asks a random share of the Watch streams and Attach sessions to leave within 10 s.
+   *
+   * @param share 0..1; 1/n of all streams for a replica that joined as one of n
+   * @param reason for the agents' logs
+   * @param moveTo the id of the replica that they should try first; `""` for any
+   * @returns how many streams were chosen
+   */
+  rebalance(share: number, reason = REBALANCED, moveTo = ""): number {
+    const { clock, random } = this.#options;
+    let chosen = 0;
+    for (const stay of this.#stays.values()) {
+      if (stay.kind === "xds" || stay.isPinned || stay.isAsked || random() >= share) continue;
+      const dueAtMs = clock.nowMs() + random() * REBALANCE_WINDOW_MS;
+      stay.dueAtMs = Math.min(stay.dueAtMs, dueAtMs);
+      stay.reason = reason;
+      stay.moveTo = moveTo;
+      chosen++;
+    }
+    return chosen;
+  }
+
+  /**
+   * A partitioned replica drains every client, even a client with a single address, which may be a load balancer. The
+   * other replicas may be partitioned too, so this replica keeps serving, and keeps returning clients longer.
+   */
+  setCutOff(isCutOff: boolean): void {
+    if (isCutOff === (this.#visits !== undefined)) return;
+    this.#visits = isCutOff ? new Map() : undefined;
+    for (const stay of this.#stays.values()) {
+      if (stay.isAsked) continue;
+      if (isCutOff) this.#shorten(stay);
+      else this.#restart(stay);
+    }
+  }
+
+  stop(): void {
+    this.#cancelSweep();
+  }
+
+  #shorten(stay: TrackedStream): void {
+    const { clock, random } = this.#options;
+    const returns = Math.max(0, (this.#visits?.get(stay.client) ?? 0) - QUICK_VISITS + 1);
+    const stayMs = Math.min(REBALANCE_WINDOW_MS * 2 ** returns, MAX_CUT_OFF_STAY_MS);
+    const share = returns === 0 ? random() : 0.5 + random() / 2;
+    stay.dueAtMs = Math.max(clock.nowMs() + share * stayMs, stay.openedAtMs + MIN_MOVED_AGE_MS);
+    stay.reason = CUT_OFF;
+    stay.moveTo = "";
+  }
+
+  #restart(stay: TrackedStream): void {
+    stay.dueAtMs = this.#oldAtMs(stay);
+    stay.moveTo = "";
+    stay.reason = OLD;
+  }
+
+  #sentAway({ client }: TrackedStream): void {
+    const visits = this.#visits;
+    if (visits === undefined) return;
+    if (visits.size >= MAX_VISITORS) visits.clear();
+    visits.set(client, (visits.get(client) ?? 0) + 1);
+  }
+
+  #oldAtMs({ kind, isPinned }: Pick<TrackedStream, "kind" | "isPinned">): number {
+    if (kind === "xds" || isPinned) return Number.POSITIVE_INFINITY;
+    const { clock, random, streamAgeMs = STREAM_AGE_MS } = this.#options;
+    return clock.nowMs() + streamAgeMs * (0.5 + random());
+  }
+
+  #scheduleSweep(): () => void {
+    return this.#options.clock.after(SWEEP_MS, () => {
+      this.#sweep(this.#options.clock.nowMs());
+      this.#cancelSweep = this.#scheduleSweep();
+    });
+  }
+
+  #sweep(nowMs: number): void {
+    const hasElsewhere = this.#visits !== undefined || this.#options.hasElsewhere();
+    for (const [stream, stay] of this.#stays) {
+      if (stay.dueAtMs > nowMs) continue;
+      if (stay.isAsked) {
+        this.closed(stream);
+        stream.end();
+      } else if (hasElsewhere) {
+        stay.isAsked = true;
+        stay.dueAtMs = nowMs + LEAVE_WITHIN_MS;
+        this.#sentAway(stay);
+        stream.drain(0, stay.reason, stay.moveTo);
+      } else this.#restart(stay);
+    }
+  }
+}
+
+const CUT_OFF = "this replica is cut off from the other replicas";
+const REBALANCED = "streams are rebalanced across replicas";
+
+const OLD = `the stream is old; ${REBALANCED}`;

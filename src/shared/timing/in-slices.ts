@@ -1,0 +1,15 @@
+import type { Clock } from "./clock.ts";
+
+/** The number of items processed before yielding to the event loop. */
+const SLICE = 200;
+
+/** Runs a task for each item, yielding to the event loop between batches. */
+export function inSlices<Item>(
+  clock: Clock,
+  items: readonly Item[],
+  task: (item: Item) => void,
+): void {
+  for (const item of items.slice(0, SLICE)) task(item);
+  const rest = items.slice(SLICE);
+  if (rest.length > 0) clock.after(0, () => inSlices(clock, rest, task));
+}

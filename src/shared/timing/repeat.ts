@@ -1,0 +1,17 @@
+import type { Clock } from "./clock.ts";
+
+/**
+ * Runs `task` every `everyMs`, starting after the first interval.
+ * @returns a function that stops the timer
+ */
+export function repeat(clock: Clock, everyMs: number, task: () => void): () => void {
+  let cancel: () => void;
+  const next = (): void => {
+    cancel = clock.after(everyMs, () => {
+      next();
+      task();
+    });
+  };
+  next();
+  return () => cancel();
+}

@@ -1,0 +1,91 @@
+import type { Clock } from "./clock.ts";
+import { SerialQueue } from "./serial-queue.ts";
+
+/**
+ * The delay before a failed save is retried. It is short enough to precede an operator's restart after freeing space,
+ * and long enough not to load a full disk.
+ */
+export const SAVE_RETRY_MS = 2_000;
+
+/** Saves a state, one write at a time. A failed write is retried, because the next change may be months away. */
+export class RetriedSave {
+  readonly #clock: Pick<Clock, "after">;
+  readonly #write: () => Promise<void>;
+  readonly #onFailure: (error: Error) => void;
+  readonly #queue = new SerialQueue();
+  /** The write that has not started yet. All saves until its start share it. */
+  #next: Promise<void> | undefined;
+  #cancelTimer: (() => void) | undefined;
+  #failure: Error | undefined;
+  #isDirty = false;
+  #isWriting = false;
+  #isStopped = false;
+
+  /**
+   * @param write stores the current state
+   * @param onFailure is called for the first of consecutive failures
+   */
+  constructor(
+    clock: Pick<Clock, "after">,
+    write: () => Promise<void>,
+    onFailure: (error: Error) => void,
+  ) {
+    this.#clock = clock;
+    this.#write = write;
+    this.#onFailure = onFailure;
+  }
+
+  /** The error of the last write, if that write failed. */
+  get failure(): Error | undefined {
+    return this.#failure;
+  }
+
+  get isSaved(): boolean {
+    return !this.#isDirty && !this.#isWriting;
+  }
+
+  /** Resolves after one attempt, and never rejects. */
+  save(): Promise<void> {
+    this.#isDirty = true;
+    this.#next ??= this.#queue.run(() => this.#attempt());
+    return this.#next;
+  }
+
+  /** Saves after `SAVE_RETRY_MS`, so that constant changes cost at most one write in that time. */
+  saveLater(): void {
+    this.#isDirty = true;
+    if (this.#isWriting || this.#isStopped) return;
+    this.#cancelTimer ??= this.#clock.after(SAVE_RETRY_MS, () => void this.save());
+  }
+
+  /** Resolves when the writes requested so far have ended. */
+  finished(): Promise<void> {
+    return this.#queue.finished();
+  }
+
+  /** Stops retrying, and makes a last attempt if the state is unsaved. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+    await this.finished();
+    if (this.#isDirty) await this.save();
+  }
+
+  async #attempt(): Promise<void> {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    this.#next = undefined;
+    this.#isDirty = false;
+    this.#isWriting = true;
+    try {
+      await this.#write();
+      this.#failure = undefined;
+    } catch (error) {
+      if (this.#failure === undefined) this.#onFailure(error as Error);
+      this.#failure = error as Error;
+      this.#isDirty = true;
+    }
+    this.#isWriting = false;
+    if (this.#isDirty) this.saveLater();
+  }
+}

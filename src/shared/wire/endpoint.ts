@@ -1,0 +1,172 @@
+import { BinaryWriter } from "@bufbuild/protobuf/wire";
+import type { Removal as RemovalMessage } from "../../gen/weir/v1/discovery.ts";
+import {
+  Endpoint as EndpointMessage,
+  RemovalReason as ReasonCode,
+  EndpointState as StateCode,
+} from "../../gen/weir/v1/types.ts";
+import type {
+  ContentVersion,
+  Endpoint,
+  EndpointState,
+  Removal,
+  RemovalReason,
+} from "../core/endpoint.ts";
+import type { InstanceId, RegistrationId } from "../core/names.ts";
+import {
+  addressFromWire,
+  addressToWire,
+  localityFromWire,
+  localityToWire,
+  metadataFromWire,
+  metadataToWire,
+  portsFromWire,
+  portsToWire,
+  safeIntegerFromWire,
+} from "./parts.ts";
+
+/**
+ * Encoded endpoints. An endpoint is immutable, so it is encoded once for all updates that contain it. The
+ * bytes are freed with the endpoint.
+ */
+const encoded = new WeakMap<Endpoint, Uint8Array>();
+
+/** Shared by all calls, since `finish` copies and resets it. A new writer would reallocate its buffer several times. */
+const writer = new BinaryWriter();
+
+/** The bytes of a `weir.v1.Endpoint`. They are shared and must not be changed. */
+export function encodeEndpoint(endpoint: Endpoint): Uint8Array {
+  const known = encoded.get(endpoint);
+  if (known !== undefined) return known;
+  const bytes = EndpointMessage.encode(endpointToWire(endpoint), writer).finish();
+  encoded.set(endpoint, bytes);
+  return bytes;
+}
+
+export function endpointToWire(endpoint: Endpoint): EndpointMessage {
+  return {
+    id: endpoint.id,
+    registrationId: endpoint.registrationId,
+    address: addressToWire(endpoint.address),
+    ports: portsToWire(endpoint.ports),
+    weight: endpoint.weight,
+    priority: endpoint.priority,
+    locality: localityToWire(endpoint.locality),
+    state: endpointStateToWire(endpoint.state),
+    metadata: metadataToWire(endpoint.metadata),
+    hash: endpoint.hash,
+    operatorRevision: BigInt(endpoint.operatorRevision),
+    firstRegistered: BigInt(endpoint.firstRegistered ?? 0),
+    contentVersion: versionToWire(endpoint.contentVersion),
+  };
+}
+
+/**
+ * Converts without validation, because agents reject unusable endpoints one by one. An address of an
+ * unknown kind becomes `NO_ADDRESS`.
+ *
+ * @throws MeshError PROTOCOL_VIOLATION for a revision or time above 2^53 - 1.
+ */
+export function endpointFromWire(message: EndpointMessage): Endpoint {
+  return {
+    id: message.id as InstanceId,
+    registrationId: message.registrationId as RegistrationId,
+    address: addressFromWire(message.address),
+    ports: portsFromWire(message.ports),
+    weight: message.weight,
+    priority: message.priority,
+    locality: localityFromWire(message.locality),
+    state: endpointStateFromWire(message.state),
+    metadata: metadataFromWire(message.metadata),
+    hash: message.hash,
+    operatorRevision: safeIntegerFromWire(message.operatorRevision, "operator_revision"),
+    firstRegistered: safeIntegerFromWire(message.firstRegistered, "first_registered"),
+    ...versionFromWire(message.contentVersion),
+  };
+}
+
+function versionToWire(version: ContentVersion = []): bigint[] {
+  return version.map(BigInt);
+}
+
+function versionFromWire(numbers: readonly bigint[]): Pick<Endpoint, "contentVersion"> {
+  return numbers.length === 0 ? {} : { contentVersion: numbers.map(Number) };
+}
+
+const STATE_CODES: Readonly<Record<EndpointState, StateCode>> = {
+  healthy: StateCode.ENDPOINT_STATE_HEALTHY,
+  unhealthy: StateCode.ENDPOINT_STATE_UNHEALTHY,
+  suspect: StateCode.ENDPOINT_STATE_SUSPECT,
+  draining: StateCode.ENDPOINT_STATE_DRAINING,
+};
+
+export function endpointStateToWire(state: EndpointState): StateCode {
+  return STATE_CODES[state];
+}
+
+/** Unknown states of newer servers become `unhealthy`, so that the endpoint is not picked. */
+export function endpointStateFromWire(code: StateCode): EndpointState {
+  switch (code) {
+    case StateCode.ENDPOINT_STATE_HEALTHY:
+      return "healthy";
+    case StateCode.ENDPOINT_STATE_SUSPECT:
+      return "suspect";
+    case StateCode.ENDPOINT_STATE_DRAINING:
+      return "draining";
+    default:
+      return "unhealthy";
+  }
+}
+
+export function removalToWire({
+  id,
+  registrationId,
+  reason,
+  contentVersion,
+}: Removal): RemovalMessage {
+  return {
+    id,
+    registrationId,
+    reason: removalReasonToWire(reason),
+    contentVersion: versionToWire(contentVersion),
+  };
+}
+
+export function removalFromWire({
+  id,
+  registrationId,
+  reason,
+  contentVersion,
+}: RemovalMessage): Removal {
+  return {
+    id: id as InstanceId,
+    registrationId: registrationId as RegistrationId,
+    reason: removalReasonFromWire(reason),
+    ...versionFromWire(contentVersion),
+  };
+}
+
+const REASON_CODES: Readonly<Record<RemovalReason, ReasonCode>> = {
+  deregistered: ReasonCode.REMOVAL_REASON_DEREGISTERED,
+  expired: ReasonCode.REMOVAL_REASON_EXPIRED,
+  superseded: ReasonCode.REMOVAL_REASON_SUPERSEDED,
+  evicted: ReasonCode.REMOVAL_REASON_EVICTED,
+};
+
+export function removalReasonToWire(reason: RemovalReason): ReasonCode {
+  return REASON_CODES[reason];
+}
+
+/** Maps unknown reasons from newer servers to `expired`, the reason that least restricts the instance's return. */
+export function removalReasonFromWire(code: ReasonCode): RemovalReason {
+  switch (code) {
+    case ReasonCode.REMOVAL_REASON_DEREGISTERED:
+      return "deregistered";
+    case ReasonCode.REMOVAL_REASON_SUPERSEDED:
+      return "superseded";
+    case ReasonCode.REMOVAL_REASON_EVICTED:
+      return "evicted";
+    default:
+      return "expired";
+  }
+}

@@ -1,0 +1,9 @@
+import { PendingReason } from "../../gen/weir/v1/registry.ts";
+import { choice } from "./shape.ts";
+
+/** Decoding returns `undefined` for an unknown reason from a newer server. */
+export const { read: pendingReasonFromWire, write: pendingReasonToWire } = choice(
+  PendingReason,
+  "PENDING_REASON",
+  undefined,
+);

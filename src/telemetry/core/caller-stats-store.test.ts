@@ -1,0 +1,52 @@
+import { expect, test } from "vitest";
+import { serviceKey } from "../../shared/core/names.ts";
+import { CallerStatsStore } from "./caller-stats-store.ts";
+import { SERVED_NOTHING } from "./traffic-report.ts";
+
+const KEY = serviceKey("default", "orders");
+const DAY_MS = 86_400_000;
+
+const report = (more: object) => ({
+  namespace: "default",
+  service: "orders",
+  ...SERVED_NOTHING,
+  ...more,
+});
+const caller = (more: object) => ({
+  id: "",
+  address: "",
+  allowed: 0,
+  refused: 0,
+  audited: 0,
+  ...more,
+});
+
+test("a caller's counts add up, and a rejected request does not update the time of the last allowed call", () => {
+  const statsStore = new CallerStatsStore();
+  statsStore.record(report({ callers: [caller({ id: "web", allowed: 2, audited: 1 })] }), 1);
+  statsStore.record(report({ callers: [caller({ id: "web", refused: 3 })] }), 2);
+  expect(statsStore.callersOf(KEY)).toMatchObject([
+    { allowed: 2, audited: 1, refused: 3, seenAtMs: 2, allowedAtMs: 1 },
+  ]);
+});
+
+test("a flood of anonymous callers evicts no identified caller", () => {
+  const statsStore = new CallerStatsStore();
+  const flood = Array.from({ length: 1_500 }, (_, i) => caller({ address: `a${i}`, refused: 1 }));
+  statsStore.record(report({ callers: [caller({ id: "web" }), ...flood] }), 0);
+  const callers = statsStore.callersOf(KEY);
+  expect([callers.length, callers[0]?.id, callers[1]?.address]).toEqual([1_001, "web", "a500"]);
+});
+
+test("a caller is remembered for over a week, but closed ports and deleted services are forgotten", () => {
+  const statsStore = new CallerStatsStore();
+  statsStore.record(report({ callers: [caller({ id: "job" })], openPorts: ["10.0.0.1:80"] }), 0);
+  expect(statsStore.openPortsOf(KEY, 19_000)).toEqual(["10.0.0.1:80"]);
+  expect(statsStore.openPortsOf(KEY, 20_000)).toEqual([]);
+  statsStore.forgetSilent(7 * DAY_MS, () => true);
+  expect(statsStore.callersOf(KEY)).toHaveLength(1);
+  statsStore.forgetSilent(9 * DAY_MS, () => true);
+  expect(statsStore.callersOf(KEY)).toEqual([]);
+  statsStore.forgetSilent(0, () => false);
+  expect([statsStore.callersOf(KEY), statsStore.openPortsOf(KEY, 0)]).toEqual([[], []]);
+});

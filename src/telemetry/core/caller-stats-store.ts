@@ -1,0 +1,99 @@
+import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import { BoundedTable } from "./bounded-table.ts";
+import { type CallerTraffic, type InboundTraffic, MAX_CALLERS } from "./traffic-report.ts";
+
+/** How long an idle caller is remembered: long enough to include a weekly job. */
+const FORGET_AFTER_MS = 8 * 24 * 3_600_000;
+
+/** An open port expires after this long. Agents report their open ports every few seconds. */
+const FORGET_PORT_AFTER_MS = 20_000;
+
+/** One caller of a service, with its counts since this replica started. */
+export interface SeenCaller extends CallerTraffic {
+  readonly seenAtMs: number;
+  /** When a request or an open connection of this caller was last allowed. */
+  readonly allowedAtMs: number | undefined;
+}
+
+type Writable<Row> = { -readonly [Name in keyof Row]: Row[Name] };
+
+interface Entry {
+  /** Identified callers have their own table, so that a flood of anonymous addresses cannot evict them. */
+  readonly identified: BoundedTable<Writable<SeenCaller>>;
+  readonly anonymous: BoundedTable<Writable<SeenCaller>>;
+  readonly openPorts: BoundedTable<{ seenAtMs: number }>;
+}
+
+/** The callers of each service, as the inbound ports of its instances see them. */
+export class CallerStatsStore {
+  readonly #services = new Map<ServiceKey, Entry>();
+
+  record(traffic: InboundTraffic, nowMs: number): void {
+    const { namespace, service, callers, openPorts } = traffic;
+    if (callers.length + openPorts.length === 0) return;
+    const key = serviceKey(namespace, service);
+    const entry = this.#services.get(key) ?? newEntry();
+    this.#services.set(key, entry);
+    for (const port of openPorts) {
+      const row = entry.openPorts.use(port, () => ({ seenAtMs: nowMs }), nowMs);
+      if (row !== undefined) row.seenAtMs = nowMs;
+    }
+    for (const caller of callers) recordCaller(entry, caller, nowMs);
+  }
+
+  callersOf(key: ServiceKey): SeenCaller[] {
+    const { identified, anonymous } = this.#services.get(key) ?? newEntry();
+    return [...identified.rows(), ...anonymous.rows()];
+  }
+
+  openPortsOf(key: ServiceKey, nowMs: number): string[] {
+    const ports = this.#services.get(key)?.openPorts.entries() ?? [];
+    return ports
+      .filter(([, { seenAtMs }]) => nowMs - seenAtMs < FORGET_PORT_AFTER_MS)
+      .map(([port]) => port);
+  }
+
+  forgetSilent(nowMs: number, exists: (key: ServiceKey) => boolean): void {
+    for (const [key, { identified, anonymous }] of this.#services) {
+      if (!exists(key)) this.#services.delete(key);
+      for (const rows of [identified, anonymous]) rows.expire(nowMs - FORGET_AFTER_MS);
+    }
+  }
+}
+
+/** The counts of one caller, to which more can be added. */
+export type CallerSum = Writable<CallerTraffic>;
+
+/** Creates an empty sum for the same caller. */
+export function newCallerSum({ id, address }: CallerTraffic): CallerSum {
+  return { id, address, allowed: 0, refused: 0, audited: 0 };
+}
+
+/** Merges `more` into `sum`. */
+export function addCallerCounts(sum: CallerSum, more: CallerTraffic): void {
+  sum.allowed += more.allowed;
+  sum.refused += more.refused;
+  sum.audited += more.audited;
+}
+
+function recordCaller(entry: Entry, caller: CallerTraffic, nowMs: number): void {
+  const { id, address, allowed, refused } = caller;
+  const newRow = (): SeenCaller => ({
+    ...newCallerSum(caller),
+    seenAtMs: nowMs,
+    allowedAtMs: undefined,
+  });
+  const row = (id === "" ? entry.anonymous : entry.identified).use(id || address, newRow, nowMs);
+  if (row === undefined) return;
+  addCallerCounts(row, caller);
+  row.seenAtMs = nowMs;
+  if (allowed > 0 || refused === 0) row.allowedAtMs = nowMs;
+}
+
+function newEntry(): Entry {
+  return {
+    identified: new BoundedTable(MAX_CALLERS, "evict"),
+    anonymous: new BoundedTable(MAX_CALLERS, "evict"),
+    openPorts: new BoundedTable(MAX_CALLERS, "evict"),
+  };
+}

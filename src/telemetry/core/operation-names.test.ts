@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { resultOfStatus } from "../../proxy/core/outcome.ts";
+import { OTHER_OPERATION } from "../../shared/core/operation.ts";
+import { SUCCESS } from "../../shared/core/request-outcome.ts";
+import { MAX_OPERATIONS, OperationNames } from "./operation-names.ts";
+
+test.each([200, 404])(
+  "after a flood of unique paths with status %i, a repeated path is still admitted",
+  (status) => {
+    const names = new OperationNames();
+    const flood = Array.from({ length: 5_000 }, (_, i) =>
+      names.admit(`p${i}`, resultOfStatus(status)),
+    );
+    expect(new Set(flood).size).toBeLessThanOrEqual(MAX_OPERATIONS / 2 + 1);
+    const seen = [1, 2, 3].map(() => names.admit("GET /cart", SUCCESS));
+    expect(seen.at(-1)).toBe("GET /cart");
+  },
+);
+
+test("forgetting idle operation names makes room for new names", () => {
+  const names = new OperationNames();
+  for (let i = 0; i < MAX_OPERATIONS; i++) names.admit(`p${i}`, SUCCESS, 2);
+  expect(names.admit("new", SUCCESS, 2)).toBe(OTHER_OPERATION);
+  names.forgetIdle();
+  names.admit("p7", SUCCESS);
+  expect(names.forgetIdle()).toHaveLength(MAX_OPERATIONS - 1);
+  expect(names.admit("new", SUCCESS)).toBe("new");
+});

@@ -1,0 +1,58 @@
+import { hash32 } from "../../shared/core/hash.ts";
+import { OTHER_OPERATION } from "../../shared/core/operation.ts";
+import type { RequestResult } from "../../shared/core/request-outcome.ts";
+
+/** The maximum number of operation names per service. */
+export const MAX_OPERATIONS = 100;
+
+/** Beyond this count, a name must occur twice to be admitted, so that one-off paths fill at most half of the rows. */
+const ADMITTED_AT_ONCE = MAX_OPERATIONS / 2;
+
+const MAX_SEEN_ONCE = 1_000;
+
+/** The statuses that a scanner's requests typically receive. */
+const UNKNOWN_TO_SERVICE: ReadonlySet<string> = new Set(["404", "405", "UNIMPLEMENTED"]);
+
+/** Limits the number of distinct operation names of one service. */
+export class OperationNames {
+  /** The admitted names, and whether each was used since the last `forgetIdle`. */
+  readonly #admitted = new Map<string, { isUsed: boolean }>();
+  /** The hashes of names seen once. A name itself may be a string slice that retains a whole request head. */
+  readonly #seenOnce = new Set<number>();
+
+  /**
+   * @param count the number of requests
+   * @returns the name if it is admitted, otherwise `OTHER`
+   */
+  admit(name: string, { cause }: RequestResult, count = 1): string {
+    if (name === "" || name === OTHER_OPERATION) return name;
+    const known = this.#admitted.get(name);
+    if (known !== undefined) {
+      known.isUsed = true;
+      return name;
+    }
+    const isDoubtful = UNKNOWN_TO_SERVICE.has(cause);
+    const { size } = this.#admitted;
+    if (size >= (isDoubtful ? ADMITTED_AT_ONCE : MAX_OPERATIONS)) return OTHER_OPERATION;
+    const mustRepeat = isDoubtful || size >= ADMITTED_AT_ONCE;
+    if (mustRepeat && count === 1 && !this.#isRepeated(name)) return OTHER_OPERATION;
+    this.#admitted.set(name, { isUsed: true });
+    return name;
+  }
+
+  /** Removes and returns the names that were not used since the last call. */
+  forgetIdle(): string[] {
+    const idle = [...this.#admitted].flatMap(([name, { isUsed }]) => (isUsed ? [] : name));
+    for (const name of idle) this.#admitted.delete(name);
+    for (const entry of this.#admitted.values()) entry.isUsed = false;
+    return idle;
+  }
+
+  #isRepeated(name: string): boolean {
+    const hash = hash32(name);
+    if (this.#seenOnce.delete(hash)) return true;
+    if (this.#seenOnce.size >= MAX_SEEN_ONCE) this.#seenOnce.clear();
+    this.#seenOnce.add(hash);
+    return false;
+  }
+}

@@ -1,0 +1,83 @@
+import { expect, test } from "vitest";
+import { aReport, latenciesOf } from "../../../test/support/telemetry/traffic-reports.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import { NO_CONNECTIONS } from "./connection-counts.ts";
+import { ReportBatcher, reportSecondsFor } from "./report-batcher.ts";
+import { partsBySecond } from "./report-parts.ts";
+import type { OutboundTraffic } from "./traffic-report.ts";
+import { TrafficStore } from "./traffic-store.ts";
+import { TrafficTally } from "./traffic-tally.ts";
+import { UnreportedTraffic } from "./unreported-traffic.ts";
+
+const connections = { ...NO_CONNECTIONS, open: 2, sentBytes: 100 };
+const endpoints = [{ succeeded: 7, failed: 1, inFlight: 2, connections, ...latenciesOf(8, 4) }];
+const REPORT = aReport({ endpoints });
+
+function aBatcher(seconds: number): ReportBatcher {
+  const batcher = new ReportBatcher();
+  batcher.setSeconds(seconds);
+  return batcher;
+}
+
+test("only a replica with many agents asks for fewer reports", () => {
+  expect([0, 400, 401, 1_000, 20_000].map(reportSecondsFor)).toEqual([1, 1, 2, 3, 3]);
+});
+
+test("batched reports produce the same statistics as reports sent every second", () => {
+  const statsWith = (seconds: number): unknown[] => {
+    const [batcher, store] = [aBatcher(seconds), new TrafficStore()];
+    for (let nowMs = 4_000 - seconds * 1_000; nowMs <= 15_000; nowMs += 1_000) {
+      for (const report of batcher.pass([REPORT], nowMs)) store.record(report, "all", nowMs);
+      store.secondPassed(nowMs);
+    }
+    const stats = store.of(serviceKey("default", "orders"), 15_000);
+    expect(stats?.totals.outcomes.success).toBe(13 * 7);
+    return [stats?.figures(15_000), stats?.endpoints(15_000), stats?.fine.points(15_000)];
+  };
+  expect(statsWith(3)).toEqual(statsWith(1));
+});
+
+test("splitting a report into seconds loses no counts to rounding", () => {
+  const tally = new TrafficTally();
+  for (const part of partsBySecond({ ...(REPORT as OutboundTraffic), seconds: 3 })) tally.add(part);
+  expect(tally.take()).toEqual([REPORT]);
+});
+
+test("the reports of several workers form one batch, and a shorter interval loses nothing", () => {
+  const batcher = aBatcher(3);
+  const sent: string[] = [];
+  for (let nowMs = 0; nowMs <= 5_500; nowMs += 500) {
+    if (nowMs === 3_000) batcher.setSeconds(1);
+    for (const report of batcher.pass([REPORT], nowMs))
+      sent.push(`${nowMs}: ${report.endpoints[0]?.failed}`);
+  }
+  expect(sent).toEqual(["2000: 5", "5000: 6", "5500: 1"]);
+});
+
+test("a report with routed traffic, which rollouts evaluate, is not batched", () => {
+  const routes = [{ rule: "default", backend: "v2", succeeded: 1, failed: 0, latencySumMs: 1 }];
+  const routed = aReport({ routes });
+  expect(aBatcher(3).pass([REPORT, routed], 0)).toEqual([routed]);
+});
+
+test("a request counts once although its caller's report arrives late", () => {
+  const unreported = new UnreportedTraffic();
+  unreported.add(aReport({ endpoints, isServed: true, seconds: 3 }), 0);
+  expect(unreported.take(4_000)).toEqual([]);
+  unreported.add({ ...REPORT, seconds: 3 }, 4_500);
+  expect(unreported.take(5_000)).toEqual([]);
+});
+
+test("open connections are counted correctly if only some seconds have routed requests", () => {
+  const routes = [{ rule: "default", backend: "v2", succeeded: 1, failed: 0, latencySumMs: 1 }];
+  const pool = [{ inFlight: 30, connections: { ...NO_CONNECTIONS, open: 30 } }];
+  const [batcher, store] = [aBatcher(3), new TrafficStore()];
+  for (let nowMs = 0; nowMs <= 15_000; nowMs += 1_000) {
+    const report = aReport({ endpoints: pool, routes: nowMs % 3_000 === 0 ? routes : [] });
+    for (const sent of batcher.pass([report], nowMs)) store.record(sent, "all", nowMs);
+    store.secondPassed(nowMs);
+  }
+  const stats = store.of(serviceKey("default", "orders"), 15_000);
+  expect(stats?.figures(15_000).connections?.open).toBe(30);
+  expect(batcher.pass([REPORT], 90_000)).toMatchObject([{ seconds: 3 }]);
+});

@@ -1,0 +1,87 @@
+import { expect, test } from "vitest";
+import { aReport } from "../../../test/support/telemetry/traffic-reports.ts";
+import { resultOfCall } from "../../proxy/core/outcome.ts";
+import { serviceKey } from "../../shared/core/names.ts";
+import { type RequestResult, SUCCESS } from "../../shared/core/request-outcome.ts";
+import { RequestCounter } from "./request-counter.ts";
+import { RequestRows } from "./request-rows.ts";
+import type { ServiceTraffic } from "./traffic-report.ts";
+import { TrafficStore } from "./traffic-store.ts";
+import { UnreportedTraffic } from "./unreported-traffic.ts";
+
+const KEY = serviceKey("default", "orders");
+const INTERNAL = resultOfCall(13);
+const REFUSED: RequestResult = { outcome: "refused", cause: "access" };
+function report(...rows: [operation: string, RequestResult, count: number][]): ServiceTraffic {
+  const counter = new RequestCounter();
+  for (const [operation, result, count] of rows)
+    for (let i = 0; i < count; i++)
+      counter.add(operation, "a", result, result === SUCCESS ? 100 : 1);
+  return aReport({ requests: counter.take() });
+}
+
+test("failing operations are listed first, and fast failures do not lower the latency percentiles", () => {
+  const statsStore = new TrafficStore();
+  statsStore.record(
+    report(["Get", SUCCESS, 6], ["Put", SUCCESS, 1], ["Put", INTERNAL, 13]),
+    "all",
+    5_000,
+  );
+  expect(statsStore.of(KEY, 0)?.figures(6_000).requests).toMatchObject({
+    perSecond: 10,
+    serverErrorShare: 0.65,
+    p50Ms: expect.closeTo(100, -1.3),
+    causes: [{ cause: "INTERNAL", share: 0.65 }],
+  });
+  expect(
+    statsStore
+      .of(KEY, 0)
+      ?.operations(6_000)
+      .map(({ name }) => name),
+  ).toEqual(["Put", "Get"]);
+  expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 6_000)).toEqual({
+    count: 13,
+    ended: 20,
+    worst: { operation: "Put", ...INTERNAL },
+  });
+  expect(statsStore.of(KEY, 0)?.badRequests(["refused"], 6_000)).toBeUndefined();
+});
+
+test("a failing service counts as recovered after a success, but not after a pause in traffic", () => {
+  const statsStore = new TrafficStore();
+  statsStore.record(report(["Put", INTERNAL, 5]), "all", 0);
+  expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 100_000)?.count).toBe(5);
+  expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 131_000)).toBeUndefined();
+  statsStore.record(report(["Put", SUCCESS, 1]), "all", 10_000);
+  expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 10_000)).toBeUndefined();
+});
+
+test("metrics count only what this replica's agents report", () => {
+  const statsStore = new TrafficStore();
+  statsStore.record(report(["Get", REFUSED, 2]), "all", 0);
+  statsStore.record(report(["Get", REFUSED, 5]), "none", 0);
+  expect(statsStore.of(KEY, 0)?.totals.refusals).toEqual([{ ...REFUSED, count: 2 }]);
+});
+
+test("rows beyond the limit lose their detail, but every request is counted", () => {
+  const rows = new RequestRows();
+  const row = { ...INTERNAL, count: 1, latency: [], latencySumMs: 0 };
+  for (let i = 0; i < 5_000; i++) rows.add({ ...row, operation: `o${i}`, endpoint: `e${i}` });
+  expect(rows.all).toHaveLength(2_001);
+  expect(rows.all.reduce((sum, { count }) => sum + count, 0)).toBe(5_000);
+});
+
+test("unreported traffic contains only the served requests that no caller reported", () => {
+  const unreported = new UnreportedTraffic();
+  // One request that succeeded on a retry, and two rejected requests.
+  const sent = report(["Get", SUCCESS, 1], ["Get", REFUSED, 2]);
+  unreported.add(aReport({ ...sent, endpoints: [{ succeeded: 1, failed: 3 }] }), 0);
+  const served = report(["Get", SUCCESS, 4], ["Get", INTERNAL, 1], ["Get", REFUSED, 2]);
+  unreported.add(
+    aReport({ ...served, endpoints: [{ succeeded: 4, failed: 1 }], isServed: true }),
+    0,
+  );
+  expect(unreported.take(3_000)[0]?.requests).toMatchObject([{ outcome: "success", count: 3 }]);
+  unreported.add(aReport({ ...report(["Get", REFUSED, 7]), isServed: true }), 10_000);
+  expect(unreported.take(13_000)[0]?.requests).toMatchObject([{ ...REFUSED, count: 7 }]);
+});

@@ -1,0 +1,238 @@
+import { OTHER_OPERATION } from "../../shared/core/operation.ts";
+import type {
+  OutcomeCounts,
+  RequestOutcome,
+  RequestResult,
+} from "../../shared/core/request-outcome.ts";
+import { AttemptCounter } from "./attempt-counter.ts";
+import { BoundedTable } from "./bounded-table.ts";
+import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
+import { OperationNames } from "./operation-names.ts";
+import type { BrokenConnections } from "./recent-connections.ts";
+import { type CurrentTrafficFigures, RecentTraffic } from "./recent-traffic.ts";
+import { countsOfRequests } from "./request-rows.ts";
+import { countOf, type RequestStats, unansweredShare } from "./request-stats.ts";
+import { RouteStatsStore } from "./route-stats-store.ts";
+import {
+  MAX_CALLERS,
+  MAX_ENDPOINTS,
+  type OutboundTraffic,
+  type RequestCount,
+} from "./traffic-report.ts";
+import { TrafficSeries } from "./traffic-series.ts";
+import { TrafficTotals } from "./traffic-totals.ts";
+
+/** An operation is forgotten after one to two of these periods without a request. */
+const IDLE_OPERATION_MS = 600_000;
+
+/** A caller or an instance is dropped from the current statistics after this long without traffic. */
+const SILENT_MS = 60_000;
+
+/** A service counts as recovered if it has had other traffic, and no failure for this long. */
+const STILL_FAILS_MS = 5_000;
+
+/** The period that the first report covers before its arrival. */
+const REPORT_MS = 1_000;
+
+/** Which metrics a report adds to. Each replica exports only the traffic that its own agents reported. */
+export type MetricsExportScope = "all" | "without-attempts" | "none";
+
+export interface OperationStats {
+  readonly name: string;
+  readonly requests: RequestStats;
+}
+
+/** A summary of the requests in the last two minutes that ended with one of the queried outcomes. */
+export interface BadRequests {
+  readonly count: number;
+  /** The number of all requests that ended in those two minutes. */
+  readonly ended: number;
+  /** The operation with the most such requests (`""` if unknown), and its most frequent result. */
+  readonly worst: RequestResult & { readonly operation: string };
+}
+
+interface Caller {
+  readonly recent: RecentTraffic;
+  isEncrypted: boolean;
+}
+
+/** The traffic to one service as its callers see it. It takes about 10 kB, plus 2 kB for each instance, caller and operation. */
+export class ServiceTrafficStats {
+  readonly totals = new TrafficTotals();
+  readonly routes = new RouteStatsStore();
+  /** The requests of the last two minutes by second. */
+  readonly fine = new TrafficSeries(1_000, 120);
+  /** The requests of the last hour in steps of ten seconds. */
+  readonly coarse = new TrafficSeries(10_000, 361);
+  heardAtMs: number;
+  readonly #sinceMs: number;
+  readonly #all: RecentTraffic;
+  readonly #endpoints = new BoundedTable<RecentTraffic>(MAX_ENDPOINTS);
+  readonly #callers = new BoundedTable<Caller>(MAX_CALLERS);
+  readonly #names = new OperationNames();
+  readonly #operations = new Map<string, RecentTraffic>();
+  readonly #lastAtMs: Partial<OutcomeCounts> = {};
+  #namesFreedAtMs: number;
+
+  readonly #newPart = (): RecentTraffic => new RecentTraffic(this.#sinceMs);
+  readonly #newCaller = (): Caller => ({ recent: this.#newPart(), isEncrypted: false });
+
+  constructor(nowMs: number) {
+    this.heardAtMs = nowMs;
+    this.#namesFreedAtMs = nowMs;
+    this.#sinceMs = nowMs - REPORT_MS;
+    this.#all = new RecentTraffic(this.#sinceMs, true);
+  }
+
+  record(traffic: OutboundTraffic, exported: MetricsExportScope, nowMs: number): void {
+    this.heardAtMs = nowMs;
+    const caller = this.#callers.use(traffic.source, this.#newCaller, nowMs);
+    if (caller !== undefined) caller.isEncrypted = traffic.isEncrypted;
+    const attempts = this.#addAttempts(traffic, caller?.recent, nowMs);
+    if (exported === "all") this.totals.attempts.add(attempts);
+    const connections = this.#addConnections(traffic, caller?.recent, nowMs);
+    if (connections && exported !== "none") this.totals.addConnections(connections, nowMs);
+    for (const row of traffic.requests) {
+      const operation = this.#names.admit(row.operation, row, row.count);
+      this.#addRequests(operation, row, nowMs);
+      caller?.recent.addRequests(row, nowMs);
+      if (exported !== "none") this.totals.addRequests(operation, row);
+    }
+    const requests = countsOfRequests(traffic.requests);
+    this.fine.add(requests, nowMs);
+    this.coarse.add(requests, nowMs);
+    this.routes.record(traffic.routes, exported === "all", nowMs);
+  }
+
+  /** Whether the service had traffic during the last minute. */
+  isCalled(nowMs: number): boolean {
+    return nowMs - this.heardAtMs <= SILENT_MS;
+  }
+
+  figures(nowMs: number): CurrentTrafficFigures {
+    const figures = this.#all.figures(nowMs);
+    return { ...figures, requests: figures.requests ?? this.#all.requestStats(nowMs) };
+  }
+
+  /** Returns the statistics of each instance. A request is attributed to the instance of its last attempt. */
+  endpoints(nowMs: number): (CurrentTrafficFigures & { readonly id: string })[] {
+    return this.#endpoints.entries().map(([id, recent]) => ({ id, ...recent.figures(nowMs) }));
+  }
+
+  callers(
+    nowMs: number,
+  ): (CurrentTrafficFigures & Pick<OutboundTraffic, "source" | "isEncrypted">)[] {
+    return this.#callers.entries().map(([source, { recent, isEncrypted }]) => ({
+      source,
+      isEncrypted,
+      ...recent.figures(nowMs),
+    }));
+  }
+
+  /** Returns the active operations: failing ones first, then those with client errors, then the busiest. */
+  operations(nowMs: number): OperationStats[] {
+    return Array.from(this.#operations, ([name, recent]) => ({
+      name,
+      requests: recent.requestStats(nowMs),
+    }))
+      .filter(({ requests }) => requests.perSecond > 0)
+      .sort(
+        ({ requests: a }, { requests: b }) =>
+          unansweredShare(b) - unansweredShare(a) ||
+          b.clientErrorShare - a.clientErrorShare ||
+          b.perSecond - a.perSecond,
+      );
+  }
+
+  /**
+   * Summarises recent requests with the given outcomes.
+   * @returns `undefined` if there are none, or if the service has recovered. A pause in traffic is not a recovery,
+   * because a rarely called service may fail every time.
+   */
+  badRequests(outcomes: readonly RequestOutcome[], nowMs: number): BadRequests | undefined {
+    const badAtMs = Math.max(
+      ...outcomes.map((one) => this.#lastAtMs[one] ?? Number.NEGATIVE_INFINITY),
+    );
+    const lastAtMs = Math.max(...Object.values(this.#lastAtMs));
+    if (lastAtMs > badAtMs && nowMs - badAtMs > STILL_FAILS_MS) return undefined;
+    const badOf = (operation: string, recent: RecentTraffic): BadRequests | undefined => {
+      const results = recent.lastMinutes(nowMs);
+      const bad = results.filter(({ outcome }) => outcomes.includes(outcome));
+      const [first] = bad.sort((a, b) => b.count - a.count);
+      const worst = first && { outcome: first.outcome, cause: first.cause, operation };
+      return worst && { count: countOf(bad), ended: countOf(results), worst };
+    };
+    const all = badOf("", this.#all);
+    const [worst = all] = [...this.#operations]
+      .flatMap(([name, recent]) => badOf(name === OTHER_OPERATION ? "" : name, recent) ?? [])
+      .sort((a, b) => b.count - a.count);
+    return all && worst && { ...all, worst: worst.worst };
+  }
+
+  brokenConnections(nowMs: number): BrokenConnections | undefined {
+    return this.#all.brokenConnections(nowMs);
+  }
+
+  forgetSilent(nowMs: number): void {
+    this.#callers.expire(nowMs - SILENT_MS);
+    this.#endpoints.expire(nowMs - SILENT_MS);
+    this.routes.forgetSilent(nowMs);
+    if (nowMs - this.#namesFreedAtMs < IDLE_OPERATION_MS) return;
+    this.#namesFreedAtMs = nowMs;
+    for (const name of this.#names.forgetIdle()) {
+      this.#operations.delete(name);
+      this.totals.operations.delete(name);
+    }
+  }
+
+  /** Records a report's attempts, and returns their sum over all instances. */
+  #addAttempts(
+    traffic: OutboundTraffic,
+    caller: RecentTraffic | undefined,
+    nowMs: number,
+  ): AttemptCounter {
+    const sum = new AttemptCounter();
+    const gauges = { inFlight: 0, ejectedBy: 0, retries: traffic.retries };
+    for (const endpoint of traffic.endpoints) {
+      sum.add(endpoint);
+      gauges.inFlight += endpoint.inFlight;
+      this.#endpoints
+        .use(endpoint.id, this.#newPart, nowMs)
+        ?.addAttempts(endpoint, endpoint, nowMs);
+    }
+    // Requests that found no endpoint count as failures, because their clients saw an error.
+    sum.failed += traffic.unavailable;
+    this.#all.addAttempts(sum, gauges, nowMs);
+    caller?.addAttempts(sum, gauges, nowMs);
+    return sum;
+  }
+
+  /** Records a report's connections, and returns their sum over all instances. */
+  #addConnections(
+    traffic: OutboundTraffic,
+    caller: RecentTraffic | undefined,
+    nowMs: number,
+  ): ConnectionCounts | undefined {
+    let sum: ConnectionCounts | undefined;
+    for (const { id, connections } of traffic.endpoints) {
+      if (connections === undefined) continue;
+      sum = sumOfConnections(sum, connections);
+      this.#endpoints.get(id)?.addConnections(connections, nowMs);
+    }
+    if (sum === undefined) return undefined;
+    this.#all.addConnections(sum, nowMs);
+    caller?.addConnections(sum, nowMs);
+    return sum;
+  }
+
+  #addRequests(operation: string, row: RequestCount, nowMs: number): void {
+    this.#all.addRequests(row, nowMs);
+    this.#lastAtMs[row.outcome] = nowMs;
+    if (row.endpoint !== "")
+      this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
+    if (operation === "") return;
+    const recent = this.#operations.get(operation) ?? new RecentTraffic(this.#sinceMs, true);
+    this.#operations.set(operation, recent);
+    recent.addRequests(row, nowMs);
+  }
+}

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { aTappedRequest, aTappedService } from "../../../../test/support/telemetry/tapped.ts";
+import { averageOverSeconds } from "./counter-sums.ts";
+import { mergeBatches, truncateTappedTraffic } from "./merge-batches.ts";
+import { NOTHING_TAPPED, type TapBatch, tapBatchWithGap } from "./tap.ts";
+
+function batchOf(agentId: string, seen: Partial<TapBatch>): TapBatch {
+  return { ...NOTHING_TAPPED, agentIds: [agentId], gaps: [], ...seen };
+}
+
+test("merged requests are ordered by time, and an agent that answered through another replica is not a gap", () => {
+  const batch = mergeBatches([
+    batchOf("a", { requests: [aTappedRequest({ atMs: 1 }), aTappedRequest({ atMs: 3 })] }),
+    batchOf("b", { requests: [aTappedRequest({ atMs: 2 })], leftOut: 4 }),
+    tapBatchWithGap("r1", "b", "b is lost"),
+    tapBatchWithGap("r1", "c", "c is lost"),
+  ]);
+  expect(batch.requests.map(({ atMs }) => atMs)).toEqual([1, 2, 3]);
+  expect(batch).toMatchObject({ agentIds: ["a", "b"], leftOut: 4, gaps: [{ agentId: "c" }] });
+});
+
+test.each([
+  ["F.........", "F...", 6],
+  ["FFFFFFFFF.", "FFF.", 6],
+  ["FFFFF.....", "FF..", 6],
+  ["F.F", "F.F", 0],
+])("a limit of four reduces the requests %s to %s", (all, kept, leftOut) => {
+  const requests = [...all].map((kind) => aTappedRequest({ isFailed: kind === "F" }));
+  const result = truncateTappedTraffic({ ...NOTHING_TAPPED, requests }, 4);
+  expect(result.requests.map(({ isFailed }) => (isFailed ? "F" : ".")).join("")).toBe(kept);
+  expect(result.leftOut).toBe(leftOut);
+});
+
+test("the counts of agents add up by service and process", () => {
+  const { services } = mergeBatches([
+    batchOf("a", { services: [aTappedService({ "o-1": 10, "o-2": 5 })] }),
+    batchOf("b", { services: [aTappedService({ "o-2": 2 })] }),
+  ]);
+  expect(services).toMatchObject([
+    { begun: 17, inFlight: 2, latencyCounts: [17], endpoints: [{ begun: 10 }, { begun: 7 }] },
+  ]);
+});
+
+test("the busiest rows are kept, and idle rows do not count as left out", () => {
+  const services = [aTappedService({ idle: 0, slow: 1, busy: 9 })];
+  const result = truncateTappedTraffic({ ...NOTHING_TAPPED, services }, 2);
+  expect(result).toMatchObject({
+    services: [{ begun: 10, endpoints: [{ id: "busy" }] }],
+    leftOut: 1,
+  });
+});
+
+test("combining several seconds gives the mean rate, and the last second's endpoints and state", () => {
+  const seconds = [[aTappedService({ gone: 2, "o-1": 10 })], [aTappedService({ "o-1": 20 })]];
+  expect(averageOverSeconds(seconds)).toMatchObject([
+    { begun: 16, succeeded: 32, inFlight: 1, endpoints: [{ id: "o-1", begun: 15 }] },
+  ]);
+});

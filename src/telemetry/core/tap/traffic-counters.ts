@@ -1,0 +1,41 @@
+import type { ConnectionCounts } from "../connection-counts.ts";
+
+/** The cumulative counters on an agent's `/traffic` page. Clients compare two readings. Times are in milliseconds. */
+export interface TrafficCounters {
+  /** The time of the reading, on a clock that restarts with the agent. */
+  readonly atMs: number;
+  /** The upper bounds of the buckets in `latencyCounts`. One extra bucket holds all slower attempts. */
+  readonly latencyBoundsMs: readonly number[];
+  readonly services: readonly ServiceCounters[];
+}
+
+/** Counters of attempts. Each retry of a request counts as another attempt. */
+export interface AttemptCounters {
+  readonly inFlight: number;
+  readonly begun: number;
+  readonly succeeded: number;
+  readonly failed: number;
+  /** Completed attempts per latency bucket, excluding cancelled attempts. Trailing empty buckets may be omitted. */
+  readonly latencyCounts: readonly number[];
+  /** The part of `latencyCounts` in the lower half of each bucket. Older releases omit this field. */
+  readonly latencyLowerCounts?: readonly number[] | undefined;
+  /** Absent until the first TCP connection or upgraded connection. */
+  readonly connections?: ConnectionCounts | undefined;
+}
+
+/** A service's counters: the sum over all its endpoints, including removed endpoints. */
+export interface ServiceCounters extends AttemptCounters {
+  /** `namespace/service`. */
+  readonly service: string;
+  readonly ejections: number;
+  readonly endpoints: readonly EndpointCounters[];
+}
+
+export interface EndpointCounters extends AttemptCounters {
+  readonly id: string;
+  /** Identifies the instance's process. The counters restart at 0 for a new process. */
+  readonly registrationId: string;
+  readonly weight: number;
+  /** The reason why the endpoint is ejected; `""` if it is not. */
+  readonly ejected: string;
+}

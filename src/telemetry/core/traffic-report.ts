@@ -1,0 +1,121 @@
+/** The traffic reports that agents send. Sums over several agents use the same types. */
+
+import type { RequestResult } from "../../shared/core/request-outcome.ts";
+import type { AttemptCounts } from "./attempt-counter.ts";
+import type { ConnectionCounts } from "./connection-counts.ts";
+import type { Latencies } from "./latency-histogram.ts";
+
+/** A count of requests with the same result. Retries are not counted, and only successes have latencies. */
+export interface RequestCount extends RequestResult, Latencies {
+  /** The operation name; `""` if it is unknown. */
+  readonly operation: string;
+  /** The endpoint of the last attempt; `""` if there was no attempt. */
+  readonly endpoint: string;
+  readonly count: number;
+}
+
+/** The traffic that one endpoint received. */
+export interface EndpointTraffic extends AttemptCounts {
+  readonly id: string;
+  /** The number of attempts in flight at the time of the report. */
+  readonly inFlight: number;
+  /** The number of agents that currently eject the endpoint, because of connect errors or failed requests. */
+  readonly ejectedBy: number;
+  /** Absent if the endpoint had no TCP connection or upgraded connection. */
+  readonly connections?: ConnectionCounts | undefined;
+}
+
+/** The requests of one caller, as counted at a service's instances. A TCP connection counts as one request. */
+export interface CallerTraffic {
+  /** The caller's SPIFFE ID; `""` for an anonymous caller. */
+  readonly id: string;
+  /** The IP address of an anonymous caller; `""` for the combined callers beyond the limit. */
+  readonly address: string;
+  readonly allowed: number;
+  readonly refused: number;
+  /** The allowed requests that would have been rejected without audit mode. */
+  readonly audited: number;
+}
+
+/** The completed attempts for one routing rule and one of its backends. */
+export interface RouteTraffic {
+  readonly rule: string;
+  readonly backend: string;
+  readonly succeeded: number;
+  readonly failed: number;
+  readonly latencySumMs: number;
+}
+
+/** The maximum number of endpoints tracked per service. No service is larger in practice. */
+export const MAX_ENDPOINTS = 10_000;
+
+/** The maximum number of callers, and of open ports, tracked per service. */
+export const MAX_CALLERS = 1_000;
+
+interface CommonTraffic {
+  readonly namespace: string;
+  readonly service: string;
+  /** The time that the report covers. Gauges, such as `inFlight`, are sums of one reading per second. */
+  readonly seconds: number;
+  readonly endpoints: readonly EndpointTraffic[];
+  readonly requests: readonly RequestCount[];
+}
+
+/** The traffic that one caller sent to a service. */
+export interface OutboundTraffic extends CommonTraffic {
+  readonly isServed: false;
+  /** The calling service, as `NAMESPACE/SERVICE`. It is `""` if the agent serves no service or several. */
+  readonly source: string;
+  readonly retries: number;
+  /** The number of requests for which no endpoint was available. */
+  readonly unavailable: number;
+  /** The caller has reached instances of the service before, so the name is not a typo. */
+  readonly hadInstances: boolean;
+  readonly routes: readonly RouteTraffic[];
+  /** Whether the caller reaches all endpoints by TLS. */
+  readonly isEncrypted: boolean;
+  /** A replica sets this if no service has the name. Only `unavailable` is counted then. */
+  readonly isUnknown?: true;
+}
+
+/** The traffic that instances received from all callers. Callers with an agent also report it as outbound traffic. */
+export interface InboundTraffic extends CommonTraffic {
+  readonly isServed: true;
+  /** Reported only by processes with an identity. A caller with zero counts has open connections. */
+  readonly callers: readonly CallerTraffic[];
+  /** Programs that other machines can reach without passing the inbound listener, as `ID at HOST:PORT`. */
+  readonly openPorts: readonly string[];
+}
+
+export type ServiceTraffic = OutboundTraffic | InboundTraffic;
+
+/** Whether a report counts calls to a service name that does not exist. */
+export function isToUnknownService(
+  traffic: ServiceTraffic,
+): traffic is OutboundTraffic & { isUnknown: true } {
+  return !traffic.isServed && traffic.isUnknown === true;
+}
+
+/** The fields of an empty outbound report. */
+export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {
+  isServed: false,
+  seconds: 1,
+  endpoints: [],
+  requests: [],
+  source: "",
+  retries: 0,
+  unavailable: 0,
+  hadInstances: false,
+  routes: [],
+  isEncrypted: false,
+};
+
+/** The fields of an empty inbound report. */
+export const SERVED_NOTHING: Omit<InboundTraffic, "namespace" | "service"> = {
+  isServed: true,
+  seconds: 1,
+  endpoints: [],
+  requests: [],
+  callers: [],
+  openPorts: [],
+};

@@ -1,0 +1,71 @@
+import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import { CallerStatsStore } from "./caller-stats-store.ts";
+import { partsBySecond } from "./report-parts.ts";
+import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
+import type { ServiceTraffic } from "./traffic-report.ts";
+import { UnknownServices } from "./unknown-services.ts";
+
+/** A service's statistics expire after this long without traffic. Its metrics remain. */
+const HISTORY_MS = 3_610_000;
+
+/** The longest time for which an idle service is retained after it has left the registry. */
+const MAX_RETENTION_MS = 600_000;
+
+/** The traffic statistics of all services at one replica. */
+export class TrafficStore {
+  /** The identities that inbound listeners observed. They are kept much longer than the statistics. */
+  readonly callers = new CallerStatsStore();
+  readonly unknown = new UnknownServices();
+  readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
+  /** The parts of multi-second reports that are still to be recorded, by upcoming second. */
+  readonly #upcoming: (readonly [ServiceTraffic, MetricsExportScope])[][] = [];
+
+  /** @param nowMs must not decrease between calls */
+  record(traffic: ServiceTraffic, exported: MetricsExportScope, nowMs: number): void {
+    if (traffic.isServed) {
+      this.callers.record(traffic, nowMs);
+      return;
+    }
+    if (traffic.seconds > 1) {
+      for (const [second, part] of partsBySecond(traffic).entries()) {
+        this.#upcoming[second] ??= [];
+        this.#upcoming[second].push([part, exported]);
+      }
+      return;
+    }
+    const key = serviceKey(traffic.namespace, traffic.service);
+    const stats = this.#services.get(key) ?? new ServiceTrafficStats(nowMs);
+    this.#services.set(key, stats);
+    stats.record(traffic, exported, nowMs);
+  }
+
+  /** Records the next part of each report that covers several seconds, so that steady traffic has steady rates and charts. */
+  secondPassed(nowMs: number): void {
+    for (const [part, exported] of this.#upcoming.shift() ?? []) this.record(part, exported, nowMs);
+  }
+
+  /** Returns `undefined` for a service without traffic during the last hour. */
+  of(key: ServiceKey, nowMs: number): ServiceTrafficStats | undefined {
+    const stats = this.#services.get(key);
+    return stats !== undefined && nowMs - stats.heardAtMs <= HISTORY_MS ? stats : undefined;
+  }
+
+  /** Returns every service that has metrics. */
+  services(): [ServiceKey, ServiceTrafficStats][] {
+    return [...this.#services];
+  }
+
+  /**
+   * Removes idle entries. Call this about once a minute.
+   * @param retentionMs how long an idle service is retained after it has left the registry
+   */
+  forgetSilent(nowMs: number, exists: (key: ServiceKey) => boolean, retentionMs: number): void {
+    this.callers.forgetSilent(nowMs, exists);
+    this.unknown.forgetSilent(nowMs);
+    for (const [key, stats] of this.#services) {
+      const isSilent = nowMs - stats.heardAtMs > Math.min(retentionMs, MAX_RETENTION_MS);
+      if (isSilent && !exists(key)) this.#services.delete(key);
+      else stats.forgetSilent(nowMs);
+    }
+  }
+}

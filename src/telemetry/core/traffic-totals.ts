@@ -1,0 +1,41 @@
+import { emptyOutcomeCounts, type OutcomeCounts } from "../../shared/core/request-outcome.ts";
+import { AttemptCounter } from "./attempt-counter.ts";
+import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
+import { addLatencies, type LatencySum } from "./latency-histogram.ts";
+import { ReportedGauge } from "./reported-gauge.ts";
+import { addResult, type ResultCount } from "./request-stats.ts";
+import type { RequestCount } from "./traffic-report.ts";
+
+/** The metrics of one service: what the agents of this replica have reported since the replica started. */
+export class TrafficTotals {
+  readonly attempts = new AttemptCounter();
+  readonly outcomes: OutcomeCounts = emptyOutcomeCounts();
+  readonly successes: LatencySum = { latency: [], latencySumMs: 0 };
+  readonly refusals: ResultCount[] = [];
+  readonly operations = new Map<string, { readonly outcomes: OutcomeCounts; successMs: number }>();
+  #connections: ConnectionCounts | undefined;
+  #open: ReportedGauge | undefined;
+
+  addConnections(counts: ConnectionCounts, nowMs: number): void {
+    this.#connections = sumOfConnections(this.#connections, counts);
+    this.#open ??= new ReportedGauge(nowMs);
+    this.#open.add(counts.open, nowMs);
+  }
+
+  /** Returns `undefined` for a service that has never had a connection. */
+  connections(nowMs: number): ConnectionCounts | undefined {
+    return this.#connections && { ...this.#connections, open: this.#open?.value(nowMs) ?? 0 };
+  }
+
+  /** @param operation the row's operation after the limit on names was applied */
+  addRequests(operation: string, row: RequestCount): void {
+    this.outcomes[row.outcome] += row.count;
+    addLatencies(this.successes, row);
+    if (row.outcome === "refused") addResult(this.refusals, row);
+    if (operation === "") return;
+    const own = this.operations.get(operation) ?? { outcomes: emptyOutcomeCounts(), successMs: 0 };
+    this.operations.set(operation, own);
+    own.outcomes[row.outcome] += row.count;
+    own.successMs += row.latencySumMs;
+  }
+}

@@ -1,0 +1,74 @@
+import { isName, type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import { BoundedTable } from "./bounded-table.ts";
+import { SlidingWindow } from "./sliding-window.ts";
+import { ALARM_WINDOW } from "./stats-windows.ts";
+import { type OutboundTraffic, SENT_NOTHING } from "./traffic-report.ts";
+
+/** Callers choose the names, and each name becomes a metric series and possibly an alarm. */
+const MAX_NAMES = 20;
+
+/** A name without calls for this long makes room for another name. */
+const FORGET_AFTER_MS = 600_000;
+
+/** The label under which all names beyond the limit are counted. */
+export const OTHER_NAMES = "(other)";
+
+/** The calls to one name that is not a service. */
+export interface UnknownCalls {
+  readonly name: ServiceKey | typeof OTHER_NAMES;
+  /** The calls that this replica's agents have reported, for its metrics. */
+  readonly total: number;
+  /** The calls in the whole mesh during the last two minutes. */
+  readonly recentCount: number;
+  /** The most recent calling service with a valid name, or `""`. */
+  readonly source: string;
+}
+
+class Row {
+  total = 0;
+  source = "";
+  readonly recent = new SlidingWindow({ ...ALARM_WINDOW, newSlice: () => ({ count: 0 }) });
+}
+
+/** Counts the calls to names that no service has, such as misspelled names. */
+export class UnknownServices {
+  readonly #named = new BoundedTable<Row>(MAX_NAMES);
+  readonly #other = new Row();
+
+  /** Reduces an agent's report to its count, and removes a name that exceeds the limit, so that sums stay small. */
+  bounded(traffic: OutboundTraffic, nowMs: number): OutboundTraffic {
+    const { source, unavailable } = traffic;
+    const isOther = this.#rowOf(traffic, nowMs) === this.#other;
+    const { namespace, service } = isOther ? { namespace: "", service: "" } : traffic;
+    return { ...SENT_NOTHING, namespace, service, source, unavailable, isUnknown: true };
+  }
+
+  record(traffic: OutboundTraffic, isOwn: boolean, nowMs: number): void {
+    const row = this.#rowOf(traffic, nowMs);
+    row.recent.current(nowMs).count += traffic.unavailable;
+    if (isOwn) row.total += traffic.unavailable;
+    // Validate the source, because it appears in notifications.
+    const parts = traffic.source.split("/");
+    if (parts.length === 2 && parts.every(isName)) row.source = traffic.source;
+  }
+
+  calls(nowMs: number): UnknownCalls[] {
+    return [...this.#named.entries(), [OTHER_NAMES, this.#other] as const].map(
+      ([name, { total, source, recent }]) => ({
+        name: name as UnknownCalls["name"],
+        total,
+        recentCount: recent.slices(nowMs).reduce((sum, { count }) => sum + count, 0),
+        source,
+      }),
+    );
+  }
+
+  forgetSilent(nowMs: number): void {
+    this.#named.expire(nowMs - FORGET_AFTER_MS);
+  }
+
+  #rowOf({ namespace, service }: OutboundTraffic, nowMs: number): Row {
+    if (!isName(namespace) || !isName(service)) return this.#other;
+    return this.#named.use(serviceKey(namespace, service), () => new Row(), nowMs) ?? this.#other;
+  }
+}

@@ -1,0 +1,88 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
+import { aServer } from "../../../test/support/mesh/mesh.ts";
+import { closedPort } from "../../../test/support/proxy/proxy.ts";
+import { aCollector } from "../../../test/support/telemetry/collector.ts";
+import { openOtlpSpanWriter } from "./otlp-span-writer.ts";
+import type { FinishedSpan } from "./span-writer.ts";
+
+const SPAN: FinishedSpan = {
+  traceId: "0af7651916cd43dd8448eb211c80319c",
+  spanId: "b7ad6b7169203331",
+  parentId: "",
+  isParentRemote: false,
+  kind: "client",
+  name: "GET",
+  startedAtWallMs: 1_700_000_000_999.5,
+  endedAtWallMs: 1_700_000_001_000.25,
+  attributes: { "weir.service": "default/orders", "http.response.status_code": 200 },
+  isError: false,
+};
+
+function warningsLog() {
+  const warnings: object[] = [];
+  return { warnings, log: { ...quietLog, warn: (fields: object) => void warnings.push(fields) } };
+}
+
+test("exported spans have their timestamps and the service name from the OTEL variables", async () => {
+  vi.stubEnv("OTEL_RESOURCE_ATTRIBUTES", "deployment.environment.name=prod");
+  vi.stubEnv("OTEL_SERVICE_NAME", "edge");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { url, spans } = await aCollector();
+  const options = { url: `${url}/v1/traces`, softwareVersion: "test", log: quietLog };
+  const writer = await openOtlpSpanWriter(options);
+  writer?.write(SPAN);
+  await writer?.stop();
+  expect(spans).toMatchObject([
+    {
+      serviceName: "edge",
+      traceId: SPAN.traceId,
+      spanId: SPAN.spanId,
+      startTimeUnixNano: "1700000000999500000",
+      endTimeUnixNano: "1700000001000250000",
+      attributes: SPAN.attributes,
+    },
+  ]);
+  expect(spans[0]?.parentSpanId).toBeUndefined();
+});
+
+test("an unreachable collector causes one warning, without credentials", async () => {
+  vi.stubEnv("OTEL_EXPORTER_OTLP_TIMEOUT", "200");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { warnings, log } = warningsLog();
+  const url = `http://user:secret@127.0.0.1:${await closedPort()}/v1/traces`;
+  const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log });
+  // Enough spans for three batches.
+  for (let i = 0; i < 1_500; i++) writer?.write(SPAN);
+  await writer?.stop();
+  expect(warnings).toHaveLength(1);
+  expect(JSON.stringify(warnings)).toContain("ECONNREFUSED");
+  expect(JSON.stringify(warnings)).not.toContain("secret");
+});
+
+test("an invalid collector URL logs a warning instead of throwing", async () => {
+  const { warnings, log } = warningsLog();
+  const options = { url: "nonsense", softwareVersion: "test", log };
+  expect(await openOtlpSpanWriter(options)).toBeUndefined();
+  expect(warnings).toHaveLength(1);
+});
+
+test("credentials in the collector URL are sent, and spans rejected in a 200 response are logged", async () => {
+  const logins: unknown[] = [];
+  const { port } = await aServer((request, response) => {
+    logins.push(request.headers.authorization);
+    response.end(
+      JSON.stringify({ partialSuccess: { rejectedSpans: "1", errorMessage: "too old" } }),
+    );
+  });
+  const { warnings, log } = warningsLog();
+  const url = `http://user:p%40ss@127.0.0.1:${port}/v1/traces`;
+  const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log });
+  writer?.write(SPAN);
+  await writer?.stop();
+  await waitUntil(() =>
+    expect(warnings).toMatchObject([{ problem: "it rejected 1 spans: too old" }]),
+  );
+  expect(logins).toEqual([`Basic ${btoa("user:p@ss")}`]);
+});

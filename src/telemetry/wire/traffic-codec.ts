@@ -1,0 +1,9 @@
+import type { ServiceTraffic } from "../core/traffic-report.ts";
+
+/** Encodes and decodes the traffic statistics that replicas exchange. */
+export interface TrafficCodec {
+  /** Splits the totals into as many messages as their size requires. */
+  encode(sums: readonly ServiceTraffic[]): Iterable<Uint8Array>;
+  /** Keeps no reference to `bytes`. @returns an empty array for a corrupt message. */
+  decode(bytes: Uint8Array): readonly ServiceTraffic[];
+}

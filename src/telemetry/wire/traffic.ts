@@ -1,0 +1,210 @@
+import {
+  type ConnectionTraffic,
+  type EndpointTraffic as EndpointMessage,
+  type RequestCount as RequestMessage,
+  type ServiceTraffic as ServiceMessage,
+  TrafficReport,
+} from "../../gen/weir/v1/traffic.ts";
+import { MAX_OPERATION_LENGTH, OTHER_OPERATION } from "../../shared/core/operation.ts";
+import { outcomeFromWire, outcomeToWire } from "../../shared/wire/request-outcome.ts";
+import { byCloseReason, type ConnectionCounts } from "../core/connection-counts.ts";
+import { halfBucketsOf, LATENCY_BUCKETS, toWholeBuckets } from "../core/latency-histogram.ts";
+import { validReportSeconds } from "../core/report-batcher.ts";
+import { requestsOfAttempts } from "../core/request-rows.ts";
+import {
+  type EndpointTraffic,
+  type InboundTraffic,
+  isToUnknownService,
+  type OutboundTraffic,
+  type RequestCount,
+  SENT_NOTHING,
+  SERVED_NOTHING,
+  type ServiceTraffic,
+} from "../core/traffic-report.ts";
+import type { TrafficCodec } from "./traffic-codec.ts";
+
+/** Keeps a message within the bus's 1 MB limit. An endpoint takes up to 200 bytes, and a request row counts double. */
+const MAX_ENDPOINTS_A_MESSAGE = 5_000;
+
+const MAX_CAUSE_LENGTH = 80;
+const MAX_ENDPOINT_LENGTH = 256;
+const PRINTABLE = /^[ -~]*$/;
+
+/** Inbound traffic and unknown names have their own fields, because older replicas would count them as calls to a service. */
+export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
+  return {
+    services: all.filter((one) => !one.isServed && !one.isUnknown).map(serviceToWire),
+    unknown: all.filter(isToUnknownService).map(serviceToWire),
+    served: all.filter(({ isServed }) => isServed).map(serviceToWire),
+  };
+}
+
+function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
+  // Inbound and outbound traffic use the same message type, so fill in the other direction's fields.
+  const fields = { ...SENT_NOTHING, ...SERVED_NOTHING, ...traffic };
+  return {
+    ...fields,
+    requests: traffic.requests.map((row) => ({
+      ...row,
+      outcome: outcomeToWire(row.outcome),
+      latency: [...row.latency],
+    })),
+    countsRequests: true,
+    routes: [...fields.routes],
+    callers: [...fields.callers],
+    openPorts: [...fields.openPorts],
+    endpoints: traffic.endpoints.map(endpointToWire),
+  };
+}
+
+function endpointToWire(endpoint: EndpointTraffic): EndpointMessage {
+  const { latency, latencyLower } = toWholeBuckets(endpoint.latency);
+  return {
+    ...endpoint,
+    refused: endpoint.clientErrors,
+    connections: endpoint.connections && connectionsToWire(endpoint.connections),
+    latency: withoutEmptyEnd(latency),
+    latencyLower: withoutEmptyEnd(latencyLower),
+  };
+}
+
+/** A hot path, since a replica decodes all its agents' reports. The converters avoid object spreads, which are slow. */
+export function trafficFromWire({ services, served }: TrafficReport): ServiceTraffic[] {
+  return [...services.map(outboundFromWire), ...served.map(inboundFromWire)];
+}
+
+function outboundFromWire(message: ServiceMessage): OutboundTraffic {
+  const endpoints = message.endpoints.map(endpointFromWire);
+  return {
+    isServed: false,
+    namespace: message.namespace,
+    service: message.service,
+    seconds: validReportSeconds(message.seconds),
+    endpoints,
+    requests: requestsIn(message, endpoints),
+    source: message.source,
+    retries: message.retries,
+    unavailable: message.unavailable,
+    hadInstances: message.hadInstances,
+    routes: message.routes,
+    isEncrypted: message.isEncrypted,
+  };
+}
+
+function inboundFromWire(message: ServiceMessage): InboundTraffic {
+  const endpoints = message.endpoints.map(endpointFromWire);
+  return {
+    isServed: true,
+    namespace: message.namespace,
+    service: message.service,
+    seconds: validReportSeconds(message.seconds),
+    endpoints,
+    requests: requestsIn(message, endpoints),
+    callers: message.callers,
+    openPorts: message.openPorts,
+  };
+}
+
+function endpointFromWire(message: EndpointMessage): EndpointTraffic {
+  return {
+    id: message.id,
+    succeeded: message.succeeded,
+    clientErrors: message.refused,
+    failed: message.failed,
+    cancelled: message.cancelled,
+    latency: halfBucketsOf(message.latency, message.latencyLower),
+    latencySumMs: message.latencySumMs,
+    inFlight: message.inFlight,
+    ejectedBy: message.ejectedBy,
+    connections: message.connections && connectionsFromWire(message.connections),
+  };
+}
+
+/** Clamps the counts, because the encoder throws for a value that overflows its field. */
+function connectionsToWire(counts: ConnectionCounts): ConnectionTraffic {
+  const uint32 = (count: number): number => Math.min(count, 0xffff_ffff);
+  const uint64 = (count: number): bigint => BigInt(Math.min(count, Number.MAX_SAFE_INTEGER));
+  const closed = Object.entries(counts.closed).filter(([, count]) => count > 0);
+  return {
+    open: uint32(counts.open),
+    opened: uint32(counts.opened),
+    sentBytes: uint64(counts.sentBytes),
+    receivedBytes: uint64(counts.receivedBytes),
+    closed: new Map(closed.map(([reason, count]) => [reason, uint32(count)])),
+  };
+}
+
+function connectionsFromWire(message: ConnectionTraffic): ConnectionCounts {
+  return {
+    open: message.open,
+    opened: message.opened,
+    sentBytes: Number(message.sentBytes),
+    receivedBytes: Number(message.receivedBytes),
+    closed: byCloseReason((reason) => message.closed.get(reason) ?? 0),
+  };
+}
+
+/** Returns the request counts, derived from attempts for earlier releases that do not count requests. */
+function requestsIn(
+  message: ServiceMessage,
+  endpoints: readonly EndpointTraffic[],
+): RequestCount[] {
+  if (!message.countsRequests) return requestsOfAttempts(endpoints, message.unavailable);
+  return message.requests.filter(({ count }) => count > 0).map(requestsFromWire);
+}
+
+function fits(text: string, maxLength: number): boolean {
+  return text === "" || (text.length <= maxLength && PRINTABLE.test(text));
+}
+
+/** Sanitises the names in a row, because they come from agents and end up in terminals and metrics. */
+function requestsFromWire(row: RequestMessage): RequestCount {
+  return {
+    operation: fits(row.operation, MAX_OPERATION_LENGTH) ? row.operation : OTHER_OPERATION,
+    endpoint: row.endpoint.length <= MAX_ENDPOINT_LENGTH ? row.endpoint : "",
+    outcome: outcomeFromWire(row.outcome),
+    cause: fits(row.cause, MAX_CAUSE_LENGTH) ? row.cause : "",
+    count: row.count,
+    latency: row.latency.slice(0, 2 * LATENCY_BUCKETS - 1),
+    latencySumMs: row.latencySumMs >= 0 ? row.latencySumMs : 0,
+  };
+}
+
+/** Encodes and decodes the traffic totals that replicas exchange. */
+export const trafficCodec: TrafficCodec = {
+  *encode(sums) {
+    let services: ServiceTraffic[] = [];
+    let endpointCount = 0;
+    for (const sum of sums) {
+      const otherRows = sum.isServed ? sum.callers : sum.routes;
+      const connectionRows = sum.endpoints.filter(({ connections }) => connections);
+      const size =
+        sum.endpoints.length + connectionRows.length + otherRows.length + 2 * sum.requests.length;
+      if (services.length > 0 && endpointCount + size > MAX_ENDPOINTS_A_MESSAGE) {
+        yield TrafficReport.encode(trafficToWire(services)).finish();
+        services = [];
+        endpointCount = 0;
+      }
+      services.push(sum);
+      endpointCount += size;
+    }
+    if (services.length > 0) yield TrafficReport.encode(trafficToWire(services)).finish();
+  },
+  decode(bytes) {
+    try {
+      const message = TrafficReport.decode(bytes);
+      const unknown = message.unknown.map(
+        (one): OutboundTraffic => ({ ...outboundFromWire(one), isUnknown: true }),
+      );
+      return [...trafficFromWire(message), ...unknown];
+    } catch {
+      return [];
+    }
+  },
+};
+
+function withoutEmptyEnd(counts: ArrayLike<number>): number[] {
+  let length = counts.length;
+  while (length > 0 && counts[length - 1] === 0) length--;
+  return Array.from({ length }, (_, i) => counts[i] ?? 0);
+}

@@ -1,0 +1,135 @@
+import { once } from "node:events";
+import { expect, onTestFinished, test } from "vitest";
+import { WebSocket } from "ws";
+import { freePort } from "../../support/harness/free-port.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
+import {
+  AS_TCP,
+  aJoinedMesh,
+  idOf,
+  TCP_LISTENER_SPEC,
+  waitForClose,
+} from "../../support/mesh/joined-mesh.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import {
+  echo as echoBytes,
+  readUntilEnd,
+  readUntilText,
+  tcpService,
+} from "../../support/proxy/tcp-service.ts";
+import { webSocketInstance } from "../../support/proxy/web-sockets.ts";
+
+const ca = await testAuthority();
+const ONLY_WEB = { allow: [{ callers: ["web"] }] };
+
+async function twoCallers(port: number, more = "") {
+  const mesh = await aJoinedMesh();
+  const orders = await mesh.beside(await ca.identity("orders"), port, more);
+  const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_SPEC);
+  const carts = await mesh.agent(await ca.identity("carts"), TCP_LISTENER_SPEC);
+  const [[inbound = 0]] = [await web.sees(), await carts.sees()];
+  return { mesh, orders, web, carts, inbound };
+}
+
+test("Access rules match caller, method and normalised path, and a denial names the identity, rule and fix", async () => {
+  const { mesh, web, carts } = await twoCallers((await aServer(echo)).port);
+  await mesh.apply("Access", {
+    allow: [{ callers: ["web"], methods: ["GET"], paths: ["/public/*"] }],
+  });
+  expect(JSON.parse((await web.ask({ path: "/admin/../%70ublic//a?b=../c" })).body).url).toBe(
+    "/public/a?b=../c",
+  );
+  for (const path of ["/admin", "/public/../admin", "/public/%2e%2e/admin", "/public/..%2fadmin"])
+    expect((await web.ask({ path })).status, path).toBe(403);
+  expect((await web.ask({ method: "POST", path: "/public/a" })).body).toContain(
+    `${idOf("web")} may not send POST /public/a to default/orders: Access default/orders allows it only the methods and paths of allow[0]`,
+  );
+  expect((await carts.ask({ path: "/public/a" })).body).toContain(
+    `${idOf("carts")} may not send GET /public/a to default/orders: no rule of Access default/orders names it. Add "- callers: [carts]"`,
+  );
+});
+
+test("audit mode allows requests that the rules deny, but not requests that strict mode denies", async () => {
+  const { mesh, carts, inbound } = await twoCallers((await aServer(echo)).port);
+  await mesh.apply("Access", { ...ONLY_WEB, audit: true });
+  expect((await carts.ask()).status).toBe(200);
+  expect((await ask({ port: inbound })).status).toBe(403);
+});
+
+test("a caller without an identity needs an explicit anonymous rule", async () => {
+  const { mesh, inbound } = await twoCallers((await aServer(echo)).port);
+  const allow = [{ callers: ["*"] }, { anonymous: true, paths: ["/metrics"] }];
+  await mesh.apply("Access", { mode: "permissive", allow });
+  expect((await ask({ port: inbound }, { path: "/metrics" })).status).toBe(200);
+  expect((await ask({ port: inbound })).status).toBe(403);
+});
+
+test("a denied gRPC call gets PERMISSION_DENIED, and a rule change ends only the denied streams [full]", async () => {
+  const [server] = await echoServers("a");
+  const { mesh, web } = await twoCallers(server.port);
+  const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
+  const [forbidden, allowed] = [client.serverStream("hold"), client.bidi()];
+  allowed.write("1");
+  await Promise.all([once(forbidden, "data"), once(allowed, "data")]);
+  const failure = once(forbidden, "error");
+  await mesh.apply("Access", { allow: [{ callers: ["web"], paths: ["/weir.test.Echo/Bidi"] }] });
+  expect(await client.say()).toMatch(/^7: .*may not send POST \/weir.test.Echo\/Unary/);
+  expect((await failure)[0]).toMatchObject({
+    code: 7,
+    details: expect.stringContaining("may not send"),
+  });
+  allowed.end("2");
+  expect(await allowed.toArray()).toEqual(["a 2"]);
+}, 30_000);
+
+test("open TCP connections are re-authorized when the rules change [full]", async () => {
+  const { mesh, web, carts } = await twoCallers((await tcpService(echoBytes)).port, AS_TCP);
+  const [allowed, forbidden] = [web.connect(), carts.connect()];
+  for (const socket of [allowed, forbidden]) {
+    socket.write("1");
+    await readUntilText(socket, "1");
+  }
+  await Promise.all([waitForClose(forbidden), mesh.apply("Access", ONLY_WEB)]);
+  expect(String(await readUntilEnd(allowed.end("2")))).toBe("2");
+  await expect(readUntilEnd(carts.connect().end("x"))).rejects.toThrow();
+});
+
+test("an open WebSocket is re-authorized when the rules change [full]", async () => {
+  const { mesh, carts } = await twoCallers(await webSocketInstance("http1"));
+  const socket = new WebSocket(`ws://${carts.address}/`, { headers: { host: "orders.weir" } });
+  onTestFinished(() => socket.terminate());
+  await once(
+    socket.on("error", () => {}),
+    "open",
+  );
+  await Promise.all([waitForClose(socket), mesh.apply("Access", ONLY_WEB)]);
+});
+
+test("without a control plane, an agent restores its rules and inbound port from disk, or else rejects all requests [full]", async () => {
+  const { port } = await aServer(echo);
+  const { mesh, orders, web, carts, inbound } = await twoCallers(port);
+  await mesh.apply("Access", ONLY_WEB);
+  await mesh.stop();
+  await orders.stop();
+  const again = await mesh.beside(await ca.identity("orders"), port, "", orders.stateDir);
+  expect([(await web.ask()).status, (await carts.ask()).status]).toEqual([200, 403]);
+  await again.stop();
+  await mesh.beside(await ca.identity("orders"), port, `inbound: "127.0.0.1:${inbound}"`);
+  expect((await ask({ port: inbound })).body).toContain(
+    "rules of default/orders are not known yet",
+  );
+  expect((await carts.ask()).status).toBeGreaterThan(500);
+}, 60_000);
+
+test("rules created before a service's first instance apply from its first request [full]", async () => {
+  const mesh = await aJoinedMesh();
+  await mesh.apply("Access", ONLY_WEB);
+  const port = await freePort();
+  const identity = await ca.identity("orders");
+  identity.change({ mode: "permissive" });
+  await mesh.beside(identity, (await aServer(echo)).port, `inbound: "127.0.0.1:${port}"`);
+  expect([403, 503]).toContain((await ask({ port })).status);
+});

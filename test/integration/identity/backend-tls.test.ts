@@ -1,0 +1,84 @@
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createSecureServer } from "node:http2";
+import type { AddressInfo, Server } from "node:net";
+import { connect } from "node:net";
+import { createServer as createTlsServer, type TLSSocket } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
+import { aJoinedMesh, TCP_LISTENER_SPEC } from "../../support/mesh/joined-mesh.ts";
+import { aMesh, registerEndpoint } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { readUntilEnd } from "../../support/proxy/tcp-service.ts";
+
+const NAME = "api.example.com";
+
+function certified() {
+  const ca = new TestCa(scratchFolder());
+  const { cert, key } = ca.issue({ names: `DNS:${NAME}` });
+  return { ca: ca.pem, pair: { cert: readFileSync(cert), key: readFileSync(key) } };
+}
+
+async function portOf(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+test.each([
+  ["http1", "1.1"],
+  ["http2", "2.0"],
+] as const)(
+  "agent and library verify an HTTPS backend of %s by CA and name",
+  async (protocol, version) => {
+    const { ca, pair } = certified();
+    const server = createSecureServer(
+      { ...pair, allowHTTP1: true },
+      ({ socket, httpVersion }, response) => {
+        response.end(`${(socket as TLSSocket).servername} ${httpVersion}`);
+      },
+    );
+    const mesh = await aJoinedMesh();
+    await registerEndpoint(mesh.address, "b", await portOf(server), { protocol });
+    const agent = await mesh.agent(undefined);
+    const strict = await mesh.agent(await (await testAuthority()).identity("web"));
+    await mesh.apply("BackendTls", { serverName: NAME });
+    expect(await agent.ask()).toMatchObject({
+      status: 502,
+      body: expect.stringContaining("certificate"),
+    });
+    await mesh.apply("BackendTls", { ca });
+    expect((await agent.ask()).body).toContain("ERR_TLS_CERT_ALTNAME_INVALID");
+    await expect((await aMesh(mesh.address)).fetch("http://orders.weir/")).rejects.toThrow(
+      /after 3 attempts.*ERR_TLS_CERT_ALTNAME_INVALID/,
+    );
+    await mesh.apply("BackendTls", { ca, serverName: NAME });
+    expect((await agent.ask()).body).toBe(`${NAME} ${version}`);
+    expect((await strict.ask()).body).toBe(`${NAME} ${version}`);
+    const library = await aMesh(mesh.address);
+    expect(await (await library.fetch("http://orders.weir/")).text()).toBe(`${NAME} ${version}`);
+  },
+);
+
+test("TCP connections and the library's gRPC calls get TLS too", async () => {
+  const { ca, pair } = certified();
+  const [grpc] = await echoServers("a");
+  const server = createTlsServer(
+    { ...pair, ALPNProtocols: ["h2"], allowHalfOpen: true },
+    (socket) => {
+      socket.on("error", () => {});
+      if (socket.alpnProtocol !== "h2") socket.pipe(socket);
+      else socket.pipe(connect(grpc.port, "127.0.0.1").on("error", () => {})).pipe(socket);
+    },
+  );
+  const mesh = await aJoinedMesh();
+  await registerEndpoint(mesh.address, "b", await portOf(server), { protocol: "tcp" });
+  const agent = await mesh.agent(undefined, TCP_LISTENER_SPEC);
+  await mesh.apply("BackendTls", { ca, serverName: NAME });
+  expect(String(await readUntilEnd(agent.connect().end("x")))).toBe("x");
+  await aMesh(mesh.address);
+  expect(await new EchoClient("weir:orders").say()).toBe("a");
+});

@@ -1,0 +1,70 @@
+import { expect, test, vi } from "vitest";
+import { openJoinedIdentity } from "../../../src/identity/joined-identity.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { secureCluster } from "../../support/identity/secure-cluster.ts";
+import { idOf } from "../../support/mesh/joined-mesh.ts";
+import { aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+
+// Mocked so that the tests control when a certificate is renewed.
+vi.mock("../../../src/identity/joined-identity.ts", () => ({ joinedIdentity: vi.fn() }));
+
+async function joinedLibraries() {
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  const cluster = await secureCluster();
+  const joined = async (name: string) => {
+    const identity = await cluster.member("service", `default/${name}`);
+    vi.mocked(openJoinedIdentity).mockResolvedValueOnce({ identity, stop: () => {} } as never);
+    return [await aMesh(cluster.address, { name }), identity] as const;
+  };
+  const [[web, ofWeb], [orders, ofOrders]] = [await joined("web"), await joined("orders")];
+  return { cluster, web, orders, identities: [ofWeb, ofOrders] };
+}
+
+test("a program that uses the library serves and sends requests with its own identity", async () => {
+  const { cluster, web, orders } = await joinedLibraries();
+  const { port } = await aServer(echo);
+  const registration = await orders.register({ service: "orders", port });
+  const response = await web.fetch("http://orders.weir/", { headers: { "x-weir-caller": "x" } });
+  expect(await response.json()).toMatchObject({ headers: { "x-weir-caller": idOf("web") } });
+  const inbound = registration.local.instance.ports[0]?.port ?? 0;
+  expect((await ask({ port: inbound })).status).toBe(403);
+  await waitUntil("the caller is reported", async () => {
+    const [seen] = (
+      await cluster.api().admin.listCallers({ namespace: "default", service: "orders" })
+    ).services;
+    return seen?.callers.some(({ id }) => id === idOf("web"));
+  });
+  await registration.close();
+  await expect(ask({ port: inbound })).rejects.toThrow("ECONNREFUSED");
+  await expect(web.register({ service: "orders", port })).rejects.toThrow("no certificate for");
+}, 60_000);
+
+test.each(["grpc", "http1"] as const)(
+  "%s calls succeed in strict mode, even while both sides renew their certificates",
+  async (protocol) => {
+    const { web, orders, identities } = await joinedLibraries();
+    const [server] = await echoServers("ok");
+    const http = await aServer((request, response) =>
+      request.resume().on("end", () => response.end("ok")),
+    );
+    const { port } = protocol === "grpc" ? server : http;
+    await orders.register({ service: "orders", port, defaults: { protocol } });
+    const client = new EchoClient("weir://web/orders");
+    const post = async () =>
+      (await web.fetch("http://orders.weir/", { method: "POST", body: "x" })).text();
+    const send = protocol === "grpc" ? () => client.say() : post;
+    const outcomes = new Set([await send()]);
+    for (const identity of identities) {
+      let isRenewed = false;
+      const renewed = identity.renew().finally(() => (isRenewed = true));
+      for (let after = 0; after < 10; after += Number(isRenewed))
+        for (const outcome of await Promise.all([send(), send(), send()])) outcomes.add(outcome);
+      await renewed;
+    }
+    expect([...outcomes]).toEqual(["ok"]);
+  },
+  60_000,
+);

@@ -1,0 +1,263 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
+import { type AddressInfo, connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { connect as connectTls } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
+import {
+  AS_TCP,
+  aJoinedMesh,
+  clientSocket,
+  idOf,
+  TCP_LISTENER_SPEC,
+} from "../../support/mesh/joined-mesh.ts";
+import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import {
+  echo as echoBytes,
+  readUntilEnd,
+  readUntilText,
+  tcpService,
+} from "../../support/proxy/tcp-service.ts";
+import { echoOnce, webSocketInstance } from "../../support/proxy/web-sockets.ts";
+
+const ca = await testAuthority();
+const CALLER = "x-weir-caller";
+const FORGED = { [CALLER]: idOf("admin"), x_weir_caller: idOf("admin") };
+
+/** Starts two agents: `web`, and `orders` in front of the server at `port`. */
+async function aPair(port: number, more = "") {
+  const mesh = await aJoinedMesh();
+  const identities = { web: await ca.identity("web"), orders: await ca.identity("orders") };
+  const orders = await mesh.beside(identities.orders, port, more);
+  const web = await mesh.agent(identities.web, TCP_LISTENER_SPEC);
+  const [inbound = 0] = await web.sees();
+  return { mesh, identities, orders, web, inbound };
+}
+
+async function http2Program(): Promise<number> {
+  const server = createHttp2Server(({ headers }, response) =>
+    response.end(JSON.stringify({ headers })),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+async function askHttp2(port: number, headers: Record<string, string>) {
+  const session = connectHttp2(`http://127.0.0.1:${port}`);
+  onTestFinished(() => session.destroy());
+  return { body: await text(session.request({ ":authority": "orders.weir", ...headers }).end()) };
+}
+
+const callersIn = ({ body }: { body: string }) =>
+  Object.entries(JSON.parse(body).headers).filter(([name]) => name.includes("caller"));
+
+test.each(["http1", "http2"])(
+  "an %s server receives the verified x-weir-caller header, which clients cannot forge",
+  async (protocol) => {
+    const port = protocol === "http1" ? (await aServer(echo)).port : await http2Program();
+    const { web, inbound, identities } = await aPair(port, `defaults: { protocol: ${protocol} }`);
+    expect(inbound).not.toBe(port);
+    const named = [[CALLER, idOf("web")]];
+    expect(callersIn(await web.ask({ headers: FORGED }))).toEqual(named);
+    expect(callersIn(await web.ask({ headers: { connection: CALLER } }))).toEqual(named);
+    expect(callersIn(await askHttp2(web.port, FORGED))).toEqual(named);
+    identities.orders.change({ mode: "permissive" });
+    expect(callersIn(await ask({ port: inbound }, { headers: FORGED }))).toEqual([]);
+    expect(callersIn(await askHttp2(inbound, FORGED))).toEqual([]);
+  },
+);
+
+test("large bodies arrive intact in both directions over mutual TLS", async () => {
+  const { port } = await aServer((request, response) => request.pipe(response));
+  const { web } = await aPair(port);
+  const bodies = [20_000, 70_000, 3_000_000].map((size) => randomBytes(size / 2).toString("hex"));
+  const answers = await Promise.all(bodies.map((body) => web.ask({ method: "POST", body })));
+  expect(answers.map(({ body }, i) => body === bodies[i])).toEqual([true, true, true]);
+});
+
+test("gRPC calls and streams work over mutual TLS [full]", async () => {
+  const [server] = await echoServers("a");
+  const { web } = await aPair(server.port, "defaults: { protocol: grpc }");
+  const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
+  expect(await client.say()).toBe("a");
+  expect(await client.clientStream(["1", "2"])).toBe("a got 2");
+});
+
+test("WebSockets work over mutual TLS [full]", async () => {
+  const { web } = await aPair(await webSocketInstance("http1"));
+  expect(await echoOnce(web as never, "hello")).toContain("hello");
+});
+
+test("TCP supports half-close and server-first protocols, over mutual TLS and in plaintext [full]", async () => {
+  const { port } = await tcpService((socket) => {
+    socket.write("hello ");
+    echoBytes(socket);
+  });
+  const { web, inbound, identities } = await aPair(port, AS_TCP);
+  const bytes = randomBytes(1_000_000);
+  const answer = await readUntilEnd(web.connect().end(bytes));
+  expect(answer.equals(Buffer.concat([Buffer.from("hello "), bytes]))).toBe(true);
+  expect(await readUntilText(web.connect(), "hello")).toBe("hello ");
+  const direct = () => clientSocket(connect(inbound, "127.0.0.1"));
+  await expect(readUntilEnd(direct().end("x"))).rejects.toThrow();
+  identities.orders.change({ mode: "permissive" });
+  expect(await readUntilText(direct(), "hello")).toBe("hello ");
+});
+
+test("a TCP server's reset reaches the client through both agents [full]", async () => {
+  const { port } = await tcpService((socket) =>
+    socket.once("data", () => socket.resetAndDestroy()),
+  );
+  const socket = (await aPair(port, AS_TCP)).web.connect();
+  socket.write("x");
+  await expect(readUntilEnd(socket)).rejects.toThrow("ECONNRESET");
+});
+
+test("a TCP connection goes to another instance when a server is down but its agent is up [full]", async () => {
+  const { mesh, web } = await aPair(await freePort(), AS_TCP);
+  await mesh.beside(await ca.identity("orders"), (await tcpService(echoBytes)).port, AS_TCP);
+  await web.sees(2);
+  for (let i = 0; i < 6; i++) expect(String(await readUntilEnd(web.connect().end("x")))).toBe("x");
+});
+
+test("each port of an instance gets an inbound port [full]", async () => {
+  const mesh = await aJoinedMesh();
+  const [http, tcp] = [await aServer(echo), await tcpService(echoBytes)];
+  const ports = `[{ name: a, port: ${http.port} }, { name: b, port: ${tcp.port}, protocol: tcp }]`;
+  await mesh.agent(
+    await ca.identity("orders"),
+    `instances: [{ service: orders, id: o, ports: ${ports}, probe: { none: true } }]`,
+  );
+  const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_SPEC);
+  await web.sees();
+  expect(callersIn(await web.ask())).toEqual([[CALLER, idOf("web")]]);
+  expect(String(await readUntilEnd(web.connect().end("x")))).toBe("x");
+});
+
+test("a caller rejects an endpoint with another service's certificate, and sends no request [full]", async () => {
+  let requestCount = 0;
+  const { port } = await aServer((_, response) => response.end(String(++requestCount)));
+  const mesh = await aJoinedMesh();
+  const inbound = await freePort();
+  const entry = `{ service: carts, id: c, port: ${port}, inbound: "127.0.0.1:${inbound}", probe: { none: true } }`;
+  await mesh.agent(await ca.identity("carts"), `instances: [${entry}]`);
+  await mesh.beside(undefined, inbound, "metadata: { weir-tls: mesh }");
+  const web = await mesh.agent(await ca.identity("web"));
+  await web.sees();
+  const { status, body } = await web.ask();
+  expect([status, requestCount]).toEqual([502, 0]);
+  expect(body).toContain(`it is ${idOf("carts")}, and not ${idOf("orders")}`);
+});
+
+test("a caller rejects an endpoint whose certificate is from another CA [full]", async () => {
+  const mesh = await aJoinedMesh();
+  await mesh.beside(await (await testAuthority()).identity("orders"), (await aServer(echo)).port);
+  const web = await mesh.agent(await ca.identity("web"));
+  await web.sees();
+  expect(await web.ask()).toMatchObject({
+    status: 502,
+    body: expect.stringContaining("certificate"),
+  });
+});
+
+test("a rejected caller gets a 403 with the reason, and the request never reaches the server [full]", async () => {
+  let requestCount = 0;
+  const { port } = await aServer((_, response) => response.end(String(++requestCount)));
+  const { inbound, identities } = await aPair(port);
+  identities.orders.change({ revoked: ["lost"] });
+  const askWith = (svid = {}) => {
+    const socket = connectTls({
+      host: "127.0.0.1",
+      port: inbound,
+      rejectUnauthorized: false,
+      ...svid,
+    });
+    socket.write("GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n");
+    return text(socket);
+  };
+  const [expired] = await ca.svids("web", { lifeMs: -5_000 });
+  const [revoked] = await ca.svids("web", { holder: "lost.1" });
+  const [foreign] = await (await testAuthority()).svids("web");
+  expect(await askWith(expired)).toMatch(/403.*svc\/web.*CERT_HAS_EXPIRED.*renews/s);
+  expect(await askWith(revoked)).toMatch(/403.*svc\/web.*revoked.*new token/s);
+  expect(await askWith(foreign)).toMatch(/403.*not valid in this mesh.*join this cluster/s);
+  expect(await askWith()).toMatch(/403.*no identity.*the mesh is strict.*--join/s);
+  expect(await ask({ port: inbound })).toMatchObject({
+    status: 403,
+    headers: { "x-weir-reason": "AD" },
+  });
+  expect(requestCount).toBe(0);
+  expect(await askWith((await ca.svids("web"))[0])).toContain("200 OK");
+});
+
+test.each(["plaintext", "TLS"])(
+  "a %s HTTP/2 caller without a certificate gets a 403 and a GOAWAY [full]",
+  async (kind) => {
+    const { inbound } = await aPair((await aServer(echo)).port);
+    const to = { host: "127.0.0.1", port: inbound };
+    const socket =
+      kind === "TLS"
+        ? connectTls({ ...to, rejectUnauthorized: false, ALPNProtocols: ["h2"] })
+        : connect(to);
+    const session = connectHttp2("http://orders.weir", {
+      createConnection: () => clientSocket(socket),
+    });
+    onTestFinished(() => session.destroy());
+    const asked = once(session, "goaway");
+    const [headers] = await once(session.request({ ":path": "/" }).end().resume(), "response");
+    expect(headers[":status"]).toBe(403);
+    expect((await asked)[0]).toBe(0);
+  },
+);
+
+test("a strict caller sends no plaintext unless the service's Access resource is permissive [full]", async () => {
+  const mesh = await aJoinedMesh();
+  await registerEndpoint(mesh.address, "old", (await aServer(echo)).port);
+  const identity = await ca.identity("web");
+  const web = await mesh.agent(identity);
+  await web.sees();
+  expect(await web.ask()).toMatchObject({
+    status: 503,
+    body: expect.stringContaining("endpoint old takes no mutual TLS"),
+  });
+  identity.change({ mode: "permissive" });
+  expect((await web.ask()).status).toBe(200);
+  identity.change({ mode: "strict" });
+  expect((await web.ask()).status).toBe(503);
+  await mesh.apply("Access", { mode: "permissive" });
+  expect((await web.ask()).status).toBe(200);
+});
+
+test("health probes go directly to the server, so they pass in strict mode [full]", async () => {
+  let isHealthy = true;
+  const { port } = await aServer((_, response) => response.writeHead(isHealthy ? 200 : 500).end());
+  const mesh = await aJoinedMesh();
+  const probe = "{ http: /healthz, interval: 100ms, timeout: 100ms, rise: 1, fall: 1 }";
+  await mesh.agent(
+    await ca.identity("orders"),
+    `instances: [{ service: orders, id: o, port: ${port}, probe: ${probe} }]`,
+  );
+  const web = await mesh.agent(await ca.identity("web"));
+  await waitUntil("it is healthy", async () => (await web.ask()).status === 200);
+  isHealthy = false;
+  await waitUntil("it is unhealthy", async () =>
+    (await (await fetch(`http://${web.adminAddress}/endpoints`)).text()).includes('"unhealthy"'),
+  );
+});
+
+test("an agent fails to start with an instance of a service that it has no identity for, unless inbound is none [full]", async () => {
+  const mesh = await aJoinedMesh();
+  const identity = await ca.identity("web");
+  await expect(mesh.beside(identity, 8080)).rejects.toThrow(
+    "weir token create --service default/orders",
+  );
+  expect(await (await mesh.beside(identity, 8080, "inbound: none")).sees()).toEqual([8080]);
+});

@@ -1,0 +1,197 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { EndpointConnection } from "../../../src/proxy/connections/endpoint-connection.ts";
+import { WriteBatch } from "../../../src/proxy/connections/write-batch.ts";
+import { ConcurrencyLimit } from "../../../src/proxy/core/concurrency-limit.ts";
+import { PoolWaiters } from "../../../src/proxy/core/pool-waiters.ts";
+import { Http1Pool } from "../../../src/proxy/http1/connection-pool.ts";
+import { RequestBlock } from "../../../src/proxy/http2/request-block.ts";
+import { OPEN } from "../../../src/proxy/mux/frames.ts";
+import { MuxServer } from "../../../src/proxy/mux/mux-server.ts";
+import { MuxStream } from "../../../src/proxy/mux/mux-stream.ts";
+import type { RelayContext } from "../../../src/proxy/relay/relay-context.ts";
+import { RequestPath } from "../../../src/proxy/request/request-path.ts";
+import { AdmissionQueue } from "../../../src/shared/core/admission-queue.ts";
+import { Admission } from "../../../src/shared/listener/admission.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { frameBytes } from "../../support/proxy/http2-frames.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { endpointAt, sendRaw, startProxy } from "../../support/proxy/proxy.ts";
+import { tcpService } from "../../support/proxy/tcp-service.ts";
+
+async function proxyTo(port: number, connectTimeoutMs = 20_000) {
+  const proxy = await startProxy([endpointAt("a", port, undefined, "http2")], {
+    settings: { connectTimeoutMs, requestTimeoutMs: 3_600_000, retryAttempts: 0 },
+  });
+  onTestFinished(() => proxy.stop());
+  return { proxy, client: new Http2Client(proxy) };
+}
+
+test("requests are shed without parsing their headers, and later ones are forwarded whole", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const handle = vi.spyOn(RequestPath.prototype, "handle");
+  const { proxy, client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
+  const ask = (id: number) =>
+    client.ask({ method: "POST", path: `/items/${id}`, headers: { "x-id": String(id) } });
+  // The client stops using its HPACK dynamic table once it has received the proxy's settings.
+  await ask(0);
+  await ask(0);
+  const hasRoom = vi.spyOn(proxy.admission.streams, "hasRoomWithin").mockReturnValue(false);
+  const read = vi.spyOn(RequestBlock, "read");
+  const shed = await Promise.all(Array.from({ length: 50 }, (_, id) => ask(id)));
+  expect(
+    new Set(shed.map(({ status, headers }) => `${status} ${headers["x-weir-reason"]}`)),
+  ).toEqual(new Set(["503 UO"]));
+  expect(read.mock.calls.length).toBeLessThan(10);
+  expect(
+    handle.mock.calls.slice(2).map(([{ method, host, path }]) => `${method} ${host}${path}`),
+  ).toEqual(shed.map((_, id) => `POST orders.weir/items/${id}`));
+  hasRoom.mockRestore();
+  expect(JSON.parse((await ask(99)).body).headers["x-id"]).toBe("99");
+});
+
+test("a shed request is not attributed to the host or the wrong token of an earlier one", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const tokens = {
+    nameOf: (token: string) => (token === "right" ? "me" : undefined),
+    onChange() {},
+  };
+  const proxy = await startProxy([], { listener: { security: { tokens } } });
+  onTestFinished(() => proxy.stop());
+  const client = new Http2Client(proxy);
+  const ask = async (token: string, host = "orders.weir") => {
+    const headers = { ":authority": host, "proxy-authorization": `Bearer ${token}` };
+    return (await client.ask({ path: "/items", headers })).status;
+  };
+  await ask("right");
+  await ask("right");
+  vi.spyOn(proxy.admission.streams, "hasRoomWithin").mockReturnValue(false);
+  expect([await ask("wrong"), await ask("right"), await ask("right", "example.com")]).toEqual([
+    407, 503, 404,
+  ]);
+});
+
+test.each([
+  { caller: "that has requests in flight limits", isBusy: true },
+  { caller: "that has become idle no longer limits", isBusy: false },
+])("a caller $caller its streams to an instance that sheds load", async ({ isBusy }) => {
+  let [open, mostOpen] = [0, 0];
+  const held: (() => void)[] = [];
+  const { port } = await startHttp2Server(({ url }, response) => {
+    if (url === "/held") return void held.push(() => response.end());
+    if (url === "/shed")
+      return void response.writeHead(503, { "x-weir-refused-by": "overload" }).end();
+    mostOpen = Math.max(mostOpen, ++open);
+    const finish = () => response.end(String(open--));
+    // Without a limit, all requests arrive although none is answered.
+    if (isBusy) setTimeout(finish, 30);
+    else if (held.push(finish) === 90) for (const one of held.splice(0)) one();
+  });
+  const { client } = await proxyTo(port);
+  const first = isBusy && client.ask({ path: "/held" });
+  await waitUntil(() => expect(held).toHaveLength(Number(isBusy)));
+  await client.ask({ path: "/shed" });
+  const responses = await Promise.all(Array.from({ length: 90 }, () => client.ask()));
+  expect(new Set(responses.map(({ status }) => status))).toEqual(new Set([200]));
+  expect(mostOpen < 60).toBe(isBusy);
+  held[0]?.();
+  await first;
+});
+
+test("an HTTP/1.1 request queued too long for a concurrency-limited HTTP/2 instance is rejected before its timeout", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { port } = await startHttp2Server(echoHttp2);
+  const { proxy } = await proxyTo(port, 3_600_000);
+  vi.spyOn(ConcurrencyLimit.prototype, "isActive", "get").mockReturnValue(true);
+  vi.spyOn(ConcurrencyLimit.prototype, "allows")
+    .mockReturnValueOnce(true)
+    .mockReturnValueOnce(true)
+    .mockReturnValue(false);
+  vi.spyOn(PoolWaiters.prototype, "takeLate").mockImplementation(function (
+    this: PoolWaiters<object>,
+  ) {
+    const late = this.takeNext();
+    return late ? [late] : [];
+  });
+  const request = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
+  expect(await sendRaw(proxy.port, request)).toContain("its agent is overloaded");
+});
+
+test("a connection that times out fails no waiting request while another connection carries responses", async () => {
+  const server = await startHttp2Server(
+    ({ url }, response) => {
+      if (url === "/") return void response.end("ok");
+      const timer = setInterval(() => response.write("."), 20);
+      response.on("close", () => clearInterval(timer));
+    },
+    { maxConcurrentStreams: 1 },
+  );
+  let count = 0;
+  const wire = await tcpService((socket) => {
+    if (++count !== 2)
+      socket.pipe(connect(server.port, "127.0.0.1").on("error", () => {})).pipe(socket);
+  });
+  const { client, proxy } = await proxyTo(wire.port, 2_000);
+  const stream = client.start({ path: "/stream" }).on("error", () => {});
+  await once(stream.end(), "data");
+  const first = client.ask();
+  await waitUntil("the second connection is open", () => count >= 2);
+  proxy.service.setSettings({ ...proxy.service.settings, connectTimeoutMs: 20_000 });
+  expect((await client.ask()).body).toBe("ok");
+  await first;
+});
+
+function http1PoolTo(port: number) {
+  const address = { kind: "ip", value: "127.0.0.1" } as const;
+  const pool = new Http1Pool({ address, port, key: "a", protocol: "http1" });
+  onTestFinished(() => pool.destroy());
+  const limits = { connectTimeoutMs: 20_000, idleTimeoutMs: 20_000, maxConnectionsPerEndpoint: 2 };
+  const take = () =>
+    new Promise<EndpointConnection>((connected, connectFailed) =>
+      pool.take({ connected, connectFailed, foundNoRoom: connectFailed }, limits),
+    );
+  return { pool, take };
+}
+
+test("an HTTP/1.1 pool connects again when a busy instance has not accepted a connection", async () => {
+  const { pool, take } = http1PoolTo((await tcpService(() => undefined)).port);
+  const taken = take();
+  for (const connection of pool.connections) {
+    connection.timedOutWhileBusy = true;
+    connection.destroy("no connection in time");
+  }
+  expect((await taken).isUsable).toBe(true);
+});
+
+test("a request head buffered in the write batch is sent before its body and before the connection closes", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(WriteBatch.prototype, "add").mockReturnValue();
+  const received = Promise.withResolvers<string>();
+  const { port } = await tcpService((socket) => received.resolve(text(socket)));
+  const connection = await http1PoolTo(port).take();
+  connection.write("head ", Buffer.alloc(0));
+  connection.write("", Buffer.from("body "));
+  connection.write("last", Buffer.alloc(0));
+  connection.end();
+  expect(await received.promise).toBe("head body last");
+});
+
+test("a stream of a shared connection is confirmed at once, and served when it is admitted", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(AdmissionQueue.prototype, "tryStart").mockReturnValue(false);
+  const enqueue = vi.spyOn(AdmissionQueue.prototype, "enqueue").mockReturnValue();
+  const options = { isVerified: true, accept: vi.fn(), drain: vi.fn() };
+  const { port } = await tcpService(
+    (socket) => void new MuxServer({ admission: new Admission() } as RelayContext, socket, options),
+  );
+  const client = connect(port, "127.0.0.1").on("error", () => {});
+  onTestFinished(() => void client.destroy());
+  const open = frameBytes({ type: OPEN, flags: 0, id: 1, payload: Buffer.alloc(0) });
+  client.write(open);
+  expect(await once(client, "data")).toEqual([open]);
+  expect(options.accept).not.toHaveBeenCalled();
+  enqueue.mock.calls[0]?.[0].start(0);
+  expect(options.accept).toHaveBeenCalledWith(expect.any(MuxStream));
+});

@@ -1,0 +1,61 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import { splitHostPort } from "../../../src/shared/core/host-port.ts";
+import { Admission } from "../../../src/shared/listener/admission.ts";
+import { CAN_SHARE_PORTS } from "../../../src/shared/listener/bound-port.ts";
+import { listen } from "../../../src/shared/listener/listen.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+
+const BURST = 80;
+
+test.runIf(CAN_SHARE_PORTS)(
+  "a listener with several sockets accepts a burst in few event loop turns, and closes all sockets on stop",
+  async () => {
+    let accepted = 0;
+    const port = {
+      name: "requests",
+      flag: "--listen",
+      crowds: { socketCount: 8, admission: new Admission() },
+    };
+    const listener = await listen("127.0.0.1:0", port, () => accepted++);
+    onTestFinished(() => listener.stop());
+    const address = splitHostPort(listener.address);
+    for (let i = 0; i < BURST; i++)
+      connect(address)
+        .on("error", () => undefined)
+        .resume();
+    // Counts only the event loop turns that accept a connection, so a slow kernel cannot affect the result.
+    let turns = 0;
+    while (accepted < BURST) {
+      const before = accepted;
+      await nextTurn();
+      if (accepted > before) turns++;
+    }
+    expect(turns).toBeLessThan(BURST / 2);
+    await listener.stop();
+    await expect(once(connect(address), "connect")).rejects.toThrow("ECONNREFUSED");
+  },
+);
+
+test.runIf(CAN_SHARE_PORTS)(
+  "a listener that takes over a port in the same process gets the connections in the accept queue",
+  async () => {
+    const accepted = { former: 0, next: 0 };
+    const port = {
+      name: "requests",
+      flag: "--listen",
+      crowds: { socketCount: 8, admission: new Admission() },
+    };
+    const former = await listen("127.0.0.1:0", port, () => accepted.former++);
+    const next = await listen(former.address, { ...port, takeOver: true }, () => accepted.next++);
+    onTestFinished(() => next.stop());
+    for (let i = 0; i < BURST; i++)
+      connect(splitHostPort(former.address)).on("error", () => undefined);
+    // After this tick, Node has opened the connections but has not accepted them yet.
+    await new Promise((resolve) => process.nextTick(resolve));
+    await former.stop();
+    await waitUntil(() => expect(accepted).toEqual({ former: 0, next: BURST }));
+  },
+);

@@ -1,0 +1,36 @@
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+
+const SOURCE = new URL("../../../src/shared/", import.meta.url);
+
+/** Prints the young generation's size in MiB. Runs in its own process, because V8 flags are process-wide. */
+const PROGRAM = `
+  import { setImmediate } from "node:timers/promises";
+  import { getHeapSpaceStatistics } from "node:v8";
+  import { Admission } from "${SOURCE}listener/admission.ts";
+  import { limitHeapGrowth } from "${SOURCE}process/release-memory.ts";
+  const queue = [];
+  async function churn() {
+    for (let turn = 0; turn < 5_000; turn++) {
+      queue[turn % 100] = new Array(8_000).fill(turn);
+      await setImmediate();
+    }
+    return getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size / 2 ** 20;
+  }
+  const admission = new Admission();
+  limitHeapGrowth(admission);
+  admission.requests.countRejection();
+  const usual = await churn();
+  admission.streams.countRejection();
+  console.log(JSON.stringify([usual, await churn()]));
+`;
+
+test("a proxy's young generation grows beyond its usual limit only with a backlog of HTTP/2 requests", async () => {
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    "--input-type=module",
+    "-e",
+    PROGRAM,
+  ]);
+  expect(JSON.parse(stdout)).toEqual([8, 32]);
+});

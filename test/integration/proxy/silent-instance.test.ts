@@ -1,0 +1,46 @@
+import { connect, type Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
+import { readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import { openListener } from "../../support/proxy/tcp-test-listener.ts";
+
+const REQUEST = "GET / HTTP/1.1\r\nHost: orders.weir\r\n\r\n";
+const RESPONSE = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
+
+async function pass(ms: number): Promise<void> {
+  const endMs = performance.now() + ms;
+  await waitUntil("the time has passed", () => performance.now() >= endMs);
+}
+
+test.each(["http1", "tcp"] as const)(
+  "a frozen primary is ejected when clients close their unanswered %s connections",
+  async (protocol) => {
+    let isFrozen = false;
+    const serve = (socket: Socket) => socket.on("data", () => isFrozen || socket.write(RESPONSE));
+    const [primary, backup] = [await tcpService(serve), await tcpService(serve)];
+    const endpoints = [primary, backup].map(({ port }, priority) => ({
+      ...endpointAt(`db-${priority}`, port, undefined, protocol),
+      priority,
+    }));
+    const proxy = await startProxy(endpoints, { settings: { requestTimeoutMs: 3_600_000 } });
+    onTestFinished(proxy.stop);
+    const { port } = protocol === "tcp" ? await openListener(proxy) : proxy;
+    const open = () => {
+      const socket = connect(port, "127.0.0.1").on("error", () => undefined);
+      onTestFinished(() => void socket.destroy());
+      socket.write(REQUEST);
+      return socket;
+    };
+    await readUntilText(open(), "ok");
+    isFrozen = true;
+    const clients = Array.from({ length: 5 }, open);
+    await waitUntil(() => expect(primary.sockets.size).toBeGreaterThanOrEqual(5));
+    await pass(1_100);
+    for (const client of clients.splice(1)) client.destroy();
+    await waitUntil(() => expect(proxy.service.candidates[0]?.failuresInARow).toBe(4));
+    await pass(150);
+    clients[0]?.destroy();
+    await waitUntil(() => expect(proxy.service.candidates[0]?.endpoint.id).toBe("db-1"));
+  },
+);

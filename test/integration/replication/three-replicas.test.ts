@@ -1,0 +1,63 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { natsServer } from "../../support/replication/nats-bus.ts";
+import { findNatsServer } from "../../support/replication/nats-server.ts";
+
+async function aReplica(id: string, nats: string) {
+  const address = `127.0.0.1:${await freePort()}`;
+  const ports = ["--listen", address, "--advertise", address, "--admin", "127.0.0.1:0"];
+  const flags = ["--replica-id", id, "--nats", nats, "--settle-after", "0s", ...ports];
+  const process = new WeirProcess(["server", ...flags, "--state-dir", scratchFolder()]);
+  const [, admin] = await process.line(/dashboard.*http:\/\/([\d.:]+)/i);
+  const page = async (path: string) => (await fetch(`http://${admin}${path}`)).text();
+  return { address, process, page };
+}
+
+test.skipIf(findNatsServer() === undefined)(
+  "an agent balances over instances that registered at other replicas, and follows changes after its replica is killed",
+  async () => {
+    const { url } = await natsServer();
+    const replicas = await Promise.all([
+      aReplica("one", url),
+      aReplica("two", url),
+      aReplica("three", url),
+    ]);
+    const [one, two, three] = replicas;
+    for (const { page } of replicas)
+      for (const { address } of replicas)
+        await waitUntil(async () => expect(await page("/members")).toContain(address));
+    const register = async (id: string, replica: { readonly address: string }) =>
+      registerEndpoint(
+        replica.address,
+        id,
+        (await aServer((_, response) => response.end(id))).port,
+      );
+    await register("a", two);
+    await register("b", three);
+
+    // The agent is given one replica, and learns the others from it.
+    const listen = `127.0.0.1:${await freePort()}`;
+    const flags = ["--control-plane", one.address, "--listen", listen, "--admin", "127.0.0.1:0"];
+    const cwd = scratchFolder();
+    writeFileSync(join(cwd, "weir.yaml"), "routes: [{ pathPrefix: /, service: orders }]\n");
+    await new WeirProcess(["agent", ...flags, "--config", "weir.yaml"], { cwd }).line(
+      /requests to services/,
+    );
+    const responders = async () => {
+      const ask = async () => (await fetch(`http://${listen}/`)).text();
+      return [...new Set(await Promise.all(Array.from({ length: 12 }, ask)))].sort();
+    };
+    await waitUntil(async () => expect(await responders()).toEqual(["a", "b"]));
+
+    await one.process.end("SIGKILL");
+    expect(["a", "b"]).toEqual(expect.arrayContaining(await responders()));
+    await register("c", two);
+    await waitUntil(async () => expect(await responders()).toEqual(["a", "b", "c"]));
+  },
+);

@@ -1,0 +1,58 @@
+import { onTestFinished } from "vitest";
+import { NatsBus, type NatsBusOptions } from "../../../src/replication/bus/nats-bus.ts";
+import type { BusChange } from "../../../src/shared/nats/bus.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
+import { FakeLog } from "../client/fake-streams.ts";
+import { waitUntil } from "../harness/wait-until.ts";
+import { type NatsServerOptions, NatsServerProcess } from "./nats-server.ts";
+
+/** Prefix of the subjects for replies. */
+export const INBOX_PREFIX = "weir.test.inbox";
+
+/** A nats-server that stops when the test ends. */
+export async function natsServer(options: NatsServerOptions = {}): Promise<NatsServerProcess> {
+  const server = await NatsServerProcess.start(options);
+  onTestFinished(() => server.stop());
+  return server;
+}
+
+/** A bus, with its reported changes and log lines. */
+export interface WatchedBus {
+  readonly bus: NatsBus;
+  readonly changes: readonly BusChange[];
+  readonly log: FakeLog;
+  /** Resolves when the bus is connected. */
+  connected(): Promise<void>;
+  /** Resolves with the first problem or disconnect whose message matches. */
+  problem(pattern: RegExp): Promise<BusChange>;
+}
+
+/** A bus that is closed when the test ends. */
+export function natsBus(options: Partial<NatsBusOptions> & { servers: string[] }): WatchedBus {
+  const log = new FakeLog();
+  const bus = new NatsBus({
+    name: "test",
+    inboxPrefix: INBOX_PREFIX,
+    clock: systemClock,
+    random: Math.random,
+    log,
+    ...options,
+  });
+  onTestFinished(() => bus.close());
+  const changes: BusChange[] = [];
+  bus.onState((change) => changes.push(change));
+  const isAbout = (change: BusChange, pattern: RegExp): boolean =>
+    change.kind !== "connected" && pattern.test(change.problem.message);
+  return {
+    bus,
+    changes,
+    log,
+    connected: async () => {
+      await waitUntil("the bus is connected", () => bus.state.isConnected);
+    },
+    problem: (pattern) =>
+      waitUntil(`a problem that says ${pattern}`, () =>
+        changes.find((change) => isAbout(change, pattern)),
+      ),
+  };
+}
