@@ -57,7 +57,6 @@ export interface MeshFacts {
   readonly lostAgents?: readonly Pick<AgentFacts, "id" | "peer" | "lagMs">[];
 }
 
-/** The replica that is being checked. */
 export interface CheckedReplica {
   /** `host:port`. */
   readonly address: string;

@@ -45,7 +45,7 @@ function stale(agents: readonly AgentFacts[], facts: MeshFacts): RuleViolation[]
   }));
 }
 
-/** Whether a string is a version number. Programs that do not know their version report a word instead. */
+/** Programs that do not know their version report a word instead. */
 const isKnown = (version: string): boolean => /^\d/.test(version);
 
 export const FLEET_RULES: readonly Rule[] = [

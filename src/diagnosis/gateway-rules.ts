@@ -6,7 +6,7 @@ import { type Rule, type RuleViolation, toSentence, weirCommand } from "./rule.t
 
 const DAY_MS = 86_400_000;
 
-/** How long a certificate may be missing before the alarm fires. Longer than a first ACME order takes. */
+/** Longer than a first ACME order takes. */
 const MISSING_FOR_MS = 300_000;
 
 /** Limits the alarm text, which is replicated and sent in notifications. `weir apply` prints the full list. */
@@ -20,7 +20,7 @@ function bypassList(problems: readonly string[]): string {
 
 const isOrdered = ({ name }: GatewayCertificateFacts): boolean => name.startsWith("acme:");
 
-/** Describes a certificate's expiry in a sentence. @param expiresAtMs 0 for a missing certificate */
+/** @param expiresAtMs 0 for a missing certificate */
 export function describeCertificateExpiry(expiresAtMs: number, wallMs: number): string {
   if (expiresAtMs === 0) return "The certificate is missing or unusable.";
   return `The certificate ${expiresAtMs > wallMs ? "expires" : "expired"} at ${formatUtcMinute(expiresAtMs)} UTC.`;

@@ -8,7 +8,6 @@ function left(ms: number): string {
   return `expires in ${days < 2 ? `${Math.ceil(ms / 3_600_000)} h` : `${days} days`}`;
 }
 
-/** Rules that check the certificates and tokens of an initialised cluster. */
 export const IDENTITY_RULES: readonly Rule[] = [
   {
     id: "ca-expires-soon",

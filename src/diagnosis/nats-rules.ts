@@ -33,7 +33,7 @@ const OVERLOAD_KEPT_MS = 10 * 60_000;
 
 type BusCheck = (bus: BusSummary, cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
-/** Builds a check of the NATS connection. The check finds nothing for a standalone server. */
+/** The check finds nothing for a standalone server. */
 function ofBus(find: BusCheck): Rule["find"] {
   return (facts) => {
     const { cluster } = facts;
@@ -41,7 +41,6 @@ function ofBus(find: BusCheck): Rule["find"] {
   };
 }
 
-/** Builds a check that reports a lost NATS connection if the last problem is one of `kinds`. */
 function lostBy(
   kinds: readonly BusSummary["lastProblemKind"][],
   fix: (bus: BusSummary) => string,

@@ -25,7 +25,6 @@ function ownFix(id: string, facts: MeshFacts): string | undefined {
   return `${weirCommand(facts, "members")}    # names unreachable ports, and reports the errors of each replica's NATS server`;
 }
 
-/** Wraps a rule, replacing its advice if the replicas run NATS themselves. */
 export function withOwnNatsAdvice(rule: Rule): Rule {
   return {
     ...rule,

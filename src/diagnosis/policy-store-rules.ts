@@ -12,7 +12,7 @@ const MUCH_STORAGE = 0.8;
 const MORE_STORAGE =
   "nats server report jetstream    # shows what uses the storage. Delete unused streams, or raise the account's limit or max_file_store in nats-server.conf";
 
-/** Builds a check of the NATS policy store. The check finds nothing for other stores. */
+/** The check finds nothing for stores other than NATS. */
 function ofStore(
   find: (store: PolicyStoreState, facts: MeshFacts) => RuleViolation[] | undefined,
 ): Rule["find"] {
@@ -35,7 +35,6 @@ function troubledBy(kind: PolicyProblemKind, fix: string): Rule["find"] {
   return ofStore((store) => troubled(store, [kind], fix));
 }
 
-/** Derives the name of the leader lease's bucket from the name of the policy bucket. */
 function leaderOf(policiesBucket: string): string {
   return policiesBucket.replace(/-policies$/, "-leader");
 }

@@ -66,7 +66,6 @@ function isOnLoopback({ instance: { address } }: InstanceFacts): boolean {
   return address.kind !== "unix" && isThisMachine(address.value);
 }
 
-/** Builds `weir evict` commands for the first few instances with overdue heartbeats. */
 function evictions(facts: MeshFacts, scope: string): string {
   const silent: string[] = [];
   for (const service of facts.services ?? []) {

@@ -9,7 +9,6 @@ export type Severity = (typeof SEVERITIES)[number];
 /** The share of a capacity limit that triggers a warning. The remainder leaves headroom for a spike. */
 export const NEAR_LIMIT = 0.8;
 
-/** A problem that a rule found with one subject. */
 export interface RuleViolation {
   /** The thing that is wrong, for example `default/orders` or `agent web-1`. */
   readonly subject: string;
@@ -51,7 +50,6 @@ interface AlarmTerms {
   readonly isPaused?: (facts: MeshFacts) => boolean;
 }
 
-/** The results of all rules. */
 export interface DiagnosisResults {
   /** Errors first, then by rule. */
   readonly findings: readonly Finding[];
@@ -60,7 +58,6 @@ export interface DiagnosisResults {
   readonly notChecked: readonly string[];
 }
 
-/** Evaluates one rule with its default threshold. */
 export function applyRule<Facts>(
   rule: Rule<Facts>,
   facts: Facts,
@@ -68,7 +65,7 @@ export function applyRule<Facts>(
   return rule.find(facts, rule.alarm?.limit ?? 0);
 }
 
-/** Evaluates all rules against the facts. @param resultOf lets a caller supply precomputed results */
+/** @param resultOf lets a caller supply precomputed results */
 export function evaluateDiagnosisRules<Facts extends MeshFacts>(
   rules: readonly Rule<Facts>[],
   facts: Facts,
@@ -96,7 +93,6 @@ export function evaluateDiagnosisRules<Facts extends MeshFacts>(
   return { findings: findings.sort((a, b) => rank(a) - rank(b)), checked, notChecked };
 }
 
-/** The subject for a fault of the replica itself. */
 export function replicaSubject({ server }: MeshFacts): string {
   return `server ${server?.replicaId}`;
 }
@@ -110,18 +106,15 @@ export function weirCommand({ target }: MeshFacts, command: string): string {
   return `weir ${command}${target.flags}`;
 }
 
-/** Capitalizes a message and ensures that it ends with punctuation. */
 export function toSentence(text: string): string {
   const capital = `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
   return /[.!?]$/.test(capital) ? capital : `${capital}.`;
 }
 
-/** Returns one finding if `isWrong` is true, and none otherwise. */
 export function findingIf(isWrong: boolean, found: () => RuleViolation): RuleViolation[] {
   return isWrong ? [found()] : [];
 }
 
-/** The most names listed in one sentence, for readability. */
 const MAX_NAMED = 3;
 
 /** Abbreviates a list of names, as in `a, b, c and 4 more`. */

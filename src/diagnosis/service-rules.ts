@@ -9,7 +9,7 @@ import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
 import { kubectlFor } from "./pods.ts";
 import { abbreviateList, type Rule, type RuleViolation, weirCommand } from "./rule.ts";
 
-/** Formats a service name as on the command line, omitting the default namespace. */
+/** Omits the default namespace. */
 export function cliServiceName({ namespace, name }: { namespace: string; name: string }): string {
   return namespace === DEFAULT_NAMESPACE ? name : `${namespace}/${name}`;
 }
@@ -26,7 +26,6 @@ type OfService = (
   limit: number,
 ) => readonly Omit<RuleViolation, "subject">[];
 
-/** Builds a check that runs for each service. */
 export function perServiceCheck(find: OfService): Rule["find"] {
   return (facts, limit) =>
     facts.services?.flatMap((service) =>
@@ -40,7 +39,7 @@ export function perServiceCheck(find: OfService): Rule["find"] {
 
 type Listed = ServiceFacts & { readonly instances: readonly InstanceFacts[] };
 
-/** Builds a check of each service's instances. Skips services whose instances were not listed. */
+/** Skips services whose instances were not listed. */
 function ofInstances(
   find: (service: Listed, facts: MeshFacts) => readonly Omit<RuleViolation, "subject">[],
 ): Rule["find"] {
@@ -48,7 +47,6 @@ function ofInstances(
   return perServiceCheck((service, facts) => (isListed(service) ? find(service, facts) : []));
 }
 
-/** Returns one finding without a subject if `isWrong` is true, and none otherwise. */
 function when(
   isWrong: boolean,
   found: () => Omit<RuleViolation, "subject">,

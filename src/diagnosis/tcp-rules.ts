@@ -5,7 +5,6 @@ import type { InstanceFacts } from "./facts.ts";
 import { abbreviateList, type Rule } from "./rule.ts";
 import { idsOf, perServiceCheck } from "./service-rules.ts";
 
-/** Mistakes in the registration of databases, brokers and other TCP services. */
 export const TCP_RULES: readonly Rule[] = [
   {
     id: "callers-look-local",

@@ -23,7 +23,6 @@ function calls(agent: AgentFacts, { namespace, name }: ServiceFacts): boolean {
   return isProxy(agent) || (agent.xdsClusters?.some(isIt) ?? false);
 }
 
-/** Returns one finding per deviation from the service's balancing policy, with the affected xDS clients. */
 function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): RuleViolation[] {
   const found = new Map<string, { isIgnored: boolean; clients: string[] }>();
   for (const agent of agents.filter((one) => calls(one, service))) {
@@ -47,7 +46,6 @@ function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): Rul
   }));
 }
 
-/** Rules that report balancing policy features that an xDS client does not support. */
 export const XDS_POLICY_RULES: readonly Rule[] = [
   {
     id: "xds-policy-unsupported",

@@ -50,7 +50,6 @@ function idAt(place: string | undefined, instances: readonly InstanceFacts[]): s
   return there.at(-1)?.instance.id ?? "INSTANCE";
 }
 
-/** Rules that detect misconfigurations that affect xDS clients (gRPC libraries and Envoy). */
 export const XDS_RULES: readonly Rule[] = [
   {
     id: "xds-bad-name",

@@ -1,7 +1,7 @@
 import type { ServiceView } from "./core/service-view.ts";
 import type { Follower } from "./follower.ts";
 
-/** The log's capacity. A reader that is further behind must scan all services. */
+/** A reader that is further behind must scan all services. */
 const MAX_CHANGES = 1_024;
 
 /** A log of recently changed services, so that indexes can update incrementally. */
@@ -10,7 +10,6 @@ export class ChangeLog implements Follower {
   /** All changes after this version are in the log. */
   #floor: number;
 
-  /** @param version the current discovery version */
   constructor(version: number) {
     this.#floor = version;
   }

@@ -31,7 +31,6 @@ export class ChangeWaits implements Follower {
     }
   }
 
-  /** Resolves once any service has changed, or when `signal` aborts. */
   async next(signal: AbortSignal): Promise<void> {
     this.#follow();
     if (!signal.aborted) await this.#change(ANY, signal);
@@ -61,10 +60,7 @@ export class ChangeWaits implements Follower {
     this.#isFollowing = true;
   }
 
-  /**
-   * Wakes the requests that wait for `key`.
-   * @returns whether any request was waiting
-   */
+  /** @returns whether any request was waiting */
   #end(key: ServiceKey): boolean {
     const waits = this.#waits.get(key);
     this.#waits.delete(key);

@@ -1,15 +1,11 @@
 import type { Clock } from "../shared/timing/clock.ts";
 
-/** The longest that a change waits before it is sent. */
 export const MAX_COALESCE_MS = 2;
 
 /** The shortest pause between two sends, which batches the changes of one event loop turn. */
 export const MIN_COALESCE_MS = 0.2;
 
-/**
- * The pause as a multiple of the send time, so that sending uses at most a sixth of the time. `MAX_COALESCE_MS` caps
- * the pause.
- */
+/** The pause as a multiple of the send time, so that sending uses at most a sixth of the time. */
 const REST_FACTOR = 5;
 
 /**
@@ -28,10 +24,7 @@ export class Coalescer {
     this.#tell = tell;
   }
 
-  /**
-   * Schedules a send.
-   * @param isUrgent sends immediately
-   */
+  /** @param isUrgent sends immediately */
   changed(isUrgent = false): void {
     if (isUrgent) {
       this.#run();

@@ -12,7 +12,6 @@ import { ServiceView } from "./core/service-view.ts";
 import { asRegistered, withWeight } from "./core/weighted-endpoint.ts";
 import type { FollowedServices, Follower } from "./follower.ts";
 
-/** Computes the effective weight of a registered endpoint. */
 type Weigh = (key: ServiceKey, registered: Endpoint) => number;
 
 interface AttachedResources {
@@ -52,7 +51,6 @@ export class Discovery implements RegistryObserver, FollowedServices {
     this.#coalescer = new Coalescer(clock, () => this.#flush());
   }
 
-  /** Subscribes `follower` to all subsequent changes. */
   follow(follower: Follower): void {
     this.#followers.push(follower);
   }
@@ -97,10 +95,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (!this.#virtual.has(key)) this.#stage(key).stageEnd();
   }
 
-  /**
-   * Sets the operator's policy, which overrides registered defaults; `undefined` removes it. `publish` sends the
-   * change.
-   */
+  /** Overrides the registered defaults; `undefined` removes the operator's policy. `publish` sends the change. */
   setPolicyOverrides(key: ServiceKey, overrides: PolicyOverrides | undefined): void {
     if (overrides === undefined) this.#overrides.delete(key);
     else this.#overrides.set(key, overrides);
@@ -154,21 +149,18 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (this.#staged.size > 0) this.#coalescer.changed(true);
   }
 
-  /** Sets `isRestored` and notifies the followers. */
   restored(): void {
     this.commit();
     this.isRestored = true;
     for (const follower of this.#followers) follower.restored?.();
   }
 
-  /** Clears `awaitsPeers` and notifies the followers. */
   stopAwaitingPeers(): void {
     this.commit();
     this.awaitsPeers = false;
     for (const follower of this.#followers) follower.restored?.();
   }
 
-  /** Marks the replica as settled, and notifies the followers if that makes it complete. */
   settle(): void {
     this.commit();
     this.isSettled = true;
@@ -184,7 +176,6 @@ export class Discovery implements RegistryObserver, FollowedServices {
     this.#completed();
   }
 
-  /** The published view of the service; `undefined` while the service is unknown. */
   find(key: ServiceKey): ServiceView | undefined {
     return this.#services.get(key)?.view;
   }
@@ -211,7 +202,6 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (!service.view.exists && !this.#staged.has(service)) this.#services.delete(key);
   }
 
-  /** The agents of all followers that may send requests to the service. */
   agentsOf(service: ServiceKey): ServiceAgent[] {
     return this.#followers.flatMap((follower) => [...follower.agentsOf(service)]);
   }
@@ -262,7 +252,6 @@ export class Discovery implements RegistryObserver, FollowedServices {
   }
 }
 
-/** One service: its published view and its staged changes. */
 class PublishedService {
   readonly view: ServiceView;
   /** The number of `hold` calls that pin the view, even if the service does not exist. */

@@ -21,13 +21,11 @@ export interface Follower {
   agentsOf(service: ServiceKey): Iterable<ServiceAgent>;
 }
 
-/** A replica's services, as exposed to followers. */
 export interface FollowedServices {
   /** Identifies one run of one replica. Versions are comparable only within an epoch. */
   readonly epoch: number;
   /** Whether the replica knows all services, so that an unlisted service does not exist. */
   readonly isComplete: boolean;
-  /** Subscribes `follower` to all future changes. */
   follow(follower: Follower): void;
   /** Reports that one of the service's agents applied an update, became idle, connected or disconnected. */
   progressed(service: ServiceKey): void;

@@ -16,7 +16,6 @@ export interface ServiceList extends EndpointList {
   readonly version: number;
 }
 
-/** The options of a stream in simple mode. */
 export interface SimpleMode {
   /** Whether the client has lists from an earlier stream, which older state must not replace. */
   readonly hasLists: boolean;
@@ -44,7 +43,6 @@ export interface WatchSink {
   end(error?: MeshError): void;
 }
 
-/** The details that an agent sends when it opens a Watch stream. */
 export interface WatchHello {
   readonly agentId: string;
   /** Unique to each run of the agent; absent or empty if the agent sends none. */
@@ -97,7 +95,6 @@ export interface WatchSession {
   closed(isGoodbye: boolean): void;
 }
 
-/** The control plane's interface for the gRPC Watch handler. */
 export interface WatchService {
   readonly replicaId: string;
   readonly epoch: number;

@@ -1,7 +1,6 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { RejectedEndpoint } from "./update.ts";
 
-/** The result of applying an update. */
 export interface ApplyResult {
   /**
    * - `applied`: the set is at the update's version; acknowledge it.

@@ -10,7 +10,6 @@ const MAX_LOAD_FACTOR = 4;
 /** The highest weight of an endpoint. */
 const FULL_WEIGHT = 10_000;
 
-/** The endpoints of one version of a service, as a client uses them. */
 export interface EndpointList {
   /** The active endpoints, which share requests in proportion to their weights. All weights are above 0. */
   readonly endpoints: readonly Endpoint[];

@@ -68,7 +68,7 @@ export class EndpointSet {
     return this.#heldCount;
   }
 
-  /** The version of the last applied update; `undefined` before the first. */
+  /** `undefined` before the first update. */
   get version(): number | undefined {
     return this.#cursor?.version;
   }
@@ -192,7 +192,6 @@ export class EndpointSet {
     return known === undefined ? offered : withoutOlderState(offered, known, lacksResources);
   }
 
-  /** The endpoint to route to after the server sent `endpoint`. */
   #contentOf(
     endpoint: Endpoint,
     former: Endpoint | undefined,
@@ -301,7 +300,6 @@ export class EndpointSet {
   }
 }
 
-/** Collects the effects of one update. */
 interface Effects {
   changed: boolean;
   urgent: boolean;
@@ -339,7 +337,6 @@ function newestOf(former: Endpoint | undefined, endpoint: Endpoint): Endpoint {
     : { ...endpoint, operatorRevision };
 }
 
-/** The joined content of the chunks received so far. */
 export interface CollectedSnapshot {
   readonly upserts: readonly Endpoint[];
   readonly removals: readonly Removal[];
@@ -352,7 +349,6 @@ interface Collecting {
   readonly removals: Removal[];
 }
 
-/** Collects the chunks of one snapshot. */
 class SnapshotChunks {
   readonly #maxEndpoints: number;
   #collecting: Collecting | undefined;

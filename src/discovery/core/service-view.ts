@@ -13,11 +13,9 @@ const MIN_RING = 256;
 /** The maximum size of a snapshot chunk, so that one slow stream does not block the others. */
 export const MAX_CHUNK_BYTES = 256 * 1024;
 
-/** A process that an operator drained. */
 export interface DrainedProcess {
   readonly instanceId: InstanceId;
   readonly registrationId: RegistrationId;
-  /** The operator revision of the drain. */
   readonly operatorRevision: number;
 }
 
@@ -106,7 +104,6 @@ export class ServiceView {
     return removal?.item.registrationId === registrationId ? removal.version : undefined;
   }
 
-  /** Returns the registrations whose drain began in the current version. */
   drainedNow(): RegistrationId[] {
     const drained: RegistrationId[] = [];
     if (this.#drains.size === 0) return drained;

@@ -11,7 +11,6 @@ import { withWeight } from "./weighted-endpoint.ts";
  * follow a service-wide split.
  */
 
-/** An endpoint's backend, priority and weight within a traffic split. */
 export interface Share {
   readonly backend: string;
   /** The rank of the endpoint's priority within its backend, from 0. */

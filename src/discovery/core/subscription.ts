@@ -46,10 +46,10 @@ interface Trouble {
 export class Subscription<Owner extends WatcherState = WatcherState> implements ServiceAgent {
   readonly watcher: Owner;
   readonly view: ServiceView;
-  /** The latest endpoints version that was sent; -1 before the first update. */
+  /** -1 before the first update. */
   sentVersion = -1;
   serviceSentVersion = -1;
-  /** Endpoints were acknowledged up to this version; -1 before the first ACK. */
+  /** The endpoints version; -1 before the first ACK. */
   ackedVersion = -1;
   /**
    * Whether the last endpoints update was settled. `by-other-replica`: nothing was sent yet, but the agent received the
@@ -194,7 +194,6 @@ export class WatcherState {
     this.progressAtMs = nowMs;
   }
 
-  /** Whether the agent announced a capability. */
   can(_capability: string): boolean {
     return false;
   }

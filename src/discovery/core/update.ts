@@ -65,7 +65,6 @@ export interface Nonce {
   readonly chunk: number;
 }
 
-/** An endpoint that an agent could not use, and why. */
 export interface RejectedEndpoint {
   readonly id: string;
   readonly reason: string;

@@ -1,12 +1,10 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { hash64 } from "../../shared/core/hash.ts";
 
-/** An endpoint whose weight overrides its registered weight. */
 interface Reweighted extends Endpoint {
   readonly registered: Endpoint;
 }
 
-/** The endpoint as its instance registered it. */
 export function asRegistered(endpoint: Endpoint): Endpoint {
   return (endpoint as Partial<Reweighted>).registered ?? endpoint;
 }

@@ -7,7 +7,6 @@ interface Asked {
   readonly end: (answer: TapAnswer | undefined) => void;
 }
 
-/** Tracks the tap polls that were sent to agents and await a response. */
 export class PendingTapQuestions {
   readonly #clock: Clock;
   readonly #asked = new Map<number, Asked>();

@@ -6,9 +6,8 @@ import type { StreamSubscription, Watcher } from "./watcher.ts";
 
 export type AgentState = Exclude<Agent["state"], "unknown">;
 
-/** An agent as its replica sees it. */
 export interface AgentView extends Agent {
-  /** The capabilities that the agent announced; absent for xDS clients. */
+  /** Absent for xDS clients. */
   readonly capabilities?: readonly string[];
   /** The agent's SPIFFE ID, if it has one. */
   readonly identity?: string;
@@ -18,7 +17,6 @@ export interface AgentView extends Agent {
   readonly meshMetricsAddress?: string | undefined;
 }
 
-/** Builds the operator-facing status of a connected agent. */
 export function agentView(watcher: Watcher, nowMs: number): AgentView {
   const { hello, subscriptions } = watcher;
   let version = 0;
@@ -61,7 +59,6 @@ function reachableAgentAddress(address: string, peer: string): string | undefine
   return isLoopback(address) && !isLoopback(peer) ? undefined : address;
 }
 
-/** Builds the operator-facing status of a recently disconnected agent. */
 export function lostAgentView({ hello, lostAtMs, services }: LostAgent, nowMs: number): AgentView {
   return {
     id: hello.agentId,
@@ -81,7 +78,6 @@ export function lostAgentView({ hello, lostAtMs, services }: LostAgent, nowMs: n
   };
 }
 
-/** Number of data-plane agents in each state. */
 export function countStates(watchers: Iterable<Watcher>): Map<AgentState, number> {
   const counts = new Map<AgentState, number>(SEVERITY.map((state) => [state, 0]));
   for (const watcher of watchers) {

@@ -16,7 +16,6 @@ export const LOST_CHANGES_TIMEOUT_MS = 30_000;
  */
 export type WhenCaughtUp = (seen: readonly OriginPosition[], timeoutMs: number) => Promise<boolean>;
 
-/** The services that a request subscribes to. */
 type RequestedServices = readonly ServiceKey[] | "all";
 
 /** Defers a stream's requests until this replica has the changes that the agent saw at another replica. */
@@ -37,12 +36,11 @@ export class DeferredSubscriptions {
     else this.#held.push({ request, wanted: wanted() });
   }
 
-  /** Whether a held request subscribes to the service. */
   wants(key: ServiceKey): boolean {
     return (this.#held ?? []).some(({ wanted }) => wanted === "all" || wanted.includes(key));
   }
 
-  /** The services that held requests subscribe to. @param all returns every known service */
+  /** @param all returns every known service */
   wanted(all: () => ServiceKey[]): ServiceKey[] {
     const held = this.#held ?? [];
     if (held.some(({ wanted }) => wanted === "all")) return all();
@@ -55,7 +53,6 @@ export class DeferredSubscriptions {
     for (const { request } of held) request();
   }
 
-  /** Discards the held requests of a closed stream. */
   drop(): void {
     this.#held = undefined;
   }

@@ -126,7 +126,6 @@ export class FanOut {
       if (!watcher.isDirty(subscription)) this.#dropIfUnknown(subscription);
   }
 
-  /** Whether the watcher gets every service, whatever it subscribes to by name. */
   watchesAll(watcher: Watcher): boolean {
     return this.#all.has(watcher);
   }
@@ -165,7 +164,6 @@ export class FanOut {
     }
   }
 
-  /** Disconnects watchers that acknowledge nothing. */
   disconnectSilentWatchers(nowMs: number): void {
     for (const watcher of this.watchers) {
       const { unackedCount, progressAtMs } = watcher;
@@ -243,7 +241,6 @@ export class FanOut {
   }
 }
 
-/** The context for sending one subscription's next update. */
 interface Step {
   readonly subscription: StreamSubscription;
   readonly service: WatchedService;
@@ -269,7 +266,7 @@ function sendNext(step: Step): boolean {
   return sendNotice(step, view.size === 0 ? "absent" : "resumed");
 }
 
-/** Sends the current list to a watcher in simple mode. @returns false when the watcher is up to date */
+/** For a watcher in simple mode. @returns false when the watcher is up to date */
 function sendList(
   { subscription, service, isSettled, nowMs }: Step,
   positions: () => readonly OriginPosition[],
@@ -289,7 +286,6 @@ function sendList(
   return true;
 }
 
-/** Writes one frame and counts it until it is acknowledged. */
 export function writeTrackedFrame(
   subscription: StreamSubscription,
   frame: Uint8Array,
@@ -301,7 +297,6 @@ export function writeTrackedFrame(
   if (!watcher.sink.send(frame)) watcher.isWritable = false;
 }
 
-/** Builds the record that tracks an endpoints frame until it is acknowledged. */
 export function endpointsUpdate(version: number, chunk: number, frame: Uint8Array): UnackedUpdate {
   return { type: "endpoints", version, chunk, bytes: frame.length };
 }

@@ -15,7 +15,6 @@ import type { DeferredSubscriptions } from "./deferred-subscriptions.ts";
 import type { FanOut } from "./fan-out.ts";
 import type { Watcher } from "./watcher.ts";
 
-/** Divides shared rate limits among the agents that report a demand. */
 export interface SharedLimitSource {
   concernsInstances(service: ServiceKey): boolean;
   divide(agent: object, demands: readonly LimitDemand[]): LimitShare[];
@@ -34,7 +33,6 @@ export interface WatchContext {
   readonly closed: (watcher: Watcher, isGoodbye: boolean) => void;
 }
 
-/** One open Watch stream, as the gRPC handler drives it. */
 export class OpenWatch implements WatchSession {
   readonly #watcher: Watcher;
   readonly #held: DeferredSubscriptions;

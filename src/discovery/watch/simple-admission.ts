@@ -5,7 +5,6 @@ import { LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
 /** The number of tracked lag states, far more than the combinations of origins that can lag at one time. */
 const MAX_REMEMBERED = 1_000;
 
-/** How up to date a replica's state is. */
 export interface ReplicaFreshness {
   /** Whether the replica has known all instances at some time since its start. */
   readonly hasKnownAll: boolean;

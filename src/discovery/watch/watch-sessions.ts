@@ -106,12 +106,11 @@ export class WatchSessions implements Follower {
     discovery.follow(this);
   }
 
-  /** How many streams are open. */
   get size(): number {
     return this.#fanOut.watchers.size;
   }
 
-  /** The open streams, the oldest first. */
+  /** Oldest first. */
   get watchers(): ReadonlySet<Watcher> {
     return this.#fanOut.watchers;
   }
@@ -182,12 +181,10 @@ export class WatchSessions implements Follower {
     }
   }
 
-  /** Returns the hello messages of the connected agents and observers. */
   hellos(): WatchHello[] {
     return Array.from(this.#fanOut.watchers, ({ hello }) => hello);
   }
 
-  /** Returns the status of all connected agents and observers, and of recently disconnected agents. */
   agentViews(): AgentView[] {
     const nowMs = this.#options.clock.nowMs();
     const live = Array.from(this.#fanOut.watchers, (watcher) => agentView(watcher, nowMs));

@@ -10,7 +10,7 @@ export function agentRun(agentId: string, runId = ""): string {
   return runId === "" ? agentId : `${agentId}${SEPARATOR}${runId}`;
 }
 
-/** Extracts the agent id, for display. @param run a result of `agentRun` */
+/** @param run a result of `agentRun` */
 export function agentIdOf(run: string): string {
   const end = run.indexOf(SEPARATOR);
   return end < 0 ? run : run.slice(0, end);

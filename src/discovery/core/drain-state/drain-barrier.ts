@@ -38,7 +38,6 @@ export interface ServiceAgent {
   hasSessionsAt?(registrationId: RegistrationId): boolean;
 }
 
-/** An agent that blocks a drain, and the reason. */
 export interface PendingAgent {
   readonly agentId: string;
   readonly kind: PendingKind;
@@ -101,7 +100,6 @@ export function pendingAgents(input: BarrierInput): PendingAgent[] {
   return [...pending, ...pendingWhileUnsettled(replicaId, input.settlesInMs)];
 }
 
-/** Returns a blocking entry for a replica that has not settled, or an empty list once it has. */
 export function pendingWhileUnsettled(replicaId: string, settlesInMs: number): PendingAgent[] {
   if (settlesInMs === 0) return [];
   const detail = `the server started a moment ago and may not know all agents; it settles in ${seconds(settlesInMs)}`;
@@ -113,7 +111,6 @@ function isConnected({ isWaiting, lostForMs }: ServiceAgent): boolean {
   return isWaiting !== true && lostForMs === undefined;
 }
 
-/** Whether nothing blocks the drain, so that the process may be killed. */
 export function isDrainSafe(pending: readonly PendingAgent[]): boolean {
   return pending.every(({ kind }) => kind === "assumed-idle");
 }

@@ -10,7 +10,6 @@ export interface DrainQuestion {
   readonly service: ServiceKey;
   readonly instanceId: InstanceId;
   readonly registrationId: RegistrationId;
-  /** The operator revision of the drain. */
   readonly operatorRevision: number;
 }
 
@@ -25,9 +24,8 @@ export type PendingQuestion = (DrainQuestion | DeliveryQuestion) & {
   readonly lostAgentIds: readonly string[];
 };
 
-/** One replica's reply about which of its agents are pending. */
 export interface PendingAnswer {
-  /** The pending agents, at most `MAX_NAMED_AGENTS`. */
+  /** At most `MAX_NAMED_AGENTS`. */
   readonly pending: readonly PendingAgent[];
   /** The number of further pending agents that are not listed. */
   readonly moreCount: number;

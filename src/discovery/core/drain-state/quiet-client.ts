@@ -23,7 +23,7 @@ export class AppliedVersions {
   /** The earlier steps, oldest first. The first step may be older than needed. */
   #earlier: Step[] | undefined;
 
-  /** The latest applied version; -1 before the first. */
+  /** -1 before the first. */
   get version(): number {
     return this.#version;
   }

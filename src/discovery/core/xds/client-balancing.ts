@@ -1,14 +1,13 @@
 import { type Balancing, readBalancing } from "../../../balancing/core/balancing.ts";
 import { isEnvoy, type XdsClientKind } from "./client-kind.ts";
 
-/** A balancing parameter that a kind of xDS client does not support. */
 interface Unsupported {
   readonly parameter: "hashOn" | "maxLoad" | "session";
   /** What the client does instead. */
   readonly instead: string;
 }
 
-/** Parses a balancing policy. A missing or unreadable policy yields the default, as in agents. */
+/** A missing or unreadable policy yields the default, as in agents. */
 function balancingOf(text: string): Balancing {
   const read = readBalancing(text);
   return "policy" in read ? read : { policy: "adaptive" };
@@ -45,7 +44,6 @@ export function detectsOutliers(client: XdsClientKind): boolean {
   return client !== "java";
 }
 
-/** One way in which an xDS client deviates from a balancing policy. */
 export interface BalancingDeviation {
   /** A description, such as `maxLoad is ignored: a key stays at its instance under any load`. */
   readonly text: string;
@@ -56,7 +54,7 @@ export interface BalancingDeviation {
 /** The first minor version of Envoy that reads the hash policy from the cluster. */
 export const ENVOY_HASHES_SINCE = 37;
 
-/** Lists a client's deviations from a balancing policy, for display. @param envoyMinor 40 for Envoy 1.40 */
+/** @param envoyMinor 40 for Envoy 1.40 */
 export function balancingDeviationsOf(
   client: XdsClientKind,
   text: string,

@@ -9,10 +9,7 @@ export function isEnvoy(client: XdsClientKind): boolean {
   return client === "envoy" || client === "envoy-delta";
 }
 
-/**
- * @param userAgent `user_agent_name` of the client's node
- * @param isDelta whether the client uses delta xDS
- */
+/** @param userAgent `user_agent_name` of the client's node */
 export function clientKindOf(userAgent: string, isDelta: boolean): XdsClientKind {
   if (userAgent === "envoy") return isDelta ? "envoy-delta" : "envoy";
   if (userAgent.startsWith("gRPC C-core")) return "c-core";
