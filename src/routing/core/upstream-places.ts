@@ -10,7 +10,6 @@ export interface PlacedUpstream extends Upstream {
   readonly address: string;
   /** The listener's address; `undefined` if the upstream is reachable only through the proxy. */
   readonly listen: string | undefined;
-  /** The reason why the upstream has no listener. */
   readonly problem: string | undefined;
 }
 
@@ -68,10 +67,7 @@ function place(upstream: Upstream, placing: UpstreamPlacementOptions): PlacedUps
   return { ...upstream, address, listen, problem };
 }
 
-/**
- * Returns the proxy-only address if the hosts file assigns it. Sidecar injection marks a port conflict in a pod that
- * way.
- */
+/** Returns the proxy-only address if the hosts file assigns it, which is how sidecar injection marks port conflicts. */
 function givenProxyOnly(
   { host, names }: Upstream,
   hosts: UpstreamPlacementOptions["hosts"],
@@ -79,7 +75,7 @@ function givenProxyOnly(
   return names.map(proxyOnlyAddress).find((address) => address === hosts?.get(host));
 }
 
-/** Returns the hosts file entries for the upstreams: the names of each address. */
+/** The names of each address, for the hosts file. */
 export function hostsOf(placed: readonly PlacedUpstream[]): Map<string, string[]> {
   const hosts = new Map<string, string[]>();
   for (const { address, names } of placed)

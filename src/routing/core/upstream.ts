@@ -94,7 +94,6 @@ function clusterNames({ namespace, service }: NamedService, own: string): string
   ];
 }
 
-/** The port and instance that an upstream selects. */
 export function destinationOf({ port, targetPort, instance }: Upstream): Destination {
   return { calledPort: port, targetPort, instance };
 }

@@ -15,8 +15,6 @@ import {
   text,
 } from "./rule-parts.ts";
 
-/** The schemas of the filters of a rule. */
-
 /** The default maximum length of a list, as in the Gateway API. */
 const MAX_LISTED = 64;
 
@@ -31,7 +29,6 @@ const MAX_OTHER_ISSUERS = 15;
 /** Limits `-` and `_` in a header name: each doubles the spellings that must be stripped from a request. */
 const MAX_SEPARATORS = 5;
 
-/** A list with a limit on its length. */
 export function listOf<Item extends z.ZodType>(item: Item, max = MAX_LISTED) {
   return z
     .array(item, { error: "must be a list, like [a, b]" })
@@ -161,7 +158,6 @@ const externalAuth = z.strictObject({
   timeout: span(1, 60_000),
 });
 
-/** The body of a fixed response or an error page. */
 export const responseBody = text.max(MAX_BODY_LENGTH, {
   error: `has more than ${MAX_BODY_LENGTH} characters`,
 });

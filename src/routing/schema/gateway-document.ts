@@ -6,12 +6,10 @@ import { prefixMatch, sortByPrecedence } from "../core/request-match.ts";
 import { clusterName, parseResourceName } from "../core/xds-resource-name.ts";
 
 const route = z.strictObject({
-  /** Matches any host by default. */
   host: z.string().min(1).default("*"),
   /** Matches whole segments: `/orders` matches `/orders/7`, but not `/orders7`. */
   path: z.string().startsWith("/", "must begin with /").default("/"),
   service: z.string(),
-  /** Removes the matched prefix before the request is forwarded. */
   strip_path: z.boolean().default(false),
 });
 
@@ -49,16 +47,13 @@ export interface GatewayRoute {
   readonly stripsPath: boolean;
 }
 
-/** One listening port of an edge proxy, with its routes. */
 export interface Gateway {
   readonly name: string;
   readonly address: string;
   readonly port: number;
   /** File paths on the proxy's machine. The proxy selects a certificate by SNI. Empty for plaintext. */
   readonly certificates: readonly { readonly certificate: string; readonly key: string }[];
-  /** What happens to a request with `_` in the name of a header. */
   readonly underscoresInHeaders: GatewayDocument["underscores_in_headers"];
-  /** What happens to a request with `%2F` or `%5C` in its path. */
   readonly escapedSlashes: GatewayDocument["escaped_slashes"];
   /** The routes, in order of precedence. */
   readonly routes: readonly GatewayRoute[];
@@ -74,7 +69,7 @@ function clusterOf(service: string, field: string, violations: FieldViolation[])
   return typeof parsed === "string" ? "" : clusterName(parsed);
 }
 
-/** Sorts routes by precedence. In a gateway file, the path takes precedence over the host. */
+/** In a gateway file, the path takes precedence over the host. */
 function byPath(routes: readonly GatewayRoute[]): GatewayRoute[] {
   return sortByPrecedence(routes.map((one) => prefixMatch(one, one.path))).map(
     ({ target }) => target,

@@ -27,7 +27,6 @@ const label = z.string().superRefine((key, context) => {
     context.addIssue(message);
 });
 
-/** The `rollout` of a Policy. */
 export const rolloutPolicyField = z
   .strictObject({
     label: label.meta({

@@ -21,7 +21,6 @@ const rolloutTraffic = z.object({
 
 const ROUTING_KINDS = [ROUTE_KIND, FILTERED_ROUTE_KIND, GUARDED_ROUTE_KIND, ROLLOUT_KIND];
 
-/** Filters a service's resources to the kinds that route requests. */
 export function routingResources(all: readonly DeliveredResource[] = []): DeliveredResource[] {
   return all.filter(({ kind }) => ROUTING_KINDS.includes(kind));
 }

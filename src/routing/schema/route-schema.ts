@@ -32,7 +32,7 @@ import {
   text,
 } from "./rule-parts.ts";
 
-/** The schema of a `Route`. It fills in no defaults, so that a thousand rules fit into one resource. */
+/** The `Route` schema fills in no defaults, so that a thousand rules fit into one resource. */
 
 const MAX_BACKENDS = 16;
 const MAX_REGEX_LENGTH = 512;
@@ -236,7 +236,6 @@ function* conflictsOfAnswer(spec: RuleSpec): Generator<[field: string, message: 
     yield [field, `has no effect in a rule with a ${redirect ? "redirect" : "response"}`];
 }
 
-/** A list of rules with unique names. Also used by documents other than `Route`. */
 export const rulesField = z.array(rule).superRefine((rules, context) => {
   const names = new Set([DEFAULT_RULE]);
   for (const [i, spec] of rules.entries()) {
@@ -273,7 +272,7 @@ const errorPage = z.strictObject({
   contentType: headerValue.optional(),
 });
 
-/** Checks that guard names are unique, since logs and statistics identify guards and rules by name alone. */
+/** Guard names must be unique, because logs and statistics identify guards and rules by name alone. */
 function checkGuardNames({ rules = [], guards = [] }: RouteSpec, context: z.RefinementCtx): void {
   const names = new Set([DEFAULT_RULE, ...rules.map(ruleName)]);
   for (const [i, name] of guards.map(guardName).entries()) {
@@ -321,7 +320,6 @@ export const routeSchema: z.ZodType<RouteSpec> = z
   .partial()
   .superRefine(checkGuardNames);
 
-/** The fields of a `Rollout` that route requests. */
 export const rolloutTrafficShape = {
   to: labelsField.meta({
     description: "The metadata labels that identify instances of the new version.",

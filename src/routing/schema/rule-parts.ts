@@ -1,7 +1,5 @@
 import { z } from "zod";
 
-/** Schema building blocks shared by rules and their filters. */
-
 const MAX_CONDITIONS = 16;
 
 export const text = z.string({ error: "must be text: put it in quotes" });
@@ -37,7 +35,6 @@ export const headerValue = text.max(4_096).regex(/^[!-~]([ -~]*[!-~])?$/, {
   error: "must be printable ASCII, without spaces at its ends",
 });
 
-/** The name of a header that a rule may change. */
 export const changedName = text.refine((name) => !changeFault(name), {
   error: ({ input }) => changeFault(`${input}`),
 });

@@ -2,8 +2,6 @@ import { z } from "zod";
 import { durationText, parseDuration } from "../core/duration-text.ts";
 import { parseHostPort } from "../core/host-port.ts";
 
-/** Building blocks of settings: each parses user input, and its error names the expected format. */
-
 const DAY_MS = 86_400_000;
 
 /** A schema that parses a duration such as `5s` to milliseconds, and checks its bounds. */
@@ -27,10 +25,8 @@ export const address = z.string().refine((text) => parseHostPort(text) !== undef
   error: ({ input }) => `${input} is not an address; write HOST:PORT, for example 127.0.0.1:7400`,
 });
 
-/** One or more addresses, as a list or separated by commas. */
 export const addresses = z.preprocess(splitCommas, z.array(address).min(1));
 
-/** Several words, as a list or separated by commas. */
 export const words = z.preprocess(splitCommas, z.array(z.string()));
 
 /** A switch: `--flag`, `WEIR_FLAG=true`, `flag: true`. */

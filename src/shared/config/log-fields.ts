@@ -1,7 +1,6 @@
 import { setting } from "./setting.ts";
 import { oneOf } from "./word-fields.ts";
 
-/** Log settings of every long-running program. */
 export const logShape = {
   logFormat: setting(
     oneOf(["auto", "text", "json", "ecs"]).default("auto"),

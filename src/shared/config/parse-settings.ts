@@ -48,7 +48,6 @@ const DEFAULT_OVERRIDE_VARIABLES: Readonly<Record<string, string>> = {
   controlPlane: "WEIR_SERVER",
 };
 
-/** The value of a flag or variable, and its name. */
 interface Given {
   readonly value: unknown;
   readonly source: string;
@@ -116,7 +115,6 @@ export function misspeltVariables(env: RawSettings["env"], settings: readonly st
   });
 }
 
-/** An invalid setting: its path, and what is wrong. */
 export interface SettingViolation {
   readonly path: readonly PropertyKey[];
   readonly description: string;
@@ -128,7 +126,6 @@ const MAX_FIELD_CHARACTERS = 100;
 /** Long enough for a description that lists all setting names. */
 const MAX_DESCRIPTION_CHARACTERS = 600;
 
-/** One error for all invalid settings, each with its source. */
 export function settingsError(
   violations: readonly SettingViolation[],
   placeOf: (path: readonly PropertyKey[]) => string,

@@ -1,6 +1,5 @@
 import { z } from "zod";
 
-/** One setting of a schema, and how text from a flag or variable is converted for it. */
 export interface SettingLeaf {
   readonly path: readonly string[];
   /** `whole` is a list of mappings, or a mapping with arbitrary keys. Only a settings file can set it. */

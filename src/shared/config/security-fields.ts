@@ -4,10 +4,8 @@ import { flag } from "./fields.ts";
 import type { SettingViolation } from "./parse-settings.ts";
 import { setting } from "./setting.ts";
 
-/** The path of a file. */
 export const filePath = z.string().min(1);
 
-/** The TLS and token settings shared by all programs that listen on ports. */
 export const securityShape = {
   tls: z
     .strictObject({
@@ -33,10 +31,7 @@ const securitySchema = z.strictObject(securityShape);
 
 type SecuritySettings = z.infer<typeof securitySchema>;
 
-/**
- * Validates a program's security settings.
- * @param ports listen addresses by setting name
- */
+/** @param ports listen addresses by setting name */
 export function securityViolations(
   { tls, insecure }: SecuritySettings,
   ports: Readonly<Record<string, string>>,

@@ -2,7 +2,6 @@ import type { z } from "zod";
 import { durationText } from "../core/duration-text.ts";
 import { leavesOf, type SettingLeaf } from "./schema-shape.ts";
 
-/** A setting's metadata: the text for its help and reference page, and its reload and flag behaviour. */
 export interface SettingFacts {
   /** The flag's value placeholder, such as `<file>`; `""` for a boolean flag or a file-only setting. */
   readonly value: string;
@@ -11,7 +10,6 @@ export interface SettingFacts {
   readonly default?: string;
   /** Whether a reload applies the setting. For a mapping, this covers all of its fields. */
   readonly isLive?: true;
-  /** Whether the flag can be repeated to give several values. */
   readonly isRepeatable?: true;
 }
 
@@ -35,7 +33,6 @@ export function setting<Field extends z.ZodType>(
 
 export const LIVE = { isLive: true } as const;
 
-/** A declared setting, with its dotted name, flag and environment variable. */
 export interface DeclaredSetting extends SettingFacts, Pick<SettingLeaf, "kind"> {
   /** The dotted name, for example `timeouts.connect`. */
   readonly name: string;
@@ -59,7 +56,6 @@ export function settingsOf(schema: z.ZodType): DeclaredSetting[] {
   });
 }
 
-/** Returns the keys of the settings that can be reloaded without a restart. */
 export function liveKeysOf<Shape extends z.ZodRawShape>(shape: Shape): (keyof Shape & string)[] {
   return Object.keys(shape).filter((key) => FACTS.get(shape[key] as z.ZodType)?.isLive);
 }

@@ -2,14 +2,12 @@ import type { z } from "zod";
 import { typedValues } from "./typed-values.ts";
 import { readYaml, unreadableFileError } from "./yaml-reader.ts";
 
-/** The text of a settings file. */
 export interface SettingsFile {
   /** The path as the user typed it, for error messages. */
   readonly path: string;
   readonly text: string;
 }
 
-/** Settings by key, not validated yet. */
 export type RawValues = Readonly<Record<string, unknown>>;
 
 export interface LoadedSettingsFile {

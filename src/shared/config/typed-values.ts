@@ -36,10 +36,7 @@ export function typedValues(content: unknown, schema?: z.ZodType): unknown {
   );
 }
 
-/**
- * Converts text from a file, flag or variable to a number or boolean.
- * @returns the input if it is not convertible
- */
+/** @returns the input if it is not convertible */
 export function parseNumberOrBoolean(given: string, kind: "number" | "switch"): unknown {
   const text = given.trim();
   if (kind === "number") return /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : given;

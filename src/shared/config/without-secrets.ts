@@ -1,4 +1,3 @@
-/** The placeholder for a masked secret. */
 const HIDDEN = "***";
 
 /** Matches a URL's credentials up to the last `@`, because users forget to escape `@` in passwords. */
@@ -13,7 +12,6 @@ const OWN_TOKEN = /(weir-(?:join|bearer)-\d+\.\w+\.)\S+/g;
 /** Keys that probably hold a secret. Settings that end in `File` hold a path, and do not match. */
 const SECRET_NAME = /(?:passw(?:or)?d|secret|token|credentials?|api.?key)$/i;
 
-/** Masks tokens, and the secrets of URLs, in a text. */
 export function textWithoutSecrets(text: string): string {
   return text
     .replace(OWN_TOKEN, `$1${HIDDEN}`)
@@ -21,10 +19,7 @@ export function textWithoutSecrets(text: string): string {
     .replace(URL_SECRET, `$1${HIDDEN}`);
 }
 
-/**
- * Masks the secrets of a setting: users paste the output of `weir config` into reports, and an agent's
- * admin port shows its settings to every caller.
- */
+/** Users paste `weir config` output into reports, and an agent's admin port shows its settings to every caller. */
 export function withoutSecrets(value: unknown): unknown {
   if (typeof value === "string") return textWithoutSecrets(value);
   if (Array.isArray(value)) return value.map(withoutSecrets);

@@ -1,15 +1,12 @@
 import { z } from "zod";
 import { isInstanceId, isName } from "../core/names.ts";
 
-/** Schemas for names and numbers in settings. Each error message describes the valid values. */
-
 /** A namespace, a service or a port name. */
 export const nameField = z.string().refine(isName, {
   error: ({ input }) =>
     `${quote(input)} is not a valid name; use 1 to 63 lower-case letters, digits and hyphens, not at its ends`,
 });
 
-/** An instance's or an agent's id. */
 export const idField = z.string().refine(isInstanceId, {
   error: ({ input }) =>
     `${quote(input)} is not a valid id; use 1 to 128 letters, digits and . _ : @ -, a letter or digit at both ends`,
@@ -31,7 +28,6 @@ export function wholeNumber(min: number, max: number) {
   return z.number({ error }).int({ error }).min(min, { error }).max(max, { error });
 }
 
-/** An enum schema whose error message lists the allowed values. */
 export function oneOf<const Words extends readonly [string, ...string[]]>(words: Words) {
   return z.enum(words, {
     error: ({ input }) => `${quote(input)} is not one of ${words.join(", ")}`,

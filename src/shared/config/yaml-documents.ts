@@ -5,7 +5,6 @@ import { closest } from "./closest.ts";
 import { typedValues } from "./typed-values.ts";
 import { readYaml, unreadableFileError, type YamlDocument } from "./yaml-reader.ts";
 
-/** Describes a kind of YAML document: its schema, and the texts for error messages. */
 export interface DocumentKind<Content> {
   /** The kind's name in error messages, such as `a policy`. */
   readonly name: string;

@@ -24,7 +24,6 @@ const MAX_VALUES_A_MIB = 100_000;
 const VALUE_TOKENS =
   /^(scalar|.*-scalar|alias|flow-.*-start|seq-item-ind|explicit-key-ind|doc-start)$/;
 
-/** One document of a YAML or JSON text. */
 export interface YamlDocument {
   /** Lists, mappings, strings, `null` and `UnquotedScalar`, which `typedValues` converts to a schema's types. */
   readonly content: unknown;

@@ -6,7 +6,6 @@ export interface WaitingWork {
   reject(): void;
 }
 
-/** The limits for one kind of work. */
 export interface AdmissionPolicy {
   /** How much work starts in one turn of the event loop. */
   readonly perTurn: number;
@@ -22,7 +21,6 @@ export interface AdmissionPolicy {
   readonly shedsEarly?: boolean;
 }
 
-/** How a queue observes the event loop. */
 export interface AdmissionLoop {
   readonly nowMs: () => number;
   /** Runs the task after the events that have already arrived. */
@@ -38,7 +36,6 @@ export interface AdmissionLoop {
   readonly yieldsTo?: (() => AdmissionQueue | undefined) | undefined;
 }
 
-/** The state of a queue, for metrics. */
 export interface AdmissionStats {
   readonly waiting: number;
   readonly oldestWaitMs: number;
@@ -144,7 +141,6 @@ export class AdmissionQueue {
     while (this.#waiting.length > 0) this.#rejectOldest();
   }
 
-  /** Schedules the next turn, unless it is already scheduled. */
   awaitTurn(): void {
     if (this.#isTurnAwaited) return;
     this.#isTurnAwaited = true;

@@ -41,7 +41,6 @@ export class BacklogLimit {
     this.#resize = resize;
   }
 
-  /** Counts a connection that was taken from the kernel's queue. */
   accepted(): void {
     if (this.#sinceMs === undefined) {
       this.#beginInterval();

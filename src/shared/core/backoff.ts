@@ -26,7 +26,6 @@ export class Backoff {
     this.#options = options;
   }
 
-  /** The number of failures since the last `reset`. */
   get failures(): number {
     return this.#failures;
   }
@@ -37,7 +36,6 @@ export class Backoff {
     return minMs + this.#random() * Math.min(capMs, baseMs * 2 ** this.#failures++);
   }
 
-  /** Restarts the backoff. Call this after a success. */
   reset(): void {
     this.#failures = 0;
   }

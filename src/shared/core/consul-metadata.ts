@@ -13,7 +13,7 @@ const TAGS = "consul-tags";
 /** Metadata keys for the name and id as registered in Consul, set if Weir's name or id differs. */
 export const CONSUL_NAME_KEY = "consul-name";
 export const CONSUL_ID_KEY = "consul-id";
-/** The metadata key for the replica that runs the instance's checks. */
+/** The value names the replica that runs the instance's checks. */
 export const CONSUL_AGENT_KEY = "consul-agent";
 /** The metadata key for the comma-separated check states, set if they add detail to the instance's health. */
 export const CONSUL_CHECKS_KEY = "consul-checks";
@@ -23,7 +23,6 @@ export const CONSUL_OVERFLOW_KEY = "consul-more";
 /** A metadata flag for a service without a port, which the mesh lists with a placeholder. */
 export const CONSUL_NO_PORT_KEY = "consul-no-port";
 
-/** The prefix of the `native` field of instances that a Consul client registered. */
 export const NATIVE_PREFIX = "consul:";
 
 /** Characters to escape in tags: the separator, `%`, and non-ASCII, so that byte length equals character length. */
@@ -34,7 +33,7 @@ const PIECE = new RegExp(
   "g",
 );
 
-/** Encodes tags as metadata entries. Values are split between tags, unless one tag exceeds the value size limit. */
+/** Splits metadata values between tags, unless one tag exceeds the value size limit. */
 export function tagsToMetadata(tags: readonly string[]): [string, string][] {
   const all = tags
     .map((tag) => tag.toWellFormed().replace(NOT_PLAIN, encodeURIComponent))

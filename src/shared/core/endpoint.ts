@@ -4,7 +4,6 @@ import type { InstanceId, RegistrationId } from "./names.ts";
 /** An endpoint's routing state. A `suspect` endpoint is still picked: its lease ran out while expiry was frozen. */
 export type EndpointState = "healthy" | "unhealthy" | "suspect" | "draining";
 
-/** Why an endpoint was removed. */
 export type RemovalReason = "deregistered" | "expired" | "superseded" | "evicted";
 
 /** Orders the states of one process across replicas. Compared lexicographically. */
@@ -36,7 +35,6 @@ export interface Endpoint {
   readonly native?: string | undefined;
 }
 
-/** A removed endpoint, with the reason. */
 export interface Removal {
   readonly id: InstanceId;
   readonly registrationId: RegistrationId;

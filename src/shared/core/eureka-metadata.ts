@@ -50,7 +50,7 @@ export function partsOfMetadata(metadata: Metadata): {
   return { pairs, text };
 }
 
-/** Returns the key of a chunk. The first key is a literal, so that nearly all instances share one string. */
+/** The first key is a literal, so that nearly all instances share one string. */
 function keyOfPiece(number: number): string {
   return number === 0 ? "eureka.0" : `eureka.${number}`;
 }

@@ -1,4 +1,3 @@
-/** The prefix of the `native` field of instances that a Eureka client registered. */
 export const EUREKA_PREFIX = "eureka:";
 
 /**

@@ -30,7 +30,7 @@ export const REPORT_LIFE_MS = 15_000;
 /** These limits keep a report well below the 1 MB limit of a message between replicas. */
 export const REPORT_LIMITS = { certificates: 100, name: 300, problem: 500, note: 262_144 } as const;
 
-/** Truncates the certificate list and its texts to `REPORT_LIMITS`, earliest expiry first. */
+/** Keeps the certificates that expire first. */
 export function truncateCertificateStates(all: readonly CertificateState[]): CertificateState[] {
   return all
     .toSorted((a, b) => a.expiresAtMs - b.expiresAtMs)

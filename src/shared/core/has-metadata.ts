@@ -1,6 +1,5 @@
 import type { Metadata } from "./instance.ts";
 
-/** Whether `metadata` contains every pair of `wanted`. */
 export function hasMetadata(metadata: Metadata, wanted: Metadata): boolean {
   for (const [name, value] of wanted) if (metadata.get(name) !== value) return false;
   return true;

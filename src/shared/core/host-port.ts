@@ -1,4 +1,4 @@
-/** A parsed `host:port` address. An IPv6 `host` is stored without its brackets. */
+/** An IPv6 `host` is stored without its brackets. */
 
 export interface HostPort {
   readonly host: string;
@@ -46,7 +46,6 @@ export function joinHostPort(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Whether a listener at this address binds to all interfaces. */
 export function isWildcard(address: string): boolean {
   return ["0.0.0.0", "::"].includes(hostOf(address));
 }

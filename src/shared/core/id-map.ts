@@ -54,7 +54,6 @@ export class IdMap<Value extends Identified> {
     return true;
   }
 
-  /** Returns an arbitrary value; `undefined` if the map is empty. */
   any(): Value | undefined {
     return this.#values.find((value) => value !== undefined);
   }

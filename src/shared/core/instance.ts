@@ -1,14 +1,12 @@
 import { joinHostPort } from "./host-port.ts";
 import type { InstanceId, RegistrationId } from "./names.ts";
 
-/** Where an instance can be dialled. */
 export interface Address {
   readonly kind: "ip" | "hostname" | "unix";
   /** A literal IP without brackets, a DNS name, or an absolute path. */
   readonly value: string;
 }
 
-/** The protocol of a port. */
 export type Protocol = "http1" | "http2" | "grpc" | "tcp";
 
 export interface Port {
@@ -70,7 +68,6 @@ export interface Instance {
 /** The limit on `Instance.native` in UTF-16 units, so that an instance fits into one NATS message. */
 export const MAX_NATIVE_LENGTH = 128 * 1024;
 
-/** Service-wide defaults that an instance registers with. */
 export interface ServiceDefaults {
   readonly protocol: Protocol;
   /** The balancing policy's name; `""` lets the agent choose. */

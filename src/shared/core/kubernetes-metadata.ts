@@ -1,7 +1,7 @@
-/** The metadata key for an instance's pod name. Set by both the controller and the pod's agent. */
+/** Set by both the controller and the pod's agent. */
 export const POD_KEY = "kubernetes.pod";
 
-/** The metadata key for the cluster name of an instance that a controller registered. */
+/** Set on instances that a controller registered. */
 export const CLUSTER_KEY = "kubernetes.cluster";
 
 /** The metadata key for the pod's Kubernetes condition. Unlike the instance's state, a drain does not hide it. */

@@ -6,11 +6,7 @@ export function isLoopback(address: string): boolean {
   return host === "localhost" || host === "::1" || /^127(\.\d{1,3}){3}$/.test(host);
 }
 
-/**
- * True for a host name or address that always means the local machine.
- *
- * @param host with or without brackets; also an IPv4 address as a peer's socket shows it, `::ffff:127.0.0.1`.
- */
+/** @param host with or without brackets, or an IPv4 address as a peer's socket shows it: `::ffff:127.0.0.1` */
 export function isThisMachine(host: string): boolean {
   const bare = withoutBrackets(host);
   return bare === "localhost" || bare === "::1" || /^(::ffff:)?127\./.test(bare);

@@ -33,7 +33,6 @@ export type MeshErrorCode =
   | "UNIMPLEMENTED"
   /** No connection to the address: refused, no route, or no such name. Seen by clients only. */
   | "UNREACHABLE"
-  /** No response arrived before the timeout. */
   | "TIMEOUT"
   /** A port is in use, or the address does not belong to this machine. */
   | "LISTEN_FAILED"
@@ -47,7 +46,6 @@ export type MeshErrorCode =
   | "CLOSED"
   | "INTERNAL";
 
-/** One bad field of a request: its path, and what is wrong with it. */
 export interface FieldViolation {
   readonly field: string;
   readonly description: string;
@@ -55,9 +53,7 @@ export interface FieldViolation {
 
 export interface MeshErrorDetail {
   readonly violations?: readonly FieldViolation[];
-  /** The subject and limit of the quota that was reached. */
   readonly quota?: { readonly subject: string; readonly description: string };
-  /** How long to wait before retrying. */
   readonly retryAfterMs?: number;
   /** Machine-readable details, sent as `ErrorInfo.metadata`. */
   readonly info?: Readonly<Record<string, string>>;
@@ -79,7 +75,6 @@ export class MeshError extends Error {
   }
 }
 
-/** Returns the message of any thrown value. */
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,6 +1,5 @@
 /** Prometheus' text format. Source: prometheus.io/docs/instrumenting/exposition_formats, 0.0.4. */
 
-/** The content type of the Prometheus text format. */
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 export type Labels = Readonly<Record<string, string>>;
@@ -10,7 +9,6 @@ export interface Sample {
   readonly value: number;
 }
 
-/** A histogram: one count per bucket, the last one for everything above the highest bound. */
 export interface HistogramSample {
   readonly labels?: Labels;
   /** The count per bucket, not cumulative. Has one more entry than there are bounds. */
@@ -33,7 +31,6 @@ export interface MetricFamily {
   readonly series: readonly MetricSeries[];
 }
 
-/** Collects metric families and prints them in the Prometheus text format. */
 export class MetricsText {
   readonly families: MetricFamily[] = [];
 
@@ -71,7 +68,6 @@ export class MetricsText {
   }
 }
 
-/** Prints families in the text format. */
 export function formatMetrics(families: readonly MetricFamily[]): string {
   let text = "";
   for (const { name, help, type, series } of families) {
@@ -81,7 +77,6 @@ export function formatMetrics(families: readonly MetricFamily[]): string {
   return text;
 }
 
-/** The name and labels of a series as the text format prints them. */
 export function seriesId({ name, labels }: MetricSeries): string {
   const pairs = Object.entries(labels).map(([key, text]) => `${key}="${escaped(text)}"`);
   return pairs.length === 0 ? name : `${name}{${pairs.join(",")}}`;

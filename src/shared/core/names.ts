@@ -1,6 +1,4 @@
-/** Name validation, and the key and id types built from names. */
-
-/** The namespace used when none is given. A namespace is a tenant's set of services. */
+/** A namespace is a tenant's set of services. */
 export const DEFAULT_NAMESPACE = "default";
 
 /** `namespace/service`: names cannot hold a slash, so the key is unambiguous. */
@@ -23,7 +21,7 @@ export function isName(text: string): boolean {
   return text.length <= 63 && NAME.test(text);
 }
 
-/** Whether the text is a valid instance id or registration id. */
+/** Also applies to registration ids. */
 export function isInstanceId(text: string): boolean {
   return text.length <= 128 && INSTANCE_ID.test(text);
 }
@@ -40,10 +38,7 @@ export function splitServiceKey(key: ServiceKey): { namespace: string; service: 
 /** Leaves room in an id for a port and a counter after the host name. */
 const MAX_HOST_PART = 100;
 
-/**
- * The part of a machine's name that is valid in an id; used for generated ids.
- * @param fallback used when no valid character is left.
- */
+/** The part of a host name that is valid in an id. @param fallback used when no valid character is left */
 export function hostPartOfId(hostName: string, fallback: string): string {
   const part = hostName
     .replace(/[^A-Za-z0-9._-]/g, "-")

@@ -17,7 +17,6 @@ export function timeoutStepMs(timeoutMs: number, step: number): number | undefin
   return step === PARTS ? LAST_STEP_MS : undefined;
 }
 
-/** The timers of a `Clock`. */
 interface Timers {
   after(delayMs: number, task: () => void): () => void;
 }

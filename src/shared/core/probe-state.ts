@@ -37,7 +37,6 @@ export const HEALTHY_PROBE_STATE: ProbeState = Object.freeze({
   contrary: 0,
 });
 
-/** Returns the state after one more probe result. */
 export function afterProbe(
   state: ProbeState,
   succeeded: boolean,

@@ -14,7 +14,6 @@ const JAVA_OPTIONS = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS", 
 const JAVA_PROXY = /-D\S*(proxyHost|useSystemProxies)/i;
 
 export interface ProxyOptions {
-  /** Further hosts that need no proxy. */
   readonly direct?: readonly string[];
   /** Whether the agent may also be the HTTPS proxy, which Go's and Java's gRPC use even for plaintext. */
   readonly takesTls: boolean;
@@ -81,7 +80,6 @@ function javaOptionsOf(env: Environment, command: readonly string[]): string {
   return [...command, ...JAVA_OPTIONS.map((name) => env[name])].join(" ");
 }
 
-/** Returns `no_proxy` and `NO_PROXY` with the hosts appended. */
 export function noProxyVariablesWith(
   env: Environment,
   hosts: readonly string[],

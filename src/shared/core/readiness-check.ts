@@ -19,12 +19,10 @@ export function readinessCheck(
   return { name, state, why };
 }
 
-/** `degraded` when `problem` is not empty, else `ok`. */
 export function degradedBy(name: string, problem: string): ReadinessCheck {
   return readinessCheck(name, problem === "" ? "ok" : "degraded", problem);
 }
 
-/** Formats one line per check, followed by the overall result. */
 export function readinessText(checks: readonly ReadinessCheck[]): string {
   const lines = checks.map(
     ({ name, state, why }) => `[${MARKS[state]}]${name} ${state}${why === "" ? "" : `: ${why}`}`,

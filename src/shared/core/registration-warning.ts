@@ -1,4 +1,3 @@
-/** A reason why callers cannot reach an instance that was registered. */
 export interface RegistrationWarning {
   /** The id of the `weir check` rule that reports the same problem. */
   readonly check: string;

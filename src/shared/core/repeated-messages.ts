@@ -4,14 +4,10 @@ const REPEAT_AFTER_MS = 60_000;
 /** Enough for all failures of a few servers. When full, the memory is cleared and messages repeat once. */
 const MAX_KEPT = 64;
 
-/**
- * Suppresses repeated log messages. Remembers several messages, because attempts at several failing servers produce
- * alternating messages.
- */
+/** Suppresses repeated log messages. Remembers several, because several failing servers produce alternating ones. */
 export class RepeatedMessages {
   readonly #reportedAtMs = new Map<string, number>();
 
-  /** True when the message should be reported now. */
   isDue(message: string, nowMs: number): boolean {
     const reportedAtMs = this.#reportedAtMs.get(message);
     if (reportedAtMs !== undefined && nowMs - reportedAtMs < REPEAT_AFTER_MS) return false;
