@@ -18,7 +18,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 
 const PROTOCOLS = ["http1", "http2", "grpc", "tcp"] as const;
 
-/** A balancing policy, such as `adaptive` or `adaptive?session=cookie:cart`. */
+/** Such as `adaptive` or `adaptive?session=cookie:cart`. */
 const policy = z.string().superRefine((text, { addIssue }) => {
   const balancing = readBalancing(text);
   if ("policy" in balancing) return;
@@ -38,7 +38,7 @@ const socketPath = z.string().regex(/^\//, {
   error: "must be the path of a socket, like /run/app.sock, or of a folder, like /run/apps/",
 });
 
-/** A set of HTTP statuses: `200`, `200-299,401` or a list of such entries. */
+/** `200`, `200-299,401` or a list of such entries. */
 export const statusesField = z
   .union([z.string(), z.number(), z.array(z.union([z.string(), z.number()]))])
   .transform(String)
@@ -47,7 +47,7 @@ export const statusesField = z
       `${JSON.stringify(input)} must list HTTP statuses from 200 to 599, like 200 or 200-299,401`,
   });
 
-/** A health check. The defaults detect a dead process within 7 s, with one probe every 2 s. */
+/** The defaults detect a dead process within 7 s, with one probe every 2 s. */
 export const probeSchema = z.strictObject({
   http: z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
   tcp: z.boolean().optional(),
@@ -102,7 +102,6 @@ export const instanceSchema = z.strictObject({
   probe: probeSchema.optional(),
 });
 
-/** The settings of a local instance, with defaults applied. */
 export type InstanceSettings = z.infer<typeof instanceSchema>;
 
 const locality = z.strictObject({
@@ -117,7 +116,7 @@ const locality = z.strictObject({
   subZone: setting(z.string().default(""), "<name> sub-zone within the zone, for example a rack"),
 });
 
-/** The `timeouts` setting of a proxy. @param requestMs the default of `timeouts.request` */
+/** @param requestMs the default of `timeouts.request` */
 export function timeoutsSetting(requestMs: number) {
   const timeouts = z.strictObject({
     // Connecting within a data centre takes a millisecond. A lost SYN is sent again after 1 s.
@@ -135,10 +134,7 @@ export function timeoutsSetting(requestMs: number) {
   return setting(timeouts.prefault({}), "timeouts for connections and requests", LIVE);
 }
 
-/**
- * Settings that the agent and the library share: the control plane's addresses, the watched services and the
- * handling of requests.
- */
+/** Settings that the agent and the library share. */
 export const dataPlaneShape = {
   controlPlane: setting(
     addresses.default(["127.0.0.1:7400"]),
@@ -244,5 +240,4 @@ export const dataPlaneShape = {
 
 const dataPlaneSchema = z.strictObject(dataPlaneShape);
 
-/** The data plane settings, with defaults applied. */
 export type DataPlaneSettings = z.infer<typeof dataPlaneSchema>;

@@ -8,7 +8,6 @@ import type { ServiceSettings } from "./upstream/upstream-service.ts";
 /** The services that are watched from the start, and settings of individual services. */
 export interface WatchPlan {
   readonly subscribe: readonly { readonly namespace: string; readonly service: string }[];
-  /** Whether all services are watched. */
   readonly subscribeAll: boolean;
   readonly services: ReadonlyMap<ServiceKey, DataPlaneSettings["services"][number]>;
 }

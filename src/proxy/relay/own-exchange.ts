@@ -20,7 +20,7 @@ const NOTHING = Buffer.alloc(0);
 /** Fields that describe the response's framing, and are omitted from the result's headers. */
 const FRAMING: ReadonlySet<string> = new Set([":status", "content-length", "trailer"]);
 
-/** Creates an exchange for a request that the proxy itself makes. See `FilterDependencies.exchangeFor`. */
+/** See `FilterDependencies.exchangeFor`. */
 export function createInternalExchange(
   pools: EndpointPools,
   call: FilterHttpRequest,
@@ -125,7 +125,7 @@ class OwnClient implements ExchangeClient, TranslatedResponseSink {
 
   end(): void {}
 
-  /** Fails the call. The exchange is notified in a microtask, because the relay may be in the middle of a read. */
+  /** The exchange is notified in a microtask, because the relay may be in the middle of a read. */
   #leave(why: string): void {
     this.#end(why);
     queueMicrotask(() => this.exchange.clientClosed());

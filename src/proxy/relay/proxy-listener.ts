@@ -63,9 +63,8 @@ export class ProxyListener {
   readonly #certificates: ListenerSecurity["certificates"];
   readonly #mesh: MeshPort | undefined;
   readonly #headTimeoutMs: number;
-  /** The relay of each client socket, added after the TLS handshake. */
+  /** A socket is added after its TLS handshake. */
   readonly #relays = new Map<Socket, ClientRelay>();
-  /** The client sockets that carry HTTP inside a tunnel. */
   readonly #tunnels = new Map<Socket, { readonly host: string; readonly context: RelayContext }>();
   #listener: Listener | undefined;
   #allowDialling: (() => void) | undefined;

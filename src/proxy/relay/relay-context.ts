@@ -26,7 +26,6 @@ export interface RelayContext {
   readonly openTunnel: (socket: Socket, host: string, bytes: Buffer) => void;
 }
 
-/** The interface through which a listener manages a client connection. */
 export interface ClientRelay {
   /** Called at intervals to check timeouts. @param elapsedMs since the last call. */
   waited(elapsedMs: number, headTimeoutMs: number): void;

@@ -4,7 +4,6 @@ import type { Exchange, ExchangeHandler } from "../exchange.ts";
 /** Requests that waited less than this are not shed, because a half-closed client may still expect a response. */
 const BURST_MS = 100;
 
-/** Passes a request to its handler when the queue admits the request. */
 export function startRequest(
   queue: AdmissionQueue,
   handler: ExchangeHandler,
@@ -25,7 +24,6 @@ export function isShedOnArrival(
   return !streams.hasRoomWithin(Math.max(BURST_MS, timeoutMs / 4));
 }
 
-/** Rejects a stream that was not queued. */
 export function shedStream(
   streams: AdmissionQueue,
   handler: ExchangeHandler,

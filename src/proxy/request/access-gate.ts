@@ -41,7 +41,6 @@ export interface AccessGateDependencies {
   readonly identity: MeshIdentity;
 }
 
-/** An open request that passed the access check. */
 export interface AdmittedRequest {
   readonly exchange: Exchange;
   /** The path and query to send to the local program. */
@@ -67,7 +66,7 @@ export class AccessGate {
   /** `undefined` until the service's record arrives. No request is admitted before then. */
   #spec: AccessSpec | undefined;
   #json: string | undefined;
-  /** Counters per caller, keyed by identity, or by address for anonymous callers. */
+  /** Keyed by identity, or by address for anonymous callers. */
   #rows = new Map<string, CallerRow>();
   /** Not a Set: its discarded tables would keep ended requests alive until a full collection. */
   readonly #open: AdmittedRequest[] = [];
@@ -83,7 +82,6 @@ export class AccessGate {
     return this.#spec !== undefined;
   }
 
-  /** Whether access rules decide which callers reach the service. */
   get enforcesRules(): boolean {
     return this.#spec?.allow !== undefined && this.#spec.audit !== true;
   }
@@ -92,7 +90,7 @@ export class AccessGate {
     return (this.#spec?.mode ?? this.#deps.identity.trust().mode) === "strict";
   }
 
-  /** Loads the rules from the service's record. Keeps the previous rules if the service has no instances. */
+  /** Keeps the previous rules if the service has no instances. */
   update({ resources, set }: ServiceEntry): void {
     if (set.endpoints().length === 0) return;
     const json = resources?.find(({ kind }) => kind === ACCESS_KIND)?.spec ?? "{}";
@@ -125,7 +123,7 @@ export class AccessGate {
     this.#waiting.add(once);
   }
 
-  /** Checks access. Requires `isReady`. Call `ended` when an admitted request ends. */
+  /** Requires `isReady`. Call `ended` when an admitted request ends. */
   admit(exchange: Exchange): AdmittedRequest | { readonly refusal: string } {
     const row = this.#rowOf(exchange);
     const target = this.#judge(exchange, row);

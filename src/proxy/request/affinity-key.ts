@@ -39,7 +39,7 @@ export function keyInRequest(request: Pick<Exchange, "header" | "path">, field: 
   return field === "path" ? withoutQuery(request.path) : fieldOf(request, field);
 }
 
-/** Hashes an affinity key. An empty key gets a random hash, which spreads such requests by weight. */
+/** An empty key gets a random hash, which spreads such requests by weight. */
 export function hashOfKey(key: string, random: Random): number {
   return key === "" ? Math.floor(random() * 2 ** 32) : hash32(key);
 }

@@ -42,7 +42,7 @@ export class TrustedProxies {
   }
 }
 
-/** Returns the client's address, skipping trusted proxies. Returns `""` for a Unix socket. */
+/** Returns `""` for a Unix socket. */
 export function clientAddressOf(exchange: Exchange, trusted: TrustedProxies): string {
   return trusted.clientOf(exchange.clientAddress, exchange.header("x-forwarded-for"));
 }

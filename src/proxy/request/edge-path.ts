@@ -8,7 +8,7 @@ import type { RequestPath } from "./request-path.ts";
 
 const MESH_HOST = new RegExp(`\\.${MESH_DOMAIN}\\.?$`, "i");
 
-/** Creates the handlers of public ports. Each port sends its requests only to the rules of one Route. */
+/** Each public port sends its requests only to the rules of one Route. */
 export function createEdge(path: RequestPath): Edge {
   return {
     trusts: (address) => address !== "" && path.trustedProxies.trusts(address),

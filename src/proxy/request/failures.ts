@@ -9,7 +9,6 @@ import { upstreamAdvice } from "./refusals.ts";
  */
 export const MAX_CONNECT_ATTEMPTS = 100;
 
-/** The most attempts that an error message describes. */
 export const MAX_DESCRIBED_ATTEMPTS = 11;
 
 /**
@@ -44,7 +43,6 @@ export const MAYBE_DEAD: ReadonlySet<AttemptEnd> = new Set([
   "client-gone",
 ]);
 
-/** Every way in which an attempt can end without a complete response. */
 export type FailedEnd = Exclude<AttemptEnd, "responded">;
 
 interface Failure {
@@ -55,7 +53,6 @@ interface Failure {
   readonly advice: string;
 }
 
-/** Error responses, keyed by how the last attempt ended. */
 export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
   "connect-failed": {
     status: 502,
@@ -130,13 +127,11 @@ export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
 
 interface AttemptHistory {
   readonly attempts: number;
-  /** Describes the failed attempts. */
   readonly history: string;
   /** The host, if it is outside the mesh. */
   readonly outside: string | undefined;
 }
 
-/** Builds the error message for a request whose last attempt failed with `end`. */
 export function describeFailedRequest(
   end: FailedEnd,
   { attempts, history, outside }: AttemptHistory,
@@ -151,7 +146,7 @@ export function describeFailedRequest(
   return `${status}: ${what}${tried}: ${history}. ${advice}`;
 }
 
-/** Returns troubleshooting advice. For a timeout, names the rule that overrode the service's timeout, if any. */
+/** For a timeout, names the rule that overrode the service's timeout, if any. */
 export function adviceFor(end: FailedEnd, decision: Decision | undefined): string {
   if (end !== "timed-out" || decision === undefined) return FAILURES[end].advice;
   const { name, handling } = decision.rule;

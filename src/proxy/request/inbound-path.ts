@@ -41,13 +41,13 @@ export interface InboundPathOptions {
   readonly clock: Clock;
   readonly accessLog: AccessLog;
   readonly connectTimeoutMs: number;
-  /** Returns a service's limits. Default: no limits. */
+  /** Default: no limits. */
   readonly limitsOf?: (service: ServiceKey) => ServiceLimits | undefined;
-  /** Proxies whose X-Forwarded-For is trusted. Default: none. */
+  /** Default: none. */
   readonly trustedProxies?: () => TrustedProxies;
   /** Logs the causes of invalid responses. Default: no logging. */
   readonly log?: Log | undefined;
-  /** Records request spans. Default: no tracing. */
+  /** Default: no tracing. */
   readonly tracing?: Tracer | undefined;
 }
 
@@ -141,7 +141,6 @@ export class InboundPath implements ExchangeHandler {
     this.#targets = targetsOf(this.program, host);
   }
 
-  /** Sets the connect timeout for subsequent requests. */
   setConnectTimeout(connectTimeoutMs: number): void {
     this.limits = { ...this.limits, connectTimeoutMs };
   }
@@ -228,7 +227,6 @@ export class InboundPath implements ExchangeHandler {
     this.#limiter.slotFreed();
   }
 
-  /** Counts and logs a request that has ended. */
   record(exchange: Exchange, { status, reason, by, durationMs = 0, latencyMs }: InboundEnd): void {
     const { accessLog, program, counter } = this;
     const result: RequestResult =
@@ -254,7 +252,7 @@ export class InboundPath implements ExchangeHandler {
     });
   }
 
-  /** Returns the load report to attach to a response. All requests share this function. */
+  /** All requests share this function. */
   readonly report = (status: number): ServedReport => {
     const nowMs = this.clock.nowMs();
     const last = this.#lastReport;
@@ -285,7 +283,6 @@ function targetsOf(program: InboundInstance, host: string): ProgramTargets {
   };
 }
 
-/** One inbound request that is being forwarded to the local program. */
 class InboundRequest implements AttemptListener {
   readonly wantsReport = false;
   readonly ownReport: (status: number) => ServedReport;

@@ -58,7 +58,7 @@ export interface ProxiedRequestContext extends SentContext {
   readonly invalidResponses: InvalidResponses;
   /** Session affinity, used if the service's policy enables it. */
   readonly sessions: Sessions | undefined;
-  /** Records request spans; `undefined` if tracing is off. */
+  /** `undefined` if tracing is off. */
   readonly tracing: Tracer | undefined;
   /** Called exactly once per request, at its end. */
   ended(): void;
@@ -99,7 +99,6 @@ export class ProxiedRequest implements AttemptListener {
   #wasSilent = false;
   #attempts = 0;
   #tried: EndpointLoad[] | undefined;
-  /** Describes the failed attempts, for the error message. */
   #history = "";
 
   /** @param route `undefined` for a request that matches no route. */
@@ -117,7 +116,7 @@ export class ProxiedRequest implements AttemptListener {
     if (this.#trace && route) this.#trace.service = serviceKey(route.namespace, route.service);
   }
 
-  /** Stores the routing decision of the service's rules, which may end the request before `start`. */
+  /** The service's rules may end the request before `start`. */
   routed(routing: RequestRouting<Exchange>): void {
     this.#routing = routing;
     this.#service = routing.service;
@@ -253,7 +252,6 @@ export class ProxiedRequest implements AttemptListener {
     this.#finish(status, reason, this.#context.clock.nowMs(), known);
   }
 
-  /** Ends the request with the response of a rule. */
   respond(response: OwnResponse): void {
     const { status, reason, by } = response;
     // Public clients get a generic message, because the original names a rule or a limit of the mesh.
@@ -324,7 +322,7 @@ export class ProxiedRequest implements AttemptListener {
     return this.#routing?.decision.handling;
   }
 
-  /** Begins an attempt. Faults are injected per attempt, so that attempt timeouts and retries apply to them. */
+  /** Faults are injected per attempt, so that attempt timeouts and retries apply to them. */
   #begin(former: UpstreamService, nowMs: number): void {
     const service =
       (this.#tried && this.#routing?.rerouteForRetry(former, this.#tried, nowMs)) ?? former;
@@ -438,7 +436,7 @@ export class ProxiedRequest implements AttemptListener {
       : target;
   }
 
-  /** Picks an endpoint. Runs for every attempt, because health and load change. */
+  /** Runs for every attempt, because health and load change. */
   #choose(service: UpstreamService, nowMs: number): EndpointLoad | undefined {
     const instance = this.#route?.destination?.instance;
     if (instance !== undefined) {

@@ -13,7 +13,6 @@ import type { TrustedProxies } from "./client-address.ts";
 
 export interface SentContext {
   readonly accessLog: AccessLog;
-  /** Proxies whose X-Forwarded-For is trusted. */
   readonly trustedProxies: TrustedProxies;
   /** Returns the service name under which this process makes calls, or `""` if unknown. */
   readonly caller: () => string;
@@ -37,7 +36,6 @@ interface SentRequest {
   readonly latencyMs: number;
 }
 
-/** Decides the outcome of a request that has ended, and counts and logs it. */
 export function recordSentRequest(
   context: SentContext,
   exchange: Exchange,
@@ -73,7 +71,6 @@ export function recordSentRequest(
   });
 }
 
-/** Returns the access log flag for a request that the instance's agent refused. */
 function flagOfRefusal({ outcome, cause }: RequestResult): ReasonFlag | undefined {
   if (outcome !== "refused") return undefined;
   return cause === "access" ? "AD" : "RL";

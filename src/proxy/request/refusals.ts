@@ -6,7 +6,7 @@ import { isName, serviceKey } from "../../shared/core/names.ts";
 import { PUBLIC_HEADER, publicMessage } from "../core/public-request.ts";
 import type { Exchange, OwnResponse, ReasonFlag } from "../exchange.ts";
 
-/** Returns the error message for an inbound request. Requests that came through a gateway get a generic message. */
+/** Requests that came through a gateway get a generic message. */
 export function inboundErrorMessage(
   exchange: Exchange,
   { status, reason, message }: Pick<OwnResponse, "status" | "reason" | "message">,
@@ -14,7 +14,6 @@ export function inboundErrorMessage(
   return exchange.header(PUBLIC_HEADER) === "" ? message : publicMessage(status, reason);
 }
 
-/** The response to a request without a route. */
 export function unroutedResponse(
   routes: RouteTable,
   exchange: Exchange,
@@ -86,6 +85,5 @@ export function unknownServiceMessage(
   );
 }
 
-/** The error message for a request that admission control has shed. */
 export const OVERLOADED =
   "503: this proxy is overloaded. Retry later, or give the proxy more CPU with --workers.";

@@ -38,7 +38,6 @@ import { type RuledContext, RuledRequests } from "./ruled-requests.ts";
 import type { Sessions } from "./sessions.ts";
 import type { UndeclaredNames } from "./undeclared-names.ts";
 
-/** Finds services by name. */
 export interface ServiceLookup extends RoutedServices {
   /** Waits for a service's endpoints, subscribing if needed. Resolves with `undefined` on timeout. */
   waitFor(
@@ -67,13 +66,13 @@ export interface RequestPathOptions {
   readonly caller?: () => string;
   /** Limit for the whole agent, including requests that wait. Default: 10,000. */
   readonly maxInFlight?: number;
-  /** Proxies whose X-Forwarded-For is trusted. Default: none. */
+  /** Default: none. */
   readonly trustedProxies?: TrustedProxies;
-  /** Session affinity. Default: policies balance without sessions. */
+  /** Default: policies balance without sessions. */
   readonly sessions?: Sessions | undefined;
   /** Logs the causes of invalid responses. Default: no logging. */
   readonly log?: Log | undefined;
-  /** Records request spans. Default: no tracing. */
+  /** Default: no tracing. */
   readonly tracing?: Tracer | undefined;
   /** Forwards requests of local programs to hosts outside the mesh. Default: such requests are rejected. */
   readonly outside?: OutsideHosts | undefined;
@@ -141,7 +140,6 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     this.#maxInFlight = options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT;
   }
 
-  /** Requests that were accepted and have not ended. */
   get inFlight(): number {
     return this.#inFlight;
   }

@@ -10,7 +10,7 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { Router } from "./router.ts";
 
-/** The routing decision for one request. Exists only for requests to services that have rules. */
+/** Exists only for requests to services that have rules. */
 export class RequestRouting<Request extends RouteRequest> {
   decision: Decision;
   readonly #router: Router<Request>;
@@ -42,7 +42,6 @@ export class RequestRouting<Request extends RouteRequest> {
     return this.#router.serviceOf(this.decision.backend.service, this.#called);
   }
 
-  /** Adds the changes that the rule's filters made to the request to the routing decision. */
   applyFilterChanges(changes: MessageChanges | undefined): void {
     this.#ofFilters = changes;
     this.#take(this.decision);

@@ -1,4 +1,3 @@
-/** Decides whether a request gets another attempt. */
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { AttemptEnd } from "../core/outcome.ts";
 import type { Exchange } from "../exchange.ts";
@@ -11,7 +10,7 @@ export interface RetrySituation {
   readonly exchange: Exchange;
   readonly service: UpstreamService;
   readonly routing: RequestRouting<Exchange> | undefined;
-  /** The number of attempts so far, including the latest. */
+  /** Includes the latest attempt. */
   readonly attempts: number;
   readonly tried: readonly EndpointLoad[];
   /** Whether the request's destination is one specific instance. */

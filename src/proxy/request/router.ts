@@ -17,7 +17,6 @@ import type { Random } from "../../shared/core/random.ts";
 import { REDIRECTED } from "../telemetry/route-stats.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
-/** Looks up the services that routing rules refer to. */
 export interface RoutedServices {
   /** @returns `undefined` until the service's endpoints are known. */
   lookup(namespace: string, service: string): UpstreamService | undefined;
@@ -55,7 +54,6 @@ export function createInProcessRouter(
 
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
-/** Routes requests using the rules of the services in a table and this process's view of their endpoints. */
 export class Router<Request extends RouteRequest> implements RoutingFacts<Request> {
   readonly random: Random;
   readonly caller: () => string;
@@ -102,14 +100,13 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
     return decideRoute(rules, request, target, this);
   }
 
-  /** Selects the mirror backend that receives the copy of a request. */
   mirrorOf(mirror: Backend, request: Request): Backend {
     this.#tried = NOTHING_TRIED;
     this.#avoided = undefined;
     return mirrorBackend(mirror, request, this);
   }
 
-  /** Looks up a service. If the service is not known yet, subscribes to it and returns `undefined`. */
+  /** If the service is not known yet, subscribes to it and returns `undefined`. */
   serviceOf(key: ServiceKey, called?: UpstreamService): UpstreamService | undefined {
     if (key === called?.key) return called;
     if (key !== this.#latest.key) this.#latest = { key, ...splitServiceKey(key) };

@@ -2,7 +2,7 @@ import type { Decision } from "../../routing/core/decide.ts";
 import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
 import type { OwnResponse } from "../exchange.ts";
 
-/** Returns the redirect or fixed response of a rule, or `undefined` if the rule forwards the request. */
+/** `undefined` if the rule forwards the request. */
 export function directResponseOfRule({
   redirect,
   backend,
@@ -22,7 +22,6 @@ export function directResponseOfRule({
   return { status, reason: "NR", message, headers: [], grpcCode, by: `rule:${rule.name}` };
 }
 
-/** Whether no rule of the called service matches the request. */
 export function isUnmatched({ earlier, rule, rules, backend }: Decision): boolean {
   if (earlier !== undefined) return isUnmatched(earlier);
   return rule === rules.fallback && backend.status === undefined;

@@ -26,7 +26,7 @@ export interface CalledRequest {
   readonly refusal: OwnResponse | undefined;
 }
 
-/** State shared by all requests of a process. */
+/** Shared by all requests of a process. */
 export interface RuledContext {
   readonly clock: Clock;
   readonly trustedProxies: TrustedProxies;

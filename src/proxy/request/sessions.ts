@@ -7,13 +7,12 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 /** Computes a keyed hash that is safe in cookies and headers. Agents with the same key get the same result. */
 export type Signer = (text: string) => string;
 
-/** The format of a session token. Only request values in this format are copied into a response. */
+/** Only request values in this format are copied into a response. */
 const TOKEN = /^[\w-]{16}$/;
 
 /** The name of the backup cookie that keeps a token when the shared cookie is overwritten. */
 const displaced = (name: string): string => `${name}.previous`;
 
-/** A two-way mapping between a service's endpoint ids and their session tokens. */
 interface Tokens {
   readonly byId: Map<string, string>;
   readonly ids: Map<string, string>;

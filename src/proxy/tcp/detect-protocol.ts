@@ -1,6 +1,5 @@
 import { MAX_HEAD_BYTES } from "../http1-parser/request-head.ts";
 
-/** The protocol that a client's first bytes indicate. */
 export type DetectedProtocol = "http" | "other" | "unclear";
 
 const METHOD = "[!#$%&'*+\\-.^_`|~0-9A-Za-z]";

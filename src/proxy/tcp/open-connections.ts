@@ -3,9 +3,8 @@ import { PoolPermits } from "../connections/pool-permits.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
 
-/** A client that needs a connection to an endpoint. */
 export interface ConnectionClient {
-  /** Opens the client's connection. Called once the connection limit allows it. */
+  /** Called once the connection limit allows the connection. */
   open(): EndpointConnection;
   /** Called on a waiting client when the endpoint's connections are aborted. */
   turnedAway(why: string): void;
@@ -37,7 +36,6 @@ class EndpointQueue implements PermitHolder {
   reclaim(): void {}
 }
 
-/** Tracks and limits the dedicated TCP connections to each endpoint process. */
 export class OpenConnections {
   readonly #byKey = new Map<string, EndpointQueue>();
   readonly #permits: ConnectionPermits | undefined;
@@ -64,7 +62,6 @@ export class OpenConnections {
     queue.permitted();
   }
 
-  /** Removes a client whose connection has ended or that has stopped waiting. */
   delete(key: string, client: ConnectionClient): void {
     const queue = this.#byKey.get(key);
     if (queue === undefined) return;

@@ -3,7 +3,6 @@ import { ipv6Groups, withoutIpv4Mapping } from "../../shared/core/ip-address.ts"
 
 /** The addresses in a header of HAProxy's PROXY protocol. Source: its proxy-protocol.txt. */
 export interface ProxiedAddresses {
-  /** The client's address. */
   readonly source: IpAndPort;
   /** The address that the client connected to. */
   readonly destination: IpAndPort;
@@ -24,7 +23,6 @@ export interface ProxyHeader {
 
 const SIGNATURE = Buffer.from("\r\n\r\n\0\r\nQUIT\n", "latin1");
 
-/** The prefix of a version 1 header, which is one line of text. */
 const LINE_START = Buffer.from("PROXY ");
 const LINE = /^PROXY TCP([46]) ([\da-fA-F:.]+) ([\da-fA-F:.]+) (\d{1,5}) (\d{1,5})$/;
 const MAX_LINE_BYTES = 107;

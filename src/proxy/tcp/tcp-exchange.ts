@@ -21,7 +21,6 @@ import { ByteRelay } from "./byte-relay.ts";
 import type { ConnectionClient, OpenConnections } from "./open-connections.ts";
 import { TunnelDenied } from "./tunnel-status.ts";
 
-/** A client that requests a raw TCP connection to a service. */
 export interface TcpClient {
   /** Paused until an endpoint is connected. */
   readonly socket: Socket;
@@ -34,7 +33,6 @@ export interface TcpClient {
   readonly isPreambleFromClient?: boolean;
   /** Status in the access log after success: that of the CONNECT for tunnels, 0 for plain TCP. */
   readonly status: number;
-  /** Called when the connection to an endpoint is established. */
   connected(): void;
   /** Called when no endpoint could be reached. Must close the client's connection. */
   refuse(refusal: Refusal): void;

@@ -32,7 +32,6 @@ const WARNING_INTERVAL_MS = 60_000;
 
 const NOTHING = Buffer.alloc(0);
 
-/** Forwards each accepted connection to an instance of one service, for any protocol. */
 export class TcpListener {
   readonly #options: TcpListenerOptions;
   readonly #spec: TcpListenerSpec;
@@ -105,7 +104,6 @@ export class TcpListener {
   }
 }
 
-/** Returns a rate-limited function that logs why a connection to the port was rejected. */
 export function refusalLog(log: Log, listen: string, host: string): (why: string) => void {
   let warnedAtMs = Number.NEGATIVE_INFINITY;
   return (why) => {

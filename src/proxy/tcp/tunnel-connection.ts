@@ -21,7 +21,6 @@ const MAX_LINGER_MS = 5_000;
 
 const NOTHING = Buffer.alloc(0);
 
-/** A tunnel's target host and its callbacks. */
 export interface Tunnel {
   readonly host: string;
   /** Hands the connection over to the HTTP relay, as if it had just been accepted. */

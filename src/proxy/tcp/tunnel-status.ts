@@ -10,7 +10,6 @@ export const CONNECTED_LINE = "\n";
 
 const MAX_LINE_LENGTH = 1_000;
 
-/** The instance's agent has denied the caller access. */
 export class TunnelDenied extends Error {}
 
 export function hasTunnelStatus(socket: Socket): boolean {

@@ -12,7 +12,6 @@ export type Tap = Pick<RequestTap, "isOpen" | "record">;
 
 export type AccessLogMode = (typeof ACCESS_LOG_MODES)[number];
 
-/** Writes one log line per request, and passes requests to the live request tap. */
 export class AccessLog {
   readonly #log: Log;
   mode: AccessLogMode;

@@ -4,7 +4,6 @@ import { grpcStatusName } from "../core/grpc-status.ts";
 import { outcomeOfStatus } from "../core/outcome.ts";
 import type { Exchange, ReasonFlag } from "../exchange.ts";
 
-/** The access log entry of a finished request. */
 export interface AccessRecord {
   /** Whether the request came from another machine to a local instance. */
   readonly isInbound: boolean;
@@ -29,9 +28,7 @@ export interface AccessRecord {
   readonly clientAddress?: string | undefined;
   /** The caller's verified SPIFFE ID for an inbound request; otherwise this process's service name. */
   readonly caller?: string | undefined;
-  /** The name of the matching Route rule. */
   readonly rule?: string | undefined;
-  /** The name of the gRPC status code. */
   readonly grpcCode?: string | undefined;
   readonly operation?: string | undefined;
   readonly outcome?: RequestOutcome | undefined;
@@ -44,7 +41,6 @@ export interface AccessRecord {
 /** Client-supplied header values are truncated to this length. */
 const MAX_HEADER_LENGTH = 256;
 
-/** Returns the access record fields that come from the request and its result. */
 export function accessRecordFields(exchange: Exchange, { outcome, cause }: RequestResult) {
   const { method, host, path, bytesRelayed: bytes, traffic, grpcStatus } = exchange;
   const header = (name: string) => exchange.header(name).slice(0, MAX_HEADER_LENGTH) || undefined;
@@ -66,14 +62,13 @@ export function accessRecordFields(exchange: Exchange, { outcome, cause }: Reque
 /** Added to the flags of a request that was tried more than once. */
 const RETRIED = "RX";
 
-/** Returns a record's flags, separated by commas, or `""` if there are none. */
+/** Comma-separated; `""` if there are none. */
 export function flagsOf({ reason, attempts }: AccessRecord): string {
   const flags = reason === undefined ? [] : [reason as string];
   if (attempts > 1) flags.push(RETRIED);
   return flags.join(",");
 }
 
-/** Whether a request ended with a flag or a 5xx status. */
 export function hasFailed(status: number, reason: ReasonFlag | undefined): boolean {
   return reason !== undefined || outcomeOfStatus(status) === "failure";
 }

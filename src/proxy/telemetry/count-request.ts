@@ -15,7 +15,6 @@ export interface EndedRequest {
   readonly latencyMs: number;
 }
 
-/** Counts a request that this process sent. */
 export function countRequest(request: EndedRequest): void {
   const { called, chosen = called, decision, result, latencyMs } = request;
   chosen.stats.requests.add(request.operation, request.endpointId, result, latencyMs);

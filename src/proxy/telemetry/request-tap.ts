@@ -17,10 +17,9 @@ const MAX_KEPT = 100;
 /** Longer paths are truncated, so that a poll response stays below half a megabyte. */
 const MAX_PATH_LENGTH = 2_000;
 
-/** The most active tap filters. Each filter costs one comparison per request. */
+/** Each active filter costs one comparison per request. */
 const MAX_WATCHED = 20;
 
-/** Selects the requests that a tap client receives. */
 export interface TapFilter {
   readonly service: ServiceKey;
   readonly onlyFailed: boolean;
@@ -29,14 +28,13 @@ export interface TapFilter {
 /** Buffers recent requests for clients that poll for them. Records nothing while no client is polling. */
 export class RequestTap {
   readonly #clock: Clock;
-  /** One buffer per filter. Clients with the same filter share a buffer. */
+  /** Clients with the same filter share a buffer. */
   readonly #watched = new Map<string, WatchedRequests>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Whether requests must be recorded. */
   get isOpen(): boolean {
     return this.#watched.size > 0;
   }

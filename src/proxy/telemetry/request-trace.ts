@@ -47,7 +47,6 @@ export class Tracing {
   }
 }
 
-/** The part of `Tracing` that request paths use. */
 export type Tracer = Pick<Tracing, "begin">;
 
 interface Parent {
@@ -80,7 +79,6 @@ type Span = Omit<SpanFacts, "kind" | "exchange" | "service"> & {
  * attempt keeps that id and the request gets a new parent span.
  */
 export class RequestTrace {
-  /** The `traceparent` header to send with the current attempt. */
   traceparent = "";
   /** The service key, such as `default/orders`, if known. */
   service: string | undefined;
@@ -91,7 +89,6 @@ export class RequestTrace {
   readonly #startedAtMs: number;
   /** Read once, so that a request's spans nest correctly even if the system clock is adjusted. */
   readonly #wallOffsetMs: number;
-  /** The span id of the current attempt. */
   #spanId = "";
   /** The span id of the whole request; `""` until a retry. */
   #requestId = "";
@@ -143,7 +140,7 @@ export class RequestTrace {
     attempt.endedAtMs = nowMs;
   }
 
-  /** Writes the request's span. @param status the status sent to the client. */
+  /** @param status the status sent to the client. */
   ended(status: number, reason: ReasonFlag | undefined, nowMs: number): void {
     const attempt = this.#attempt;
     if (attempt !== undefined && this.#requestId !== "") this.#writeAttempt(attempt);

@@ -2,7 +2,6 @@ import type { Rule, ServiceRules } from "../../routing/core/service-rules.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { RouteTraffic } from "../../telemetry/core/traffic-report.ts";
 
-/** The backend name under which redirected requests are counted. */
 export const REDIRECTED = "redirect";
 
 /** Counts the finished attempts of one rule and backend. Has no histogram, because a service may have thousands. */
@@ -58,7 +57,6 @@ export class RouteStats {
     return counts;
   }
 
-  /** Deletes the counters of rules and backends that are not in `rules`. */
   keepOnly(rules: ServiceRules | undefined): void {
     const all = rules === undefined ? [] : [rules.fallback, ...rules.rules];
     const byName = new Map(all.map((rule) => [rule.name, rule]));

@@ -6,7 +6,6 @@ import { ConnectionTracker } from "../../telemetry/core/connection-tracker.ts";
 import { RequestCounter } from "../../telemetry/core/request-counter.ts";
 import { RouteStats } from "./route-stats.ts";
 
-/** Attempt counters for one endpoint or for a whole service. */
 export class AttemptStats extends AttemptCounter {
   /** Attempts begun. In flight is `begun - succeeded - failed - cancelled`. */
   begun = 0;
@@ -26,9 +25,7 @@ export class AttemptStats extends AttemptCounter {
 export class ServiceStats extends AttemptStats {
   /** The number of attempts beyond each request's first. */
   retries = 0;
-  /** The number of retries that the retry budget denied. */
   retriesRefused = 0;
-  /** The number of requests that found no endpoint. */
   unavailable = 0;
   /** How often an endpoint was ejected because connecting to it failed. */
   ejections = 0;

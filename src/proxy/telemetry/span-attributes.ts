@@ -6,7 +6,6 @@ import { grpcStatusName } from "../core/grpc-status.ts";
 import { type AttemptEnd, outcomeOfCall } from "../core/outcome.ts";
 import type { Exchange, ReasonFlag } from "../exchange.ts";
 
-/** The data recorded in the span of a request or of one attempt. */
 export interface SpanFacts {
   readonly kind: FinishedSpan["kind"];
   readonly exchange: Exchange;

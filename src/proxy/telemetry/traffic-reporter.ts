@@ -102,7 +102,7 @@ export function servedTraffic(
   return [{ ...SERVED_NOTHING, namespace, service, endpoints: served ? [served] : [], requests }];
 }
 
-/** Removes the breakdown by operation from a report. Used when the `operations` setting is off. */
+/** Used when the `operations` setting is off. */
 export function withoutOperations(traffic: ServiceTraffic): ServiceTraffic {
   const rows = new RequestRows();
   for (const row of traffic.requests) rows.add({ ...row, operation: "" });

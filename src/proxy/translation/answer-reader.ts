@@ -14,7 +14,6 @@ export interface TranslatedResponseSink {
 
 const NOTHING = Buffer.alloc(0);
 
-/** Translates the response to one request from HTTP/1.1 to HTTP/2. */
 export class Http1ResponseTranslator {
   isDone = false;
   readonly #request: AnsweredRequest;

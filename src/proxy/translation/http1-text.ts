@@ -16,7 +16,7 @@ export function encodeBodyChunk(part: Buffer): Buffer {
   return Buffer.concat([Buffer.from(`${part.length.toString(16)}\r\n`), part, LINE_END]);
 }
 
-/** Encodes the end of a chunked body. @param trailers a self-contained HPACK block. */
+/** @param trailers a self-contained HPACK block. */
 export function lastChunk(trailers?: Buffer): Buffer {
   return Buffer.from(
     `0\r\n${trailers === undefined ? "" : headerBlockToLines(trailers)}\r\n`,

@@ -3,7 +3,6 @@ import { literalField } from "../http2/block-builder.ts";
 import { GRPC_TYPE } from "../http2/request-block.ts";
 import { parseEndToEndHeaders } from "./answer-reader.ts";
 
-/** An HTTP/1.1 request in the form of HTTP/2. */
 export interface TranslatedRequest {
   readonly method: string;
   readonly block: Buffer;

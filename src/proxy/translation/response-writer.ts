@@ -5,7 +5,6 @@ import { UNKNOWN_LENGTH } from "../http2/body-length.ts";
 import type { ResponseBlock } from "../http2/response-block.ts";
 import { headerBlockToLines } from "./http1-text.ts";
 
-/** The head of an HTTP/2 response in the form of HTTP/1.1. */
 export interface TranslatedHead {
   readonly bytes: Buffer;
   readonly isChunked: boolean;
@@ -34,7 +33,6 @@ export function translateHead(
   return { bytes: headOf(status, lines), isChunked };
 }
 
-/** Builds the 101 response for a WebSocket that the endpoint has accepted. */
 export function webSocketUpgradeHead({ bytes }: ResponseBlock, key: string): Buffer {
   const accept = createHash("sha1").update(`${key}${WEB_SOCKET_GUID}`).digest("base64");
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-accept: ${accept}\r\n`;

@@ -6,7 +6,6 @@ import type { Http2Pool, StreamWaiter } from "../http2/connection-pool.ts";
 import type { Http2EndpointConnection } from "../http2/endpoint-connection.ts";
 import { StreamCarrier } from "./stream-carrier.ts";
 
-/** Provides one HTTP/1.1 request with a stream to an HTTP/2 endpoint. */
 export class StreamRequestPool implements RequestPool, StreamWaiter {
   readonly heads = new ResponseHeads();
   readonly #pool: Http2Pool;

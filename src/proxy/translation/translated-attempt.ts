@@ -191,7 +191,6 @@ export function copyOfStream(
   return new ShadowCopy({ address: "", scheme: "http" }, open, framed);
 }
 
-/** The head of the request as an HTTP/1.1 client would send it. */
 function headText({ method, path, host, request, hasBody }: StreamExchange): string {
   let lines = `${method} ${path} HTTP/1.1\r\nhost: ${host}\r\n`;
   const cookies: string[] = [];

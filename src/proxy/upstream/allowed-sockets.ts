@@ -27,7 +27,7 @@ export class AllowedSockets {
     return true;
   }
 
-  /** Checks an address against the allowlist. Addresses other than Unix sockets are always allowed. */
+  /** Addresses other than Unix sockets are always allowed. */
   allows({ kind, value }: Address): boolean {
     if (kind !== "unix" || this.#paths.has(value)) return true;
     return this.#folders.some((folder) => value.startsWith(folder)) && !DETOUR.test(value);
