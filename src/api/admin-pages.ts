@@ -79,7 +79,6 @@ export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
   readonly causes: readonly (RequestStats["causes"][number] & { readonly text: string })[];
 }
 
-/** The current statistics of a service, an instance or a caller. */
 export interface TrafficStatsRow extends Stats {
   readonly connections?: ConnectionStats | undefined;
   readonly requests?: RequestsRow | undefined;

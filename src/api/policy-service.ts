@@ -3,7 +3,6 @@ import type { PolicyRevision, ServicePolicy } from "../routing/core/service-poli
 import type { ServiceKey } from "../shared/core/names.ts";
 import type { Principal } from "../shared/listener/authorizer.ts";
 
-/** The precondition and options of a policy change. */
 export interface PolicyChangeRequest {
   /** The expected etag; `none` if the policy must not exist yet; `""` for no precondition. */
   readonly etag: string;
@@ -27,7 +26,7 @@ export interface PolicyService {
   ): Promise<PolicyRevision>;
   /** @throws MeshError POLICY_NOT_FOUND */
   get(caller: Principal, key: ServiceKey): PolicyRevision;
-  /** Lists the policies of one namespace, or of all namespaces for `""`. */
+  /** @param namespace `""` for all namespaces */
   list(caller: Principal, namespace: string, page: PageRequest): Page<PolicyRevision>;
   /** @throws MeshError POLICY_NOT_FOUND, ETAG_MISMATCH, STORAGE_FAILED */
   delete(caller: Principal, key: ServiceKey, change: PolicyChangeFields): Promise<void>;

@@ -72,10 +72,7 @@ export interface Catalog {
   /** Builds a new list on each call. */
   services(): ServiceView[];
   find(key: ServiceKey): ServiceView | undefined;
-  /**
-   * Returns the services whose endpoints changed after `version`, including removed services; `undefined` if `version`
-   * is too old.
-   */
+  /** The services whose endpoints changed after `version`, including removed ones; `undefined` if it is too old. */
   changedSince(version: number): ServiceView[] | undefined;
 }
 
@@ -140,7 +137,7 @@ export interface RegistryService {
   /** @returns the operator revision */
   undrain(caller: Principal, lease: LeaseKey): Promise<number>;
   attach(caller: Principal, clientId: string, sink: AttachSink): AttachSession;
-  /** Lists the services of one namespace, or of all namespaces for `""`. */
+  /** @param namespace `""` for all namespaces */
   listServices(caller: Principal, namespace: string, page: PageRequest): Page<RegisteredService>;
   /** Lists the instances that have all the given metadata. */
   listInstances(
@@ -191,7 +188,6 @@ export interface ServerStatus extends Omit<StatusSummary, keyof ServerResources>
   readonly frozen: readonly (StatusSummary["frozen"][number] & FrozenScope)[];
 }
 
-/** The server's system resources and their usage. */
 export interface ServerResources
   extends Pick<StatusSummary, "wallMs" | "isDraining" | "usage" | "listeners"> {
   readonly stateDirectory: StateDirectoryState;
@@ -199,7 +195,6 @@ export interface ServerResources
   readonly policyStore: PolicyStoreState;
 }
 
-/** The cluster as this replica sees it now. */
 export interface ClusterStatus extends ClusterSummary {
   readonly members: readonly ReplicatedMember[];
   readonly bus: BusSummary & Pick<BusState, "sinceMs" | "listenerErrorCount">;
@@ -214,6 +209,6 @@ export interface AdminService {
   resources(caller: Principal): ServerResources;
   /** Returns `undefined` for a standalone replica. */
   cluster(caller: Principal): ClusterStatus | undefined;
-  /** Returns the latest events, newest first. */
+  /** Newest first. */
   events(caller: Principal, count: number): readonly MeshEvent[];
 }

@@ -69,10 +69,7 @@ export interface EndpointExplanation {
     readonly idleMs: number;
     readonly errorRate: number;
     readonly ageMs: number;
-    /**
-     * Whether `adaptive` has consumed this report. Each report guides one request, whose response brings the next
-     * report.
-     */
+    /** Whether `adaptive` has consumed this report. A report guides one request, whose response brings the next one. */
     readonly isUsed: boolean;
   } | null;
 }

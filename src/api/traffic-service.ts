@@ -6,7 +6,7 @@ import type { MeasuredService, TrafficDetail } from "./traffic.ts";
 
 /** The mesh's traffic statistics. Methods throw PERMISSION_DENIED if the caller may not list the services. */
 export interface TrafficService {
-  /** Lists the traffic of one namespace, or of all namespaces for `""`. */
+  /** @param namespace `""` for all namespaces */
   list(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService>;
   /** @throws MeshError SERVICE_NOT_FOUND */
   detail(caller: Principal, key: ServiceKey): TrafficDetail;

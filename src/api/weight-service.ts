@@ -16,7 +16,6 @@ export interface ChangedWeight {
   /** The revision of the service's `Weights` resource; 0 if there was nothing to remove. */
   readonly revision: number;
   readonly changed: boolean;
-  /** How many registered instances the change selects. */
   readonly instanceCount: number;
   /** Human-readable warnings about anything that limits the change's effect. */
   readonly warnings: readonly string[];

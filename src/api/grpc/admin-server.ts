@@ -17,7 +17,6 @@ import {
   serviceNameFromWire,
 } from "./lease-keys.ts";
 
-/** Creates the handlers of `weir.v1.AdminService`. */
 export function adminHandlers(
   admin: AdminService,
   registry: RegistryService,

@@ -6,7 +6,6 @@ import {
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
 
-/** Finds descriptors by file name and by the full name of anything declared in a file. */
 export class DescriptorIndex {
   /** Full names of the served services, in the order of the files. */
   readonly services: string[] = [];
@@ -18,10 +17,7 @@ export class DescriptorIndex {
     for (const file of fromBinary(FileDescriptorSetSchema, set).file) this.#add(file, served);
   }
 
-  /**
-   * Descriptors of a file and of all its imports, the file itself first, so that a client that caches them
-   * needs one request.
-   */
+  /** Descriptors of a file and then of all its imports, so that a client that caches them needs only one request. */
   file(name: string): Buffer[] | undefined {
     return this.#files.has(name) ? [...this.#closure(name, new Map()).values()] : undefined;
   }

@@ -56,10 +56,7 @@ import { serviceNameFromWire } from "./lease-keys.ts";
 import { encodeLongResponse } from "./long-response.ts";
 import { WatchWriter } from "./watch-writer.ts";
 
-/**
- * Passes already encoded responses through. Watch encodes a response once for all watchers, and the other methods
- * encode theirs in parts.
- */
+/** Responses are already encoded: Watch encodes once for all watchers, and the other methods encode in parts. */
 const responseSerialize = (bytes: unknown): Buffer => bytes as Buffer;
 export const discoveryDefinition = {
   watch: { ...DiscoveryServiceService.watch, responseSerialize },
@@ -78,7 +75,6 @@ type DiscoveryHandlers = {
   readonly explain: handleUnaryCall<ExplainRequest, Buffer>;
 };
 
-/** Creates the handlers of `weir.v1.DiscoveryService`. */
 export function discoveryHandlers(
   watches: WatchService,
   registry: RegistryService,
@@ -206,7 +202,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     this.welcome();
   }
 
-  /** Dispatches an agent's message. Heartbeats and unknown messages from newer agents are ignored. */
+  /** Heartbeats and unknown messages from newer agents are ignored. */
   #obey(session: WatchSession, message: NonNullable<WatchRequest["message"]>): void {
     if (message.$case === "subscribe") this.#subscribe(session, message.value);
     else if (message.$case === "unsubscribe") {

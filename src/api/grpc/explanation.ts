@@ -14,7 +14,6 @@ import { encodeLongResponse } from "./long-response.ts";
 const ENDPOINTS = 2;
 
 /**
- * Encodes the response to `Explain`.
  * @param key the client's hash key; empty for an arbitrary client
  * @throws MeshError INVALID_ARGUMENT
  */

@@ -51,7 +51,6 @@ export function serviceNameFromWire(
   return { namespace, service: message.service };
 }
 
-/** Validates a message's namespace and service name, and returns them as a service key. */
 export function serviceKeyFromWire(message: Parameters<typeof serviceNameFromWire>[0]): ServiceKey {
   const { namespace, service } = serviceNameFromWire(message);
   return serviceKey(namespace, service);
@@ -63,7 +62,7 @@ export function namespaceFromWire({ namespace }: { readonly namespace: string })
   return namespace;
 }
 
-/** Reads the paging fields of a request. The page size defaults to 100 and may not exceed 1,000. */
+/** The page size defaults to 100 and may not exceed 1,000. */
 export function pageFromWire(message: { pageSize: number; pageToken: string }): PageRequest {
   if (message.pageSize > 1_000) throw invalid("page_size", `${message.pageSize} is more than 1000`);
   return { size: message.pageSize === 0 ? 100 : message.pageSize, token: message.pageToken };

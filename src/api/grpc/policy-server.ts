@@ -15,7 +15,6 @@ interface ChangeFields {
   readonly requestId: string;
 }
 
-/** Creates the handlers of `weir.v1.PolicyService`. */
 export function policyHandlers(policies: PolicyService): PolicyServiceServer {
   return {
     applyPolicy: unary(async ({ policy, ...request }, { principal }) => {

@@ -30,7 +30,6 @@ import {
   serviceNameFromWire,
 } from "./lease-keys.ts";
 
-/** The handler types that match `registryDefinition`. */
 type RegistryHandlers = Pick<
   RegistryServiceServer,
   Exclude<keyof RegistryServiceService, "attach">
@@ -38,7 +37,7 @@ type RegistryHandlers = Pick<
   readonly attach: ReturnType<typeof attachHandler>;
 };
 
-/** Creates the handlers of `weir.v1.RegistryService`. @param peers the replicas to announce to clients */
+/** @param peers the replicas to announce to clients */
 export function registryHandlers(
   registry: RegistryService,
   peers: () => readonly ReplicaAddress[],

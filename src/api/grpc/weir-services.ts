@@ -14,7 +14,6 @@ import { reflectionServices } from "./reflection.ts";
 import { registryDefinition } from "./registry-definition.ts";
 import { registryHandlers } from "./registry-server.ts";
 
-/** Returns all services of the control plane's gRPC port. */
 export function weirServices(options: {
   readonly registry: RegistryService;
   readonly watches: WatchService;

@@ -11,7 +11,6 @@ import { type MachineConfig, machineConfig, machineSchema } from "./machine/conf
 import { type SidecarConfig, sidecarConfig } from "./sidecar/config.ts";
 import type { StandaloneConfig } from "./standalone/config.ts";
 
-/** The configuration of `weir agent`. The configuration of `weir gateway` is `GatewayConfig`. */
 export type AgentConfig = StandaloneConfig | SidecarConfig | MachineConfig;
 
 /** The schemas from which the flags of `weir agent` and `weir gateway` are generated. */

@@ -119,7 +119,6 @@ function reportView(
   return { ...report, ageMs: Math.round(nowMs - reportedAtMs), isUsed: isReportUsed };
 }
 
-/** Rounds to three decimal places. */
 function rounded(value: number): number {
   return Math.round(value * 1_000) / 1_000;
 }

@@ -3,7 +3,6 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 
 /**
- * Finds the service that an admin request names.
  * @param name `NAMESPACE/NAME`
  * @throws MeshError INVALID_ARGUMENT without a name, SERVICE_NOT_FOUND if this agent does not know the service.
  */

@@ -49,7 +49,6 @@ const CODE_CLASSES = [
   ["cancelled", (stats: AttemptStats) => stats.cancelled],
 ] as const;
 
-/** The metrics of one proxy and of its process. */
 export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const text = new MetricsText();
   const services = [...input.services];

@@ -22,12 +22,11 @@ import { readinessChecks, whyNotServing } from "./readiness.ts";
 import { tapPage } from "./tap-page.ts";
 import { trafficPage } from "./traffic-page.ts";
 
-/** The state of the running agent that the pages show. */
 export interface AdminInput {
   readonly agentId: () => string;
   readonly version: string;
   readonly config: () => unknown;
-  /** Returns the reasons why the agent is not ready; empty when it is ready. */
+  /** Empty when the agent is ready. */
   readonly whyNotReady: () => readonly string[];
   readonly metrics: () => readonly MetricFamily[];
   readonly services: () => Iterable<ServiceEntry>;
@@ -80,10 +79,7 @@ function readiness(input: AdminInput, isVerbose: boolean): HttpAnswer {
   return text(status, missing.length === 0 ? "ready" : missing.join("\n"));
 }
 
-/**
- * Lists all known endpoints and whether the agent would pick each. @param only `namespace/service`; default: all
- * services
- */
+/** @param only `namespace/service`; default: all services */
 function endpointsPage(input: AdminInput, only: string | undefined) {
   const nowMs = input.nowMs();
   const services = [...input.services()].filter(({ key }) => only === undefined || key === only);

@@ -21,7 +21,6 @@ import { trafficPage } from "./traffic-page.ts";
 /** The limit on taps across all replicas. Each replica also limits its own taps. */
 const MAX_TAPS = 20;
 
-/** The tap interface to an agent's worker processes. */
 export interface TappedWorkers {
   /** Makes the workers forward their records of a service's requests for a few seconds. */
   openTap(service: string): void;

@@ -40,7 +40,6 @@ export interface ApplicationConfig
   readonly upstream: readonly Upstream[];
 }
 
-/** The source of each setting, for error messages and the effective configuration. */
 export interface SettingsOrigin
   extends Pick<ParsedSettings<unknown>, "placeOf" | "sources">,
     Pick<AgentConfigInput, "env"> {

@@ -15,14 +15,12 @@ import { LISTEN_KEY, outboundListeners, tcpKeys } from "./io/outbound-listeners.
 import { planApplicationReload } from "./reload-plan.ts";
 import { ServicePorts } from "./service-ports.ts";
 
-/** Where the proxy listens, and which ports may be replaced by free ones when they are in use. */
 export interface PortChoice {
   readonly listen: string;
   readonly mayMoveListen: boolean;
   readonly mayMoveAdmin: boolean;
 }
 
-/** The options that the agent's role (standalone, sidecar or machine) sets for an application proxy. */
 export interface ApplicationOptions extends ProxyOptions {
   /** Whether the agent starts the application itself, and can therefore give it a hosts file. */
   readonly hasCommand?: boolean;

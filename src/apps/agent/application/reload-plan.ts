@@ -12,10 +12,7 @@ const DEPENDENTS: Dependents = {
   tokenFile: ["listen"],
 };
 
-/**
- * Decides which of the new settings a running application proxy can apply without a restart.
- * @param fixed reloadable settings that this role cannot change
- */
+/** @param fixed reloadable settings that this role cannot change */
 export function planApplicationReload(
   running: ApplicationConfig,
   wanted: ApplicationConfig,

@@ -7,7 +7,6 @@ import type { Upstreams } from "../upstreams/upstreams.ts";
 import type { ApplicationConfig } from "./config.ts";
 import type { Application } from "./open-application.ts";
 
-/** A standalone agent or a sidecar that has started. */
 export interface RunningAgent {
   /** The bound `host:port`. */
   readonly listenAddress: string;
@@ -20,7 +19,7 @@ export interface RunningAgent {
   readonly needsToken: boolean;
   readonly log: Log;
   readonly upstreams: Upstreams | undefined;
-  /** Returns the reasons why the agent cannot handle requests yet; empty when it is ready. */
+  /** Empty when the agent is ready. */
   whyNotReady(): string[];
   /** Returns why the local instances do not serve yet. During a control plane outage, only their health is checked. */
   whyNotStarted(): string[];

@@ -7,7 +7,6 @@ import {
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import type { ProxySettings } from "./schema.ts";
 
-/** The flags, environment and file from which a configuration is read. */
 export interface AgentConfigInput {
   /** Flags by camel-case name, as commander provides them; `undefined` when not set. */
   readonly flags: Readonly<Record<string, unknown>>;
@@ -27,7 +26,6 @@ export function parseInput<Settings>(
   return parseSettings(schema, { flags, env, file });
 }
 
-/** Reports a violation if the token would be sent to a remote control plane in plaintext. */
 export function exposedTokenViolations(settings: ProxySettings): SettingViolation[] {
   const { controlPlaneTokenFile, controlPlaneTls, controlPlane, insecure } = settings;
   const isTls = controlPlaneTls.ca !== undefined || controlPlaneTls.cert !== undefined;

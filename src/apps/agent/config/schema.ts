@@ -39,7 +39,6 @@ export const agentInstanceSchema = z.preprocess((entry) => {
   return id === undefined && first ? { ...Object(entry), id: defaultId(Number(first)) } : entry;
 }, inboundInstanceSchema);
 
-/** The settings common to agents and gateways. */
 export const proxyShape = {
   ...dataPlaneShape,
   // If empty, the id is the host name and listener port, which is unique and stable across restarts.
@@ -104,7 +103,6 @@ export const proxyShape = {
   ),
 };
 
-/** The shared settings, with defaults filled in. */
 export type ProxySettings = z.infer<z.ZodObject<typeof proxyShape>>;
 
 /** The settings for the child process of `weir agent -- COMMAND`. */
@@ -130,7 +128,6 @@ export const commandShape = {
   ),
 };
 
-/** The agent's settings: the shared proxy settings, plus those for local applications. */
 export const agentSchema = z.strictObject({
   listen: setting(
     address.default("127.0.0.1:15001"),
@@ -250,5 +247,4 @@ export const agentSchema = z.strictObject({
   ),
 });
 
-/** All settings, with defaults filled in. */
 export type AgentSettings = z.infer<typeof agentSchema>;

@@ -5,7 +5,6 @@ import { isLoopback } from "../../../shared/core/loopback.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import type { AgentSettings } from "./schema.ts";
 
-/** A port that forwards its connections to one service. */
 export interface TcpPort extends Omit<AgentSettings["tcp"][number], "service"> {
   /** The service's name in the mesh: `postgres.default.weir`. */
   readonly host: string;

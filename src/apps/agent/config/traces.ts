@@ -28,7 +28,6 @@ export const tracesShape = {
   ),
 };
 
-/** The URL to which spans are exported, and where that URL was configured. */
 export interface SpansTarget {
   readonly url: string;
   /** The environment variable that supplied the URL; `undefined` if the `traces` setting did. */

@@ -3,7 +3,7 @@ import { readUpstreams, type Upstream } from "../../../routing/core/upstream.ts"
 import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
 import type { AgentSettings } from "./schema.ts";
 
-/** Parses and validates the `upstream` setting. @param entries all instances, including the `--service` instance */
+/** @param entries all instances, including the `--service` instance */
 export function upstreamsOf(
   { upstream: texts, namespace, capture, captureAllow }: AgentSettings,
   entries: readonly InboundInstanceSettings[],

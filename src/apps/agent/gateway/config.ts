@@ -146,7 +146,6 @@ type Settings = Omit<
   "subscribe" | "services" | "traces" | "closeTimeout"
 >;
 
-/** The configuration of `weir gateway`. `gatewaySettings` derives its public ports. */
 export interface GatewayConfig extends Settings, ProxyConfig {
   readonly role: "gateway";
 }
@@ -188,7 +187,6 @@ function acmeProblems({ acme, acmeEmail, acmeCa, http, https }: Settings): Probl
   ];
 }
 
-/** Finds combinations of public ports and certificates that cannot work. */
 export function gatewayViolations(settings: Settings): SettingViolation[] {
   const { route, http, https, httpsCert, httpsKey, certificates, redirectPort } = settings;
   const hasCertificate = certificates.length > 0 || httpsCert !== undefined;
@@ -232,7 +230,7 @@ export function gatewayViolations(settings: Settings): SettingViolation[] {
   );
 }
 
-/** Derives the public ports, ACME options and limits. @param settings must have no `gatewayViolations` */
+/** @param settings must have no `gatewayViolations` */
 export function gatewaySettings(settings: Settings): GatewaySettings {
   const { route = "", http, https, httpsCert: cert, httpsKey: key, redirectPort } = settings;
   const certificates = [...(cert && key ? [{ cert, key }] : []), ...settings.certificates];

@@ -32,7 +32,7 @@ export interface RunningGateway {
   readonly adminAddress: string;
   /** Whether the admin port uses TLS. */
   readonly isTls: boolean;
-  /** Why `/ready` fails; empty when the gateway is ready. */
+  /** Empty when the gateway is ready. */
   whyNotReady(): string[];
   /** Applies new settings and certificates. @throws MeshError if it cannot; the previous ones then stay in effect */
   reload(wanted: GatewayConfig): Promise<SettingsReloadResult>;
@@ -40,7 +40,7 @@ export interface RunningGateway {
   stop(): Promise<void>;
 }
 
-/** Starts a gateway. @throws MeshError */
+/** @throws MeshError */
 export function runGateway(
   config: GatewayConfig,
   softwareVersion = "unknown",
@@ -140,7 +140,6 @@ async function startGateway(
   };
 }
 
-/** Creates the public listeners of the primary process or of a worker. */
 export function publicListenersOf(
   config: GatewayConfig,
   proxy: MeshProxy,

@@ -17,7 +17,6 @@ import type { ServicePort } from "../service-port.ts";
 /** The key of the port to which applications send requests for any service. */
 export const LISTEN_KEY = "listen";
 
-/** The addresses at which applications call other services. */
 export interface OutboundPorts {
   /** The address of the general proxy port; `""` if there is none. */
   readonly listen: string;
@@ -32,10 +31,7 @@ interface OutboundDependencies extends TcpListenerOptions {
   readonly servicePorts: { follow(port: ServicePort): () => void };
 }
 
-/**
- * Builds the outbound listener specs. `security` applies only to `listen`, because clients of the other ports speak
- * their service's protocol.
- */
+/** `security` applies only to `listen`, because clients of the other ports speak their service's protocol. */
 export function outboundListeners(
   { listen, mayMove, tcp, upstreams }: OutboundPorts,
   { admission, security, servicePorts, ...options }: OutboundDependencies,
@@ -101,7 +97,6 @@ export function outboundListeners(
   return [...(listen === "" ? [] : [main]), ...ofUpstreams, ...ofTcp];
 }
 
-/** Returns the listener key of each entry of the `tcp` setting, in order. */
 export function tcpKeys(tcp: readonly TcpListenerSpec[]): string[] {
   return uniqueKeys(
     tcp.map((one) => [one.listen, one.host, one.acceptProxyProtocol, one.sendProxyProtocol]),

@@ -1,12 +1,10 @@
 import type { CertificateValidity, FailureKind } from "./core/turns.ts";
 
-/** A certificate and its private key, in PEM. */
 export interface PemCertificatePair {
   readonly cert: string;
   readonly key: string;
 }
 
-/** A failed call to the certificate authority. */
 export interface AuthorityFailure {
   readonly kind: FailureKind;
   readonly problem: string;
@@ -65,7 +63,7 @@ export interface SavedAccount {
     | undefined;
 }
 
-/** Stores the account. Failures are logged, because the gateway can continue from memory. */
+/** Failures are logged, because the gateway can continue from memory. */
 export interface AccountStore {
   readAccount(): SavedAccount | undefined;
   writeAccount(account: SavedAccount): Promise<void>;
@@ -79,7 +77,6 @@ export interface Authority {
   stateOf(url: string): AuthorityResult<OrderState>;
 }
 
-/** The persisted certificate, open order and last failure of one host. */
 export interface SavedHost {
   readonly host: string;
   readonly certificate?: (PemCertificatePair & { readonly directory: string }) | undefined;

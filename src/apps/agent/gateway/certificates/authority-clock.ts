@@ -52,7 +52,6 @@ export class AuthorityClock {
     this.isReachable(ASK_EVERY_MS);
   }
 
-  /** Cancels the backoff after a failed request. */
   cancelBackoff(): void {
     if (Number.isFinite(this.#asksAtMs)) this.#asksAtMs = Number.NEGATIVE_INFINITY;
   }

@@ -26,9 +26,8 @@ export interface CertificateManagerDependencies extends SiteDependencies {
   readonly authority: Authority;
 }
 
-/** The gateway operations that the certificate manager uses. */
 export interface ManagedGateway {
-  /** Returns the Route's hosts; `undefined` while the Route is unknown. */
+  /** The Route's hosts; `undefined` while the Route is unknown. */
   hosts(): readonly string[] | undefined;
   hasFileFor(host: string, wallMs: number): boolean;
   serve(issued: AcmeIssuedState): void;

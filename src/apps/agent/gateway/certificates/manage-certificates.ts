@@ -36,12 +36,12 @@ export interface GatewayCertificateService {
   start(): void;
   states(): CertificateState[];
   whyNotReady(): string[];
-  /** Repeats failed orders without waiting for their backoff. */
+  /** Does not wait for the backoff of failed orders. */
   retryNow(): void;
   stop(): Promise<void>;
 }
 
-/** Sets up certificate management, and loads the saved certificates before the first connection. @throws MeshError */
+/** Loads the saved certificates before the first connection. @throws MeshError */
 export async function openGatewayCertificates(
   options: CertificatesOptions,
 ): Promise<GatewayCertificateService> {

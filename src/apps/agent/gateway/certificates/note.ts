@@ -30,12 +30,11 @@ const schema = z.object({
   parcels: z.array(z.object({ to: z.string(), host: z.string(), sealed: z.string() })),
 });
 
-/** The state that a gateway reports to the other gateways that serve its Route. */
 export type GatewayPeerNote = z.infer<typeof schema>;
 
 export type Peer = GatewayPeerNote & { readonly runId: string };
 
-/** Parses another gateway's note. @returns `undefined` if the note is invalid */
+/** @returns `undefined` if the note is invalid */
 export function parsePeerNote({ runId, note }: { runId: string; note: string }): Peer | undefined {
   try {
     return { ...schema.parse(JSON.parse(note)), runId };

@@ -27,7 +27,7 @@ export interface CertificateReportDependencies {
   readonly log: Log;
 }
 
-/** Reports the certificates to the control plane periodically. @returns a function that stops the reports */
+/** @returns a function that stops the periodic reports */
 export function startCertificateReports({
   manager,
   states,

@@ -29,7 +29,6 @@ export interface PublicListenersOptions {
   readonly addressOf: (key: string) => string | undefined;
 }
 
-/** The public ports of one gateway process, with their certificates. */
 export class PublicListeners {
   readonly certificates: GatewayCertificates;
   readonly #options: PublicListenersOptions;

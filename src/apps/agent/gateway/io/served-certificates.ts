@@ -12,7 +12,6 @@ import {
 } from "../tls/named-certificates.ts";
 import { PublicCertificateLoader } from "../tls/site-files.ts";
 
-/** Which certificate files must be usable. */
 export type NeededFiles = "some" | "new" | "none";
 
 /** The certificates of all public ports of one process. Ports are identified by their index in the settings. */

@@ -10,16 +10,13 @@ export function isDnsName(host: string): boolean {
   return DNS_NAME.test(host);
 }
 
-/** The hosts that a Route names, in lower case. */
+/** In lower case. */
 export function hostsOf({ rules = [] }: RouteSpec): string[] {
   const hosts = rules.flatMap(({ matches = [] }) => matches.flatMap(({ host }) => host ?? []));
   return [...new Set(hosts.map((host) => host.toLowerCase()))].sort();
 }
 
-/**
- * Splits hosts into those for which a certificate can be ordered, and rejected hosts with the reason.
- * @param isHeld selects the hosts that take precedence above `MAX_HOSTS`
- */
+/** @param isHeld selects the hosts that take precedence above `MAX_HOSTS` */
 export function partitionOrderableHosts(
   hosts: readonly string[],
   isHeld: (host: string) => boolean,

@@ -1,6 +1,6 @@
 import { isOverdue } from "../../../../../shared/core/gateway-report.ts";
 
-/** A certificate's validity period, in milliseconds since 1970. */
+/** In milliseconds since 1970. */
 export interface CertificateValidity {
   readonly validFromMs: number;
   readonly expiresAtMs: number;
@@ -87,7 +87,6 @@ export interface OrderDecisionInput {
   readonly unsureForMs: number | undefined;
 }
 
-/** Decides whether this gateway waits, claims the host or orders its certificate in this round. */
 export function decideOrderAction(situation: OrderDecisionInput): "wait" | "claim" | "order" {
   const { runId, life, wallMs, isHurried, claimedRounds, others, unsureForMs } = situation;
   const holdsBack = ({ failure }: Pick<HostNote, "failure">): boolean =>

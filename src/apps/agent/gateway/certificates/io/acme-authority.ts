@@ -42,7 +42,7 @@ const authorizationSchema = z.object({
 
 type Order = z.infer<typeof orderSchema>;
 
-/** Creates an `Authority` that places orders with an ACME server. Source: RFC 8555, 7.4 and 7.5. */
+/** Source: RFC 8555, 7.4 and 7.5. */
 export function acmeAuthority(options: SessionOptions): Authority {
   const session = new AcmeSession(options);
   return {

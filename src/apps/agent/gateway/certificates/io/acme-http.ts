@@ -30,7 +30,6 @@ const problemSchema = z
   })
   .catch({});
 
-/** A complete response of an ACME server. */
 export interface AcmeResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
@@ -47,7 +46,6 @@ export type AcmeHttp = (
   body?: string,
 ) => Promise<AcmeResponse>;
 
-/** An error response of an ACME server. */
 export class AcmeError extends Error {
   readonly status: number;
   /** The ACME error type without its namespace, such as `badNonce`. */
@@ -83,10 +81,7 @@ export function problemText(problem: unknown): string {
   return printableAscii(parts.join("; ").slice(0, MAX_PROBLEM_LENGTH) || "no reason was given");
 }
 
-/**
- * Creates the HTTP client for one authority.
- * @param ca the trusted CAs in PEM. Default: those of Node and of the operating system.
- */
+/** @param ca the trusted CAs in PEM. Default: those of Node and of the operating system. */
 export function acmeHttp(
   directory: string,
   ca: string | undefined,

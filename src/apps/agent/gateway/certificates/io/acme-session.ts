@@ -18,7 +18,6 @@ const directorySchema = z.object({
 
 type Directory = z.infer<typeof directorySchema>;
 
-/** The ACME server and this gateway's account settings. */
 export interface SessionOptions {
   readonly directory: string;
   readonly email: string | undefined;

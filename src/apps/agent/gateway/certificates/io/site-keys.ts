@@ -11,7 +11,7 @@ import type { CertificateKeyOperations, PemCertificatePair } from "../acme.ts";
 
 const pair = z.object({ cert: z.string(), key: z.string() });
 
-/** Creates the key operations. The private key that decrypts certificates from peers exists only in this process. */
+/** The private key that decrypts certificates from peers exists only in this process. */
 export function siteKeys(): CertificateKeyOperations {
   const own = newKey();
   return {
