@@ -22,11 +22,10 @@ const ANY_PORT = "127.0.0.1:0";
 export interface RunningDemo {
   /** Resolves with the number of failed requests. Rejects when the demo cannot continue. */
   readonly ended: Promise<number>;
-  /** Ends all processes and removes all files of the demo. */
   stop(): Promise<void>;
 }
 
-/** Starts a mesh on free ports, then runs the demo on it. @param tell prints a paragraph. */
+/** @param tell prints a paragraph */
 export async function runDemo(
   softwareVersion: string,
   tell: (text: string) => void,

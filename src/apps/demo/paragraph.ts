@@ -1,6 +1,5 @@
 const COLUMNS = 88;
 
-/** Wraps a text to the width of a terminal, with an empty line in front. */
 export function wrapParagraph(text: string): string {
   const lines = [""];
   for (const word of text.split(" ")) {

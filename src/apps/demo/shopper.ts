@@ -5,7 +5,6 @@ import { PlainClient } from "./plain-client.ts";
 const CUSTOMERS = 8;
 const PAUSE_MS = 20;
 
-/** Counts requests, failures, and how many responses each process contributed to. */
 export interface Tally {
   requests: number;
   failed: number;
@@ -16,7 +15,6 @@ function newTally(): Tally {
   return { requests: 0, failed: 0, answers: new Map() };
 }
 
-/** Sends requests to a service until it is stopped. */
 export class DemoLoadGenerator {
   readonly total = newTally();
   #recent = newTally();
@@ -52,7 +50,7 @@ export class DemoLoadGenerator {
   }
 }
 
-/** Records one request. @param answer the names of the processes that handled it; `undefined` if it failed */
+/** @param answer the names of the processes that handled the request; `undefined` if it failed */
 function count(tally: Tally, answer: string | undefined): void {
   tally.requests++;
   if (answer === undefined) {

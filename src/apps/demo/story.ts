@@ -2,20 +2,18 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { DrainReport } from "../../api/control-plane-api.ts";
 import { DemoLoadGenerator, type Tally } from "./shopper.ts";
 
-/** A running process of a service, registered with the mesh. */
 export interface ServiceProcess {
   readonly name: string;
-  /** Kills the process immediately, simulating a crash. */
+  /** Simulates a crash. */
   kill(): void;
-  /** Drains the process, then kills it. @returns the drain report */
+  /** Drains the process, then kills it. */
   retire(): Promise<DrainReport | undefined>;
 }
 
-/** The mesh that the demo runs on. */
 export interface DemoMesh {
   /** URL of the agent, which programs use as `http_proxy`. */
   readonly agentUrl: string;
-  /** The duration of each demo scene: long enough to read the text and collect statistics. */
+  /** Long enough to read a scene's text and collect statistics. */
   readonly sceneMs: number;
   /** Starts a service process that calls the services in `asks` on each request. Resolves once it is registered. */
   start(service: string, name: string, asks?: readonly string[]): Promise<ServiceProcess>;
@@ -23,10 +21,7 @@ export interface DemoMesh {
 
 const OTHERS = ["prices", "stock"];
 
-/**
- * Demonstrates load balancing, a crash and a deployment. @param tell prints a paragraph. @returns the number of failed
- * requests.
- */
+/** @param tell prints a paragraph @returns the number of failed requests */
 export async function runDemoScenes(mesh: DemoMesh, tell: (text: string) => void): Promise<number> {
   for (const service of OTHERS)
     for (const number of [1, 2]) await mesh.start(service, `${service}-${number}`);

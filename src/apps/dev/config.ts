@@ -9,7 +9,6 @@ import {
   schema as serverSchema,
 } from "../control-plane/config.ts";
 
-/** The configuration of `weir dev`: a control plane, and an agent that uses it. */
 export interface DevConfig {
   readonly server: ServerConfig;
   readonly agent: AgentConfig;
@@ -46,7 +45,7 @@ const VARIABLES = {
 const { shape: ofServer } = serverSchema;
 const { shape: ofAgent } = SCHEMAS.agent[1];
 
-/** Declares the flags of `weir dev`. The server and the agent validate the values. */
+/** The server and the agent validate the values. */
 export const devSchema = z.object({
   stateDir: setting(
     ofServer.stateDir,

@@ -4,7 +4,6 @@ import { runAgent } from "../agent/main.ts";
 import { runServer } from "../control-plane/main.ts";
 import type { DevConfig } from "./config.ts";
 
-/** Control plane and agent in one process, with their addresses. */
 export interface RunningDev {
   readonly server: {
     readonly grpcAddress: string;
@@ -23,7 +22,7 @@ export interface RunningDev {
   stop(): Promise<void>;
 }
 
-/** Starts a control plane, then an agent that uses it. When the agent cannot start, the control plane is stopped too. */
+/** If the agent cannot start, the control plane is stopped too. */
 export async function runDev(
   config: DevConfig,
   softwareVersion: string,

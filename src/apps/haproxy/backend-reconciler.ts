@@ -6,13 +6,12 @@ import { planChanges, type ServerChange } from "./core/plan-changes.ts";
 import { type HaproxyServer, isOwnServer, type PresentServer } from "./core/server.ts";
 import type { Haproxy } from "./haproxy.ts";
 
-/** The backend polling interval. A restarted HAProxy has no servers for up to this long. */
+/** A restarted HAProxy has no servers for up to this long. */
 const POLL_MS = 100;
 
 /** The shorter polling interval after a change, so that a completed drain is detected quickly. */
 const POLL_AGAIN_MS = 20;
 
-/** The desired servers of a backend. */
 export interface WantedServers {
   readonly servers: readonly HaproxyServer[];
   /** Whether a Weir-managed server that is not in `servers` may be removed. */
@@ -25,11 +24,9 @@ export interface BackendReconcilerOptions {
   readonly wanted: () => Promise<WantedServers>;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called after each poll. */
   readonly onPoll: () => void;
 }
 
-/** Keeps the servers of one HAProxy backend in sync with the desired servers. */
 export class BackendReconciler {
   readonly #options: BackendReconcilerOptions;
   /** The servers from the last poll, by name; `undefined` before the first response. */
@@ -64,7 +61,7 @@ export class BackendReconciler {
     this.changed();
   }
 
-  /** Triggers an immediate poll. Call this method when the desired servers change. */
+  /** Triggers an immediate poll. */
   changed(): void {
     this.#isWoken = true;
     this.#wake();
@@ -84,7 +81,7 @@ export class BackendReconciler {
     return this.#options.clock.nowMs() < this.#formerUntilMs ? 1 : 0;
   }
 
-  /** Reconciles the backend once. @returns the delay until the next poll, in milliseconds */
+  /** @returns the delay until the next poll, in milliseconds */
   async #poll(): Promise<number> {
     const { haproxy, backend, wanted } = this.#options;
     const waiting = this.#waiting;
@@ -109,7 +106,7 @@ export class BackendReconciler {
     }
   }
 
-  /** Applies the changes. @returns HAProxy's reason for the first rejected change, if any */
+  /** @returns HAProxy's reason for the first rejected change, if any */
   async #apply(changes: readonly ServerChange[]): Promise<string | undefined> {
     const { haproxy, backend } = this.#options;
     const refusals = new Map<string, string>();

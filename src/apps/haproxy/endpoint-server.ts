@@ -31,7 +31,6 @@ export function whyUnusableByHaproxy(
   return undefined;
 }
 
-/** Converts an endpoint to an HAProxy server. */
 export async function serverOf(
   { endpoint, weight }: ServingEndpoint,
   port: string | undefined,
@@ -45,10 +44,7 @@ export async function serverOf(
   };
 }
 
-/**
- * Resolves a host name, which HAProxy does not do for added servers. A lookup also normalises an IPv6 address to
- * HAProxy's form.
- */
+/** HAProxy does not resolve the host names of added servers. A lookup also normalises IPv6 addresses to its form. */
 async function resolve({ kind, value }: Address, { clock, nameResolver }: ServerDependencies) {
   if (kind === "ip" && !value.includes(":")) return value;
   // Sort, so that the chosen address does not depend on the order of the DNS response.

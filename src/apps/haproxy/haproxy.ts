@@ -10,11 +10,8 @@ export interface Haproxy {
    * @throws MeshError that names the needed haproxy.cfg change; UNREACHABLE or TIMEOUT if HAProxy does not respond.
    */
   check(backend: string): Promise<void>;
-  /** All servers of a backend. @throws MeshError as `check` does. */
+  /** @throws MeshError as `check` does. */
   servers(backend: string): Promise<readonly PresentServer[]>;
-  /**
-   * Applies a change. @returns HAProxy's reason for a rejection, or `undefined`. @throws MeshError UNREACHABLE or
-   * TIMEOUT.
-   */
+  /** @returns HAProxy's reason for a rejection, or `undefined`. @throws MeshError UNREACHABLE or TIMEOUT. */
   change(backend: string, change: ServerChange): Promise<string | undefined>;
 }

@@ -10,7 +10,6 @@ import { servingEndpoints } from "./core/serving-endpoints.ts";
 import { type ServerDependencies, serverOf, whyUnusableByHaproxy } from "./endpoint-server.ts";
 import type { Haproxy } from "./haproxy.ts";
 
-/** A service, and the backend that gets its instances as servers. */
 export interface ServedBackend {
   readonly namespace: string;
   readonly service: string;
@@ -20,7 +19,6 @@ export interface ServedBackend {
 export interface ServedServiceOptions extends ServedBackend {
   /** The name of the instance port to use. Defaults to the port best suited to HTTP. */
   readonly port: string | undefined;
-  /** Called after each poll of a backend. */
   readonly onPoll: () => void;
 }
 
@@ -29,7 +27,6 @@ export interface ServedServiceDependencies extends ServerDependencies {
   readonly log: Log;
 }
 
-/** Syncs the endpoints of one service to a backend in each HAProxy. */
 export class HaproxyServiceSync {
   readonly namespace: string;
   readonly service: string;
@@ -56,12 +53,12 @@ export class HaproxyServiceSync {
     for (const reconciler of this.#reconcilers) void reconciler.run();
   }
 
-  /** Stops syncing. HAProxy keeps its servers. */
+  /** HAProxy keeps its servers. */
   stop(): void {
     for (const reconciler of this.#reconcilers) reconciler.stop();
   }
 
-  /** Handles an endpoint update. @returns the updated endpoints that HAProxy cannot use */
+  /** @returns the updated endpoints that HAProxy cannot use */
   changed(cached: CachedService, updated: readonly Endpoint[]): RejectedEndpoint[] {
     this.#cached = cached;
     for (const reconciler of this.#reconcilers) reconciler.changed();

@@ -24,7 +24,7 @@ export type HaproxyDependencies = ServedServiceDependencies &
     readonly agentId: string;
   };
 
-/** Keeps all backends in sync with the instances of their services. @returns a function that stops the sync */
+/** @returns a function that stops the sync */
 export function startHaproxySync(options: HaproxyOptions, deps: HaproxyDependencies): () => void {
   /** Draining endpoints that were reported as busy, by registration id. Entries outlive the endpoint's removal. */
   const busy = new Map<string, { readonly key: ServiceKey; readonly endpoint: Endpoint }>();

@@ -58,7 +58,6 @@ export const controllerSchema = z.strictObject({
 /** The flags that `weir inject` shares with the controller. */
 export const agentFlagsSchema = z.object(agentShape);
 
-/** The configuration of `weir kubernetes`. */
 export interface ControllerConfig extends z.infer<typeof controllerSchema>, ControlPlaneOrigin {
   /** Every effective setting with its source, for `weir config`. */
   readonly sources: readonly SettingSource[];

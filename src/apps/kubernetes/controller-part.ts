@@ -4,7 +4,6 @@ import type { KubernetesApi } from "../../shared/kubernetes/kubernetes-api-types
 import type { CertificateCheck } from "./gateways/core/listeners.ts";
 import type { ControlPlaneOfPods } from "./injection/core/pod-access.ts";
 
-/** The controller's external dependencies. */
 export interface ControllerDependencies extends ClientDependencies {
   readonly kubernetes: KubernetesApi;
   /** Returns how pods reach the control plane. The pin changes with each root rotation, and older pins stay valid. */
@@ -12,9 +11,8 @@ export interface ControllerDependencies extends ClientDependencies {
   readonly checkCertificate: CertificateCheck;
 }
 
-/** One running job of the controller. */
 export interface ControllerPart {
-  /** Returns why this part is not ready; empty when it is ready. */
+  /** Empty when the part is ready. */
   whyNotReady(): readonly string[];
   writeMetrics(text: MetricsText): void;
   /** Stops the part, and leaves its objects in place for the next controller. */

@@ -13,7 +13,6 @@ export interface ReportedRequests {
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** Tracks one client's load report stream. */
 class Reporter {
   #atMs = NEVER;
   /** The arrival time of the previous report. The latest report describes some moment after this time. */

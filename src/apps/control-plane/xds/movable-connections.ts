@@ -1,7 +1,6 @@
 import { withoutPort } from "../../../shared/core/host-port.ts";
 import type { MovableStream, StreamTurnover } from "../../../shared/streams/stream-turnover.ts";
 
-/** A stream on an xDS client's connection. */
 export interface ConnectionStream {
   /** Ends the stream, so that the client reopens it on a new connection. */
   sendAway(): void;

@@ -4,7 +4,6 @@ import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { Topic, TopicUpdate, TopicUpdateEncoder, XdsAnswer, XdsForm } from "./topic.ts";
 
-/** The current content of a resource, for one kind of client. */
 export interface TopicContent {
   readonly resource: XdsResource;
   readonly keepsDraining?: boolean;

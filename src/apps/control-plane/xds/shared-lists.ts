@@ -2,7 +2,6 @@ import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { XdsAnswer, XdsForm } from "./topic.ts";
 import type { XdsEncoder, XdsVariant } from "./xds-service.ts";
 
-/** The content of an xDS response. */
 export interface XdsList {
   readonly type: XdsType;
   /** The subscribed names that the response covers. */
@@ -47,7 +46,7 @@ export class ListResponseCache {
     return { nonce, frame, names };
   }
 
-  /** Empties the cache. Call it when a listed resource changes. */
+  /** Call this method when a listed resource changes. */
   clear(): void {
     this.#answers.clear();
   }

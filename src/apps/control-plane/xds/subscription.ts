@@ -7,14 +7,11 @@ import {
 import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { Topic, TopicUpdate } from "./topic.ts";
 
-/** The per-type stream that owns a subscription. */
 export interface SubscriptionOwner {
   readonly agentId: string;
   /** Whether this resource type provides the client's endpoint list. */
   readonly tellsEndpoints: boolean;
-  /** Notifies the stream that the subscription's topic has changed. */
   offer(subscription: XdsSubscription): void;
-  /** Whether the client had no in-flight request to the cluster at some time after `sinceMs`. */
   wasIdleSince(cluster: string, sinceMs: number): boolean;
   /** Returns why the client lacks the current clusters, routes or listeners, or `""` if it has them. */
   whyNotConfigured(): string;
@@ -74,7 +71,7 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
     return this.version;
   }
 
-  /** Whether the client may be calling the service, which requires that it has received an endpoint list. */
+  /** A client can call the service only after it has received an endpoint list. */
   get mayCall(): boolean {
     return this.owner.tellsEndpoints && (this.isReturning || this.sentVersion >= 0);
   }
@@ -93,7 +90,6 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
     return true;
   }
 
-  /** Records that the client has applied the last update sent. */
   acknowledged(nowMs: number): void {
     this.applied(this.sentVersion, nowMs);
     if (this.#drains === undefined) return;

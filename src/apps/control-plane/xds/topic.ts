@@ -37,7 +37,6 @@ export interface TopicUpdate {
 export interface Topic<Subscription> {
   readonly type: XdsType;
   readonly name: string;
-  /** The name of the xDS cluster to which the topic belongs. */
   readonly cluster: string;
   /** The service that the topic describes; `undefined` for a topic that never changes. */
   readonly view: ServiceView | undefined;
@@ -58,7 +57,6 @@ export interface Topic<Subscription> {
   changed(): boolean;
 }
 
-/** Encodes an update for one form of the protocol. */
 export type TopicUpdateEncoder = (
   topic: Pick<Topic<unknown>, "type" | "name">,
   update: TopicUpdate,

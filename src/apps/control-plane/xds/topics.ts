@@ -77,7 +77,6 @@ export class Topics {
     });
   }
 
-  /** Returns the names of all resources of a type that the client may watch. */
   all(type: XdsType, refusal: WatchRefusalCheck): string[] {
     if (type !== "cluster") return [];
     return this.#options.discovery
@@ -90,7 +89,6 @@ export class Topics {
     return [...(this.#byService.get(service) ?? [])];
   }
 
-  /** Releases the topic if it has no subscriptions left. Called when a stream unsubscribes. */
   releaseIfUnused(topic: Topic<XdsSubscription>): void {
     const { view } = topic;
     if (view === undefined || topic.subscriptions.size > 0) return;

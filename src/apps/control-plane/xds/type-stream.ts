@@ -24,7 +24,6 @@ const MAX_ANSWER_BYTES = 1024 * 1024;
 
 const WILDCARD = "*";
 
-/** The dependencies that all xDS streams share. */
 export interface XdsContext {
   readonly clock: Clock;
   readonly discovery: Pick<FollowedServices, "isComplete" | "progressed">;
@@ -54,7 +53,7 @@ export interface ParentXdsStream {
 export interface XdsClient {
   readonly node: XdsNode;
   readonly variant: XdsVariant;
-  /** The remote `host:port` of the client's connection. */
+  /** The remote `host:port`. */
   readonly peer: string;
   readonly refusal: WatchRefusalCheck;
 }
@@ -150,14 +149,12 @@ export class TypeStream implements SubscriptionOwner {
     this.pump();
   }
 
-  /** Adds a new service's resource to the wildcard subscription. */
   appeared(name: string, service: ServiceKey): void {
     if (this.subscriptions.has(name) || this.#stream.client.refusal(service) !== undefined) return;
     this.#follow(name);
     this.pump();
   }
 
-  /** Removes a deleted service's resource from the wildcard subscription. */
   disappeared(name: string): void {
     const subscription = this.subscriptions.get(name);
     if (subscription === undefined || this.#named?.has(name)) return;
@@ -180,7 +177,6 @@ export class TypeStream implements SubscriptionOwner {
     this.pump();
   }
 
-  /** Sends the pending updates if the client is ready for a response. */
   pump(): void {
     if (this.#awaiting || !this.#stream.mayAnswer(this.type) || this.#mustWait) return;
     const parts: Part[] = [];
@@ -302,7 +298,6 @@ export class TypeStream implements SubscriptionOwner {
     if (view !== undefined) this.#context.discovery.progressed(view.key);
   }
 
-  /** @param names the client's full list of subscribed names */
   #want(names: readonly string[]): void {
     const { subscriptions } = this;
     if (this.#isWildcard && names.length === 0) return;

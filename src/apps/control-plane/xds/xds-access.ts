@@ -13,7 +13,7 @@ import type {
 } from "./xds-service.ts";
 import type { XdsSessions } from "./xds-sessions.ts";
 
-/** Adds access checks to xDS: a client needs the `watch` permission for each service that it requests. */
+/** A client needs the `watch` permission for each service that it requests. */
 export class XdsAccess implements XdsService {
   readonly loadIntervalMs = LOAD_INTERVAL_MS;
   readonly #guard: Guard;

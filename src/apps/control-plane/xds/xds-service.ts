@@ -36,7 +36,6 @@ export interface XdsRequest {
   readonly held: ReadonlyMap<string, string>;
 }
 
-/** The server's end of a stream. */
 export interface XdsSink {
   /** Sends one encoded response. @returns false on back-pressure: send nothing more until `writable` is called */
   send(frame: Uint8Array): boolean;
@@ -46,7 +45,6 @@ export interface XdsSink {
   sendAway(): void;
 }
 
-/** The callbacks through which the gRPC handler drives one open xDS stream. */
 export interface XdsSession {
   request(request: XdsRequest): void;
   writable(): void;
@@ -56,7 +54,6 @@ export interface XdsSession {
 
 /** A client's request counts for one service since its last report. */
 export interface XdsLoad {
-  /** The cluster name that the client received over xDS. */
   readonly cluster: string;
   readonly inProgress: number;
   readonly succeeded: number;
@@ -65,7 +62,6 @@ export interface XdsLoad {
   readonly dropped: number;
 }
 
-/** The callbacks of one load report stream. */
 export interface XdsLoadSession {
   /** Receives the load of each service that the client called since its last report, or is still calling. */
   reported(loads: readonly XdsLoad[]): void;
@@ -76,9 +72,7 @@ export interface XdsLoadSession {
 export interface XdsService {
   /** Opens a stream. An unauthorized name gets a response with the reason. @throws MeshError LIMIT_REACHED or DRAINING */
   open(caller: Principal, node: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession;
-  /** How often clients report their load. */
   readonly loadIntervalMs: number;
-  /** Opens a load report stream for a client. */
   openLoads(caller: Principal, sink?: Pick<XdsSink, "sendAway">): XdsLoadSession;
 }
 

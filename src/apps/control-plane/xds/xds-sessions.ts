@@ -42,7 +42,6 @@ export interface XdsSessionsOptions {
   readonly trust?: (() => Trust | undefined) | undefined;
 }
 
-/** Manages the xDS streams of gRPC libraries and Envoy. */
 export class XdsSessions implements Follower {
   readonly #clock: Clock;
   readonly #discovery: FollowedServices;
@@ -104,7 +103,6 @@ export class XdsSessions implements Follower {
     return this.#streams.size;
   }
 
-  /** The request totals that clients have reported, by service. */
   get requests(): ReadonlyMap<ServiceKey, ReportedRequests> {
     return this.#loads.totals;
   }
@@ -130,7 +128,6 @@ export class XdsSessions implements Follower {
     return stream;
   }
 
-  /** @param mayWatch whether the caller has the right to watch a service */
   openLoads(
     peer: string,
     mayWatch: (key: ServiceKey) => boolean,
@@ -177,7 +174,6 @@ export class XdsSessions implements Follower {
     yield* this.#lost.of(service, this.#clock.nowMs());
   }
 
-  /** The clients of this replica that call a service. */
   clientsOf(service: ServiceKey): RoutedClient[] {
     return [...this.#streams.keys()].flatMap(({ client, form, types }) => {
       const follows = (type: XdsType): boolean =>
@@ -194,7 +190,7 @@ export class XdsSessions implements Follower {
     return clientViews([...this.#streams.keys()], this.#clock.nowMs());
   }
 
-  /** Ends all streams. Clients keep their resources while they reconnect. */
+  /** Clients keep their resources while they reconnect. */
   end(): void {
     this.#isDraining = true;
     this.#stopModeChecks?.();

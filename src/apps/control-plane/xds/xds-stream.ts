@@ -76,7 +76,6 @@ export class XdsStream implements XdsSession, ParentXdsStream {
     return "";
   }
 
-  /** Sends the pending updates of every resource type. */
   pump(): void {
     for (const type of this.types.values()) type.pump();
   }

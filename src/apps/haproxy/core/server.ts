@@ -1,8 +1,7 @@
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 
-/** A server of an HAProxy backend. */
 export interface HaproxyServer {
-  /** The server's name, unique within its backend. */
+  /** Unique within the backend. */
   readonly name: string;
   /** An IP address without brackets; `undefined` while its host name cannot be resolved. */
   readonly address: string | undefined;
@@ -11,7 +10,6 @@ export interface HaproxyServer {
   readonly weight: number;
 }
 
-/** A server with its current state in HAProxy. */
 export interface PresentServer extends HaproxyServer {
   /** The administrative state. `drain` accepts only sticky clients' requests, and `maint` accepts no requests. */
   readonly state: "ready" | "drain" | "maint";
@@ -29,15 +27,11 @@ const PREFIX = "weir";
 /** Matches instance ids that need no escaping: all valid ids without `@`, which HAProxy forbids in names. */
 const PLAIN_ID = /^[A-Za-z0-9][-\w.:]*$/;
 
-/** Whether Weir added the server. */
 export function isOwnServer(name: string): boolean {
   return name.startsWith(`${PREFIX}:`) || name.startsWith(`${PREFIX}-backup:`);
 }
 
-/**
- * Whether the name is a backup server's. Backups have their own prefix, because HAProxy cannot convert a server to a
- * backup.
- */
+/** Backup servers have their own name prefix, because HAProxy cannot convert a server to a backup. */
 export function isBackup(name: string): boolean {
   return name.startsWith(`${PREFIX}-backup:`);
 }

@@ -8,7 +8,6 @@ import { type Share, sharesOf } from "../../../discovery/core/split-shares.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 
-/** HAProxy's maximum server weight. */
 const MAX_WEIGHT = 256;
 
 /** An endpoint that receives requests, and its HAProxy weight, 1..256. */

@@ -72,7 +72,6 @@ function commandOf(
   }
 }
 
-/** Builds an error from HAProxy's response, with the haproxy.cfg change that fixes it. */
 function refusal(socket: string, backend: string, answer: string): MeshError {
   const fix = FIXES.find(([said]) => said.test(answer))?.[1](socket, backend);
   const words = answer.split("\n")[0]?.replace(/\.$/, "");
@@ -80,7 +79,6 @@ function refusal(socket: string, backend: string, answer: string): MeshError {
   return new MeshError("INVALID_ARGUMENT", fix === undefined ? why : `${why}; ${fix}`);
 }
 
-/** Suggested fixes, by HAProxy error message. */
 const FIXES: readonly [RegExp, (socket: string, backend: string) => string][] = [
   [
     /^Permission denied/,

@@ -18,7 +18,6 @@ import {
 } from "./core/objects.ts";
 import { WORKLOAD_LABEL, type WorkloadKind } from "./core/workload.ts";
 
-/** The cluster's objects at one point in time. */
 export interface Snapshot extends Cluster {
   /** Includes the objects created for Gateways, by kind and `NAMESPACE/NAME`. */
   readonly workloads: Readonly<Record<WorkloadKind, ReadonlyMap<string, KubernetesObject>>>;
@@ -117,7 +116,7 @@ export class ClusterView {
   }
 }
 
-/** Drops `managedFields`, which is often larger than the rest of the object. */
+/** `managedFields` is often larger than the rest of the object. */
 function withoutManagedFields<T extends KubernetesObject>(object: T): T {
   return { ...object, metadata: { ...object.metadata, managedFields: undefined } };
 }

@@ -23,7 +23,7 @@ export interface GatewayControllerSettings extends Omit<ReconcilerSettings, "nee
   readonly require: (services: ReadonlySet<string>) => void;
 }
 
-/** Implements the Gateway API. Runs one reconciliation at a time, after each change and periodically. */
+/** Runs one reconciliation at a time, after each change and periodically. */
 export class GatewayController implements ControllerPart {
   readonly #settings: GatewayControllerSettings;
   readonly #deps: ControllerDependencies;

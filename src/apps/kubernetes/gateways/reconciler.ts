@@ -14,7 +14,6 @@ import { foreignRouteProblem, type Translation, translate } from "./core/transla
 import { Provisioner, type ProvisionerSettings } from "./provisioner.ts";
 import { checkRule, readRoutes, writeRoutes } from "./weir-routes.ts";
 
-/** The maximum number of concurrent calls to the API server. */
 const PARALLEL_WRITES = 8;
 
 export interface ReconcilerSettings extends ProvisionerSettings {

@@ -4,7 +4,6 @@ import type { SettingViolation } from "../../../shared/config/parse-settings.ts"
 import { setting } from "../../../shared/config/setting.ts";
 import { wholeNumber } from "../../../shared/config/word-fields.ts";
 
-/** The controller's settings for the Gateway API. */
 export const gatewayApiShape = {
   // Off by default, because the Gateway API needs far more permissions than the other features.
   gatewayApi: setting(

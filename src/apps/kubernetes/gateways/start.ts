@@ -2,7 +2,7 @@ import type { ControllerConfig } from "../config.ts";
 import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { GatewayController } from "./gateway-controller.ts";
 
-/** Starts the Gateway API controller. @param require receives the Services that routes need in Weir */
+/** @param require receives the Services that routes need in Weir */
 export function startGateways(
   config: ControllerConfig,
   deps: ControllerDependencies,

@@ -6,7 +6,7 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Log } from "../../../shared/log/log.ts";
 
-/** The Routes that Weir holds, by `NAMESPACE/NAME`. */
+/** Keyed by `NAMESPACE/NAME`. */
 export interface StoredRoutes {
   readonly own: ReadonlyMap<string, { readonly spec: RouteSpec; readonly etag: string }>;
   readonly foreign: ReadonlySet<string>;
@@ -15,13 +15,12 @@ export interface StoredRoutes {
 /** Error codes that affect a single Route, and that a retry cannot fix. */
 const REFUSALS = ["INVALID_ARGUMENT", "PERMISSION_DENIED", "LIMIT_REACHED"];
 
-/** Returns why Weir would reject a rule, or `undefined` if the rule is valid. */
 export function checkRule(rule: RuleSpec): string | undefined {
   const [issue] = routeSchema.safeParse({ rules: [rule] }).error?.issues ?? [];
   return issue && `${issue.path.slice(2).join(".")} ${issue.message}`;
 }
 
-/** Reads all Weir Routes. @param managedBy the value that marks this controller's Routes */
+/** @param managedBy the value that marks this controller's Routes */
 export async function readRoutes(
   { resources }: ControlPlaneApi,
   managedBy: string,

@@ -22,7 +22,7 @@ export interface AdmissionDependencies {
   readonly log: Log;
 }
 
-/** Handles the admission of a new pod. Rejects the pod if the Services cannot be read; the pod's owner then retries. */
+/** Rejects the pod if the Services cannot be read; the pod's owner then retries. */
 export async function admitPod(
   pod: Pod,
   injection: InjectionOptions & { readonly namespace: string },
@@ -46,10 +46,7 @@ export async function admitPod(
   return admission;
 }
 
-/**
- * Lists a namespace's LimitRanges, or none on failure. At worst, the API server then rejects the pod with its own
- * error.
- */
+/** Returns no LimitRanges on failure. At worst, the API server then rejects the pod with its own error. */
 function limitRangesOf(
   namespace: string,
   { kubernetes, log }: AdmissionDependencies,

@@ -22,11 +22,7 @@ interface WebhookDependencies
   readonly ofPods: () => ControlPlaneOfPods;
 }
 
-/**
- * Starts the webhook if it is configured.
- * @returns a function that stops the webhook
- * @throws MeshError
- */
+/** Does nothing if no webhook is configured. @returns a function that stops the webhook @throws MeshError */
 export async function openWebhook(
   settings: InjectionSettings,
   { ofPods, whyUnusable, ...deps }: WebhookDependencies,

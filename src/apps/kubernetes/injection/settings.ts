@@ -13,7 +13,6 @@ const quantities = z.record(
   z.coerce.string().regex(QUANTITY, { error: "must be a quantity, like 100m or 128Mi" }),
 );
 
-/** Parses container resource requests and limits from a YAML string. */
 const resources = z
   .string()
   .transform((text): unknown => {
@@ -22,7 +21,7 @@ const resources = z
   })
   .pipe(z.strictObject({ requests: quantities.optional(), limits: quantities.optional() }));
 
-/** The settings for injected agents, shared by the webhook and `weir inject`. */
+/** Shared by the webhook and `weir inject`. */
 export const agentShape = {
   agentResources: setting(
     resources.optional(),
@@ -36,7 +35,6 @@ export const agentShape = {
   ),
 };
 
-/** The controller's settings for the pods that run Weir's image. */
 export const injectionShape = {
   image: setting(
     z.string().regex(/^\S+$/, { error: "must name an image" }).optional(),

@@ -24,12 +24,11 @@ export interface GatewayPlan {
   readonly documents: ReadonlyMap<number, RouteDocument>;
 }
 
-/** The problem of a route that does not fit into a Weir Route. */
 export const TOO_LARGE = unsupported(
   "its rules, once for each hostname, exceed what older routes left of the 256 KiB of a Weir Route",
 );
 
-/** Attaches a route to the listeners that a parent reference selects. @returns the problem if no listener accepts it */
+/** @returns the problem if none of the listeners that `reference` selects accepts the route */
 export function attachToGateway(
   cluster: Cluster,
   plan: GatewayPlan,
@@ -87,10 +86,7 @@ function acceptingListeners(
   return { reason: "HostnameConflict", message };
 }
 
-/**
- * Finds a conflicting route. The specification forbids an HTTPRoute and a GRPCRoute to share a hostname on one
- * listener.
- */
+/** The specification forbids an HTTPRoute and a GRPCRoute to share a hostname on one listener. */
 function rivalOf(
   { routes }: Listener,
   { kind, spec: { hostnames = [] } }: Route,
@@ -125,7 +121,7 @@ function ownHosts({ listeners }: GatewayPlan, listener: Listener, route: Route):
   );
 }
 
-/** Returns why a Service cannot be a route's parent, if any. Weir's rules apply to all callers and ports of a service. */
+/** Weir's rules apply to all callers and ports of a service. */
 export function serviceParentProblem(
   route: Route,
   service: Service | undefined,

@@ -9,7 +9,6 @@ function kindOf(
   return { apiVersion, kind, plural };
 }
 
-/** The kinds that the Gateway API's controller reads or writes. */
 export const KINDS = {
   GatewayClass: kindOf(`${GROUP}/v1`, "GatewayClass", "gatewayclasses"),
   Gateway: kindOf(`${GROUP}/v1`, "Gateway"),

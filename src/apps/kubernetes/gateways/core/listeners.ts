@@ -24,14 +24,12 @@ const ADMIN_PORT = 15_002;
 /** The Gateway annotation that sets the type of the Gateway's Service. */
 export const SERVICE_TYPE = "weir.mesh/service-type";
 
-/** A Gateway listener with its validation result. */
 export interface Listener {
   readonly spec: ListenerSpec;
   /** A name, `*.example.com` or `*`. */
   readonly host: string;
-  /** The route kinds that the listener accepts. */
+  /** The accepted route kinds. */
   readonly kinds: readonly string[];
-  /** Why the listener is rejected, if it is. */
   readonly refusal: Problem | undefined;
   readonly unresolved: Problem | undefined;
   /** The Secrets with valid certificates. */
@@ -44,7 +42,6 @@ export interface Listener {
 /** @returns why a Secret's certificate and key cannot be used, if so */
 export type CertificateCheck = (secret: Secret) => string | undefined;
 
-/** Returns why one of this controller's GatewayClasses is rejected, or `undefined`. */
 export function classRefusal({ spec, metadata }: GatewayClass): Problem | undefined {
   const message = `the GatewayClass ${metadata.name} has a parametersRef, which Weir does not take`;
   return spec.parametersRef && { reason: "InvalidParameters", message };
@@ -58,7 +55,6 @@ const GATEWAY_FIELDS = [
   "infrastructure",
 ];
 
-/** Returns why a Gateway is rejected regardless of its listeners, or `undefined`. */
 export function gatewayRefusal({ spec, metadata }: Gateway): Problem | undefined {
   if (spec.addresses?.length)
     return { reason: "UnsupportedAddress", message: "spec.addresses is not supported" };
@@ -76,7 +72,7 @@ export function gatewayRefusal({ spec, metadata }: Gateway): Problem | undefined
     : { reason: "Invalid", message: `spec.${field} is not supported` };
 }
 
-/** Validates a Gateway's listeners. @param refusal why the whole Gateway is rejected, if it is */
+/** @param refusal why the whole Gateway is rejected, if it is */
 export function listenersOf(
   cluster: Cluster,
   gateway: Gateway,
@@ -157,7 +153,6 @@ function resolveSecret(
   return fault === undefined ? secret : invalid(fault);
 }
 
-/** Whether a listener accepts a route's kind and namespace. */
 export function listenerAllowsRoute(
   cluster: Cluster,
   gateway: Gateway,

@@ -1,10 +1,7 @@
 import { hash32 } from "../../../../shared/core/hash.ts";
 import type { Gateway } from "./objects.ts";
 
-/**
- * Returns `text` if it is a DNS label that starts with a letter and fits `length`; otherwise derives such a label with
- * a hash.
- */
+/** Returns `text` if it is a DNS label that starts with a letter and fits `length`, or else a label with a hash. */
 export function toDnsLabel(text: string, length: number): string {
   if (text.length <= length && /^[a-z][-a-z0-9]*$/.test(text)) return text;
   const plain = text.replace(/[^a-z0-9]/g, "-").replace(/^(?![a-z])/, "x");

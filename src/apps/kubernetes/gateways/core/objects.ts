@@ -220,7 +220,6 @@ export function unknownFields(object: object, known: readonly string[]): string[
   return Object.keys(object).filter((field) => !known.includes(field));
 }
 
-/** Creates an `UnsupportedValue` problem. */
 export function unsupported(message: string): Problem {
   return { reason: "UnsupportedValue", message };
 }

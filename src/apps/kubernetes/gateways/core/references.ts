@@ -8,13 +8,12 @@ import {
   type ServicePort,
 } from "./objects.ts";
 
-/** The kind and namespace of an object that refers to another. */
 interface Referrer {
   readonly kind: string;
   readonly namespace: string | undefined;
 }
 
-/** Whether a reference points to the given kind in the core API group. A reference without a kind matches. */
+/** A reference without a kind matches. */
 export function isCoreKind({ group = "", kind: given }: Reference, kind: string): boolean {
   return group === "" && (given ?? kind) === kind;
 }
@@ -43,7 +42,7 @@ export function whyNotGranted(
   return { reason: "RefNotPermitted", message };
 }
 
-/** Returns a Service's TCP ports, which are the only ports that Weir imports. */
+/** Weir imports only TCP ports. */
 export function tcpPorts({ spec }: Service): ServicePort[] {
   return (spec.ports ?? []).filter(({ protocol = "TCP" }) => protocol === "TCP");
 }
@@ -57,7 +56,6 @@ export interface ResolvedBackend {
 /** Unsupported `appProtocol` values: these backends expect TLS, but would receive plaintext. */
 const TLS_PROTOCOLS = ["https", "tls", "kubernetes.io/wss"];
 
-/** Finds the Service that a route names as a backend or mirror. */
 export function resolveBackend(
   cluster: Cluster,
   route: Route,

@@ -13,7 +13,7 @@ interface Part {
   readonly bytes: number;
 }
 
-/** Collects the rules of one Weir Route. Routes that are added earlier win ties. */
+/** Routes that are added earlier win ties. */
 export class RouteDocument {
   readonly #parts = new Map<TranslatedRoute, Part>();
   readonly #closedHosts: readonly string[];

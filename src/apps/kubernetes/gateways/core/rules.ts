@@ -29,7 +29,6 @@ export interface TranslatedRoute {
   readonly route: Route;
   /** The translated rules. Their matches have no host yet. */
   readonly rules: readonly RuleSpec[];
-  /** The Services that the rules reference. */
   readonly services: ReadonlySet<string>;
   readonly unresolved: Problem | undefined;
   /** Set if no rule is valid. */
@@ -40,10 +39,7 @@ export interface TranslatedRoute {
 
 const RULE_FIELDS = ["name", "matches", "filters", "backendRefs", "timeouts"];
 
-/**
- * Translates a route. An unsupported rule fails its requests, so that a wider rule cannot serve them without the
- * filters.
- */
+/** An unsupported rule fails its requests, so that a wider rule cannot serve them without the filters. */
 export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck): TranslatedRoute {
   const references = new References(cluster, route);
   const given = route.spec.rules ?? [];
@@ -72,7 +68,6 @@ export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck)
   };
 }
 
-/** Resolves the backend references of one route, and records the referenced Services. */
 class References {
   readonly services = new Set<string>();
   /** The first reference that could not be resolved. */

@@ -18,7 +18,7 @@ import type { ParentVerdict } from "./translate.ts";
 
 const OWN_TYPES = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"];
 
-/** Messages are truncated, because the API server rejects a status message above 32,768 characters. */
+/** The API server rejects a status message above 32,768 characters. */
 const MAX_MESSAGE = 4_096;
 
 function condition(type: string, problem: Problem | undefined): Condition {
@@ -26,7 +26,7 @@ function condition(type: string, problem: Problem | undefined): Condition {
   return { type, status: "False", ...problem };
 }
 
-/** Merges the wanted conditions into the former ones. @param now the RFC 3339 time for conditions whose status changes */
+/** @param now the RFC 3339 time for conditions whose status changes */
 function mergeStampedConditions(
   { metadata }: KubernetesObject,
   former: readonly Condition[] | undefined,
@@ -119,7 +119,6 @@ function isSameParent(a: Reference, b: Reference): boolean {
   return fields.every((field) => a[field] === b[field]);
 }
 
-/** The Deployment and Service that run a Gateway. */
 export interface ProvisionedWorkload {
   readonly deployment: Deployment | undefined;
   readonly service: Service | undefined;
@@ -190,10 +189,7 @@ function listenerConditions(
   ];
 }
 
-/**
- * Returns why a Gateway is not Programmed yet. A Gateway change must reach all pods; other rollouts, such as a new
- * image, do not count.
- */
+/** A change to the Gateway must reach all pods before it is Programmed. Other rollouts (a new image) do not count. */
 function whyPending(
   { gateway }: GatewayPlan,
   { deployment, problem }: ProvisionedWorkload,
@@ -215,7 +211,6 @@ function whyPending(
   return { reason: "Pending", message: "its pods are being replaced" };
 }
 
-/** The maximum number of addresses in a Gateway status. */
 const MAX_ADDRESSES = 16;
 
 function addressesOf(service: Service | undefined): { type: string; value: string }[] {

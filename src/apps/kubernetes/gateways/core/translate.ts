@@ -20,9 +20,7 @@ import {
 import { RouteDocument } from "./route-document.ts";
 import { type RuleCheck, type TranslatedRoute, translateRoute } from "./rules.ts";
 
-/** The inputs of a translation other than the cluster's objects. */
 export interface TranslationContext {
-  /** The `controllerName` of the GatewayClasses that this controller serves. */
   readonly controllerName: string;
   /** The `managedBy` value that marks this controller's Weir Routes. */
   readonly managedBy: string;
@@ -32,7 +30,6 @@ export interface TranslationContext {
   readonly checkCertificate: CertificateCheck;
 }
 
-/** The result of attaching a route to one of its parents. */
 export interface ParentVerdict extends Pick<TranslatedRoute, "refusal" | "unresolved" | "dropped"> {
   readonly parentRef: Reference;
 }
@@ -49,7 +46,7 @@ export interface Translation {
   readonly services: ReadonlySet<string>;
 }
 
-/** Turns the Gateway API's objects into Weir's Routes. The order of the objects does not matter. */
+/** The order of the objects does not matter. */
 export function translate(cluster: Cluster, context: TranslationContext): Translation {
   const classes = cluster.classes.filter(
     (one) => one.spec.controllerName === context.controllerName,
@@ -99,7 +96,6 @@ function oldestFirst(a: Route, b: Route): number {
   return rank(a) < rank(b) ? -1 : 1;
 }
 
-/** The Gateways and Services that routes attach to. */
 class Parents {
   readonly ofPorts = new Map<string, RouteDocument>();
   readonly ofServices = new Map<string, RouteDocument>();
@@ -148,7 +144,6 @@ class Parents {
   }
 }
 
-/** The `Conflicted` problem for an object whose Weir Route is managed by someone else. */
 export function foreignRouteProblem(key: string): Problem {
   const message = `the Weir Route ${key} has another author, and stays as it is; delete it to apply these rules`;
   return { reason: "Conflicted", message };

@@ -48,7 +48,7 @@ export interface InjectionOptions extends ControlPlaneOfPods {
 }
 
 export interface InjectionResult {
-  /** The edits to the pod, to be applied in order. */
+  /** To be applied in order. */
   readonly edits: readonly Edit[];
   readonly warnings: readonly string[];
   /** The service that the agent registers, if any. */
@@ -149,10 +149,7 @@ function portsOf(pod: Pod): number[] {
   return [...declared, ...(annotationOf(pod, "port") ?? "").split(",").map(Number)];
 }
 
-/**
- * The init container that installs the capture rules. It exits before the agent starts, so the agent needs no
- * privileges.
- */
+/** The init container that installs the capture rules, so that the agent itself needs no privileges. */
 function captureContainer({ image, args, env, resources }: ReturnType<typeof agentContainer>) {
   const capabilities = { drop: ["ALL"], add: ["NET_ADMIN"] };
   const securityContext = {

@@ -25,7 +25,7 @@ const UNITS = {
   memory: { size: 2 ** 20, suffix: "Mi" },
 } as const;
 
-/** Parses a Kubernetes quantity. Source: k8s.io/apimachinery, pkg/api/resource. @returns NaN if it is invalid */
+/** Source: k8s.io/apimachinery, pkg/api/resource. @returns NaN if the quantity is invalid */
 export function parseQuantity(quantity: string | number | undefined): number {
   const [, digits, prefix = "", binary] = /^(.+?)(?:([mkKMGTPE])(i)?)?$/.exec(`${quantity}`) ?? [];
   if (prefix === "m") return Number(digits) / 1_000;
@@ -33,7 +33,6 @@ export function parseQuantity(quantity: string | number | undefined): number {
   return Number(digits) * (binary ? 1_024 : 1_000) ** power;
 }
 
-/** Adjusts a container's resources to the nearest values that the LimitRanges allow. */
 export function clampToLimitRanges(wanted: Resources, ranges: readonly LimitRange[]): Resources {
   const all = ranges.flatMap(({ spec }) => spec?.limits ?? []);
   const bounds = all.filter(({ type }) => type === "Container");

@@ -1,7 +1,6 @@
 import { ACCOUNT_AUDIENCE } from "../../../../identity/core/token-text.ts";
 import type { Pod } from "./pod.ts";
 
-/** How a pod reaches the control plane. */
 export interface ControlPlaneOfPods {
   readonly controlPlane: readonly string[];
   /** The fingerprint of the cluster's CA; `undefined` in a cluster without identities. */

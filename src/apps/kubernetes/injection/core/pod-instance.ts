@@ -89,7 +89,6 @@ function protocolOf(given: string | undefined, portName = ""): string {
   throw injectionError(`weir.mesh/protocol: ${echo(given)} is none of ${PROTOCOLS.join(", ")}`);
 }
 
-/** Creates the error for a pod that cannot get an agent. */
 export function injectionError(why: string): MeshError {
   return new MeshError("INVALID_ARGUMENT", why);
 }

@@ -17,7 +17,6 @@ export interface PodProbes {
   readonly needsKubelet?: true;
 }
 
-/** Converts a pod's startup and readiness probes to the agent's `sidecar` settings. */
 export function podProbes(pod: Pod, servicePort: number): PodProbes {
   const copies = applicationContainersOf(pod).flatMap((container) => [
     ...(container.startupProbe ? [copyOf(container, container.startupProbe, true)] : []),

@@ -28,7 +28,7 @@ export function agentResources(pod: Pod): Resources {
   return { requests: both, limits: both };
 }
 
-/** Whether resources qualify for the Guaranteed QoS class. A missing request defaults to the limit. */
+/** A missing request defaults to the limit. */
 function isGuaranteed({ requests, limits }: Resources): boolean {
   const { cpu, memory } = { ...limits, ...requests };
   const hasSameMemory = memory !== undefined && `${memory}` === `${limits?.["memory"]}`;

@@ -1,6 +1,5 @@
 import { AGENT_CONTAINER } from "../../../../shared/kubernetes/core/pod-readiness.ts";
 
-/** The parts of a pod, or of a pod's template, that injection reads. */
 export interface Pod {
   readonly metadata?: {
     readonly name?: string;
@@ -87,13 +86,13 @@ export interface Edit {
 
 export const CAPTURE_CONTAINER = "weir-capture";
 
-/** The value of an annotation `weir.mesh/NAME`. */
+/** Reads `weir.mesh/NAME`. */
 export function annotationOf({ metadata }: Pod, name: string): string | undefined {
   const value = metadata?.annotations?.[`weir.mesh/${name}`];
   return value === undefined ? undefined : String(value);
 }
 
-/** The service that the pod's agent registers. An empty annotation means no service. */
+/** An empty annotation means no service. */
 export function serviceOf(pod: Pod): string | undefined {
   return annotationOf(pod, "service") || undefined;
 }

@@ -34,7 +34,7 @@ export function createdPorts(
   return ports;
 }
 
-/** Builds a Service without a selector. The controller writes its endpoints. */
+/** The Service has no selector, because the controller writes its endpoints. */
 export function createdService(key: ServiceKey, ports: readonly KubernetesPort[]): ServiceObject {
   const { namespace, service: name } = splitServiceKey(key);
   const labels = { [EXPORT_LABEL]: "true", [CREATED_LABEL]: "true" };

@@ -44,7 +44,6 @@ interface Group {
   readonly endpoints: Map<string, SliceEndpoint>;
 }
 
-/** The instances that did not come from Kubernetes. */
 export function nonKubernetesEndpoints(
   endpoints: readonly Endpoint[],
   cluster: string,
@@ -54,7 +53,7 @@ export function nonKubernetesEndpoints(
   );
 }
 
-/** Computes a Service's EndpointSlices. The result is deterministic, so all controllers write the same slices. */
+/** The result is deterministic, so all controllers write the same slices. */
 export function exportedSlices(
   key: ServiceKey,
   service: KnownService,
