@@ -112,15 +112,12 @@ const NO_CA =
 
 export type ServerConfig = z.infer<typeof schema>;
 
-/** Reads a replica's NATS membership from its state directory; `undefined` if it runs no NATS server. */
+/** Returns `undefined` if the replica runs no NATS server. */
 type NatsMemberReader = (
   stateDir: string,
 ) => { replicaId: string; address: string; cluster: string } | undefined;
 
-/**
- * Parses the settings. A replica that runs its own NATS server defaults to a state directory and a public listen
- * address.
- */
+/** A replica that runs its own NATS server defaults to a state directory and a public listen address. */
 function withOwnNats(
   raw: RawSettings,
   isInitialised: (stateDir: string) => boolean,
@@ -147,7 +144,7 @@ function withOwnNats(
   return { ...parsed, violations: ownNatsViolations(parsed, natsMember?.cluster) };
 }
 
-/** Returns the default listen address: all interfaces, unless the cluster runs on loopback. */
+/** All interfaces, unless the cluster runs on loopback. */
 function defaultListen(advertised: string | undefined, token = ""): string {
   const [first = "0.0.0.0"] = parseJoinToken(token)?.addresses ?? [];
   const known = advertised || joinHostPort(hostOf(first), DEFAULT_PORT);

@@ -41,7 +41,6 @@ interface Feature {
   listen?(context: never): Promise<object>;
 }
 
-/** The context passed to every startup step, in addition to the results of the earlier steps. */
 export interface StartContext {
   readonly config: ServerConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -85,7 +84,6 @@ export const RESOURCE_KINDS: readonly ResourceKind[] = Object.values<Feature>(FE
 type Listed = typeof FEATURES;
 type Step = Exclude<keyof Feature, "kinds">;
 
-/** The union of the features' functions for one step. */
 type StepFunction<Name extends Step> =
   Extract<Listed[keyof Listed], Record<Name, unknown>> extends Record<Name, infer Run>
     ? Run
@@ -100,7 +98,6 @@ type ResultConsumer<Run> = Run extends (input: never) => infer Result
   ? (result: Awaited<Result>) => void
   : never;
 
-/** The merged results of all features for a step. */
 export type StepResults<Name extends Step> = [ResultConsumer<StepFunction<Name>>] extends [
   (result: infer All) => void,
 ]

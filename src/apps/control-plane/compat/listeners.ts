@@ -30,7 +30,6 @@ import { nacosServices } from "./nacos/io/nacos-server.ts";
 import { nacosApi } from "./nacos/nacos-api.ts";
 import { nacosHttpApi } from "./nacos/nacos-http.ts";
 
-/** A listener that implements another registry's protocol. */
 interface CompatListener {
   /** `host:port` as bound. */
   readonly address: string;
@@ -45,7 +44,6 @@ interface CompatDependencies
   readonly log: Log;
   readonly softwareVersion: string;
   readonly stateFiles: StateFiles | undefined;
-  /** Counts DNS responses by code. */
   readonly dnsAnswers: Tally<DnsCode>;
 }
 
@@ -55,7 +53,6 @@ type OpenOne = (
   config: ServerConfig,
 ) => Promise<CompatListener>;
 
-/** The function that opens each listener, by setting name. */
 const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   dns: (listen, { registry, dnsAnswers, replicas }) =>
     startDns(listen, registry, dnsAnswers, replicas),
@@ -111,7 +108,7 @@ export interface CompatContext
   };
 }
 
-/** Opens the listeners that the settings name. @throws MeshError LISTEN_FAILED */
+/** @throws MeshError LISTEN_FAILED */
 export async function openCompatListeners(
   context: CompatContext,
 ): Promise<{ compatListeners: CompatListenerAddresses }> {

@@ -10,7 +10,6 @@ import type { Clock } from "../../../shared/timing/clock.ts";
 /** Enough for a deploy of a few hundred instances, each of which produces two to four events. */
 const MAX_EVENTS = 1_000;
 
-/** The event kind for an instance's transition into each state. */
 const CHANGES: Readonly<Record<EndpointState, MeshEventKind>> = {
   healthy: "healthy",
   unhealthy: "unhealthy",
@@ -18,7 +17,7 @@ const CHANGES: Readonly<Record<EndpointState, MeshEventKind>> = {
   draining: "draining",
 };
 
-/** The stored form of an event. Its strings are formatted when the event is read. */
+/** The strings of an event are formatted only when the event is read. */
 interface StoredMeshEvent {
   readonly number: number;
   readonly atMs: number;
@@ -41,7 +40,7 @@ export class MeshEvents implements RegistryObserver {
     this.#startedAtMs = clock.wallMs();
   }
 
-  /** Returns the last `count` events, newest first. */
+  /** Newest first. */
   latest(count: number): MeshEvent[] {
     const next = this.#count % MAX_EVENTS;
     const ordered = [...this.#events.slice(next), ...this.#events.slice(0, next)];

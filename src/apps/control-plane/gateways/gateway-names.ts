@@ -11,7 +11,7 @@ const SHARE_MS = 5_000;
 /** How long a disconnected gateway stays listed: longer than the traffic figures retain its calls. */
 const KEEP_MS = 180_000;
 
-/** The cap on gateway names, which agents choose freely. A mesh map with more names would be unreadable. */
+/** Agents choose gateway names freely. A mesh map with more names would be unreadable. */
 const MAX_NAMES = 1_000;
 
 const schema = z.object({ names: z.array(z.string().max(127)).max(MAX_NAMES) });

@@ -14,7 +14,7 @@ import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
 
-/** The maximum number of gateways per identity. Each gateway receives all the others' notes every second. */
+/** The limit exists because each gateway receives the notes of all other gateways of its identity every second. */
 const MAX_OF_IDENTITY = 64;
 
 /** The maximum total size of all reports, in characters. Each report counts 1 KiB of overhead. */
@@ -119,7 +119,7 @@ export class GatewayReports {
     );
   }
 
-  /** Stores a report. @returns the reason for rejection if a limit is reached */
+  /** @returns the reason for rejection if a limit is reached */
   #keep(identity: string, report: GatewayReport): string | undefined {
     this.#sweep();
     const runs = this.#entries.get(identity) ?? new Map<string, Entry>();

@@ -1,7 +1,6 @@
 import type { GatewayNotes, GatewayReport } from "../../../shared/core/gateway-report.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 
-/** The transport-independent interface of `weir.v1.GatewayService`. */
 export interface GatewayService {
   /** @throws MeshError */
   report(caller: Principal, report: GatewayReport): GatewayNotes;

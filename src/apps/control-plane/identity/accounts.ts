@@ -1,7 +1,6 @@
 import type { PodReadiness } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import type { Account } from "./core/accounts.ts";
 
-/** The service accounts of a Kubernetes cluster. */
 export interface Accounts {
   /** Role rules, as `NAMESPACE/ACCOUNT=ROLE`, for the accounts whose role is not `service`. */
   readonly roles: readonly string[];

@@ -6,12 +6,9 @@ export interface AuthorityStore {
   read(): { readonly json: string; readonly etag: string };
   /** @throws MeshError ETAG_MISMATCH if the resource has changed since `etag` was read */
   write(spec: object, etag: string): Promise<unknown>;
-  /** Calls `listener` after each change. @returns a function that unsubscribes. */
+  /** @returns a function that unsubscribes */
   watch(listener: () => void): () => void;
-  /**
-   * Calls `listener` with the CA state found in a store that this replica distrusts. @returns a function that
-   * unsubscribes
-   */
+  /** Calls `listener` with the CA state in a store that this replica distrusts. @returns a function that unsubscribes */
   watchUntrusted?(listener: (json: string) => void): (() => void) | undefined;
   /** Rewrites all other resources to sign them, because strict mode ignores unsigned writes from unjoined replicas. */
   signResources(): Promise<void>;

@@ -17,7 +17,6 @@ export interface CheckOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober;
-  /** Called when the status changes. */
   readonly changed: () => void;
   /** Called when only the output changes. */
   readonly outputChanged: () => void;
@@ -165,7 +164,6 @@ export class RunningCheck {
     this.#options.changed();
   }
 
-  /** Restarts the TTL timer. */
   restartTtl(): void {
     const { ttlMs } = this.definition;
     if (ttlMs === undefined) return;

@@ -3,10 +3,8 @@ import type { ConsulApiOptions } from "./consul-route.ts";
 import { type InstanceView, SAMPLE_INSTANCE_VIEW, statusOf } from "./consul-views.ts";
 import { parseFilter } from "./filter.ts";
 
-/** The query parameters that filter entries. */
 const PARAMETERS = ["tag", "passing", "node-meta", "filter"];
 
-/** The filter parameters of a Consul query. */
 export class QuerySelection {
   /** A cache key that is equal for queries with the same filters; `""` without filters. */
   readonly key: string;
@@ -52,10 +50,7 @@ function lowerCase(text: string): string {
   return text.toLowerCase();
 }
 
-/**
- * Parses a boolean query parameter. A parameter without a value is true.
- * @throws MeshError INVALID_ARGUMENT
- */
+/** A parameter without a value is true. @throws MeshError INVALID_ARGUMENT */
 export function parseBooleanParameter(query: URLSearchParams, field: string): boolean {
   const text = query.get(field)?.toLowerCase();
   if (text === undefined || /^(0|f|false)$/.test(text)) return false;

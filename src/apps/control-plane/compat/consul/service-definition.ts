@@ -22,7 +22,6 @@ export interface ServiceDefinition {
   readonly port: number;
   /** The weight on Weir's scale. */
   readonly weight: number;
-  /** The Consul weights as registered, if any. */
   readonly weights?: { readonly passing: number; readonly warning: number };
   readonly taggedAddresses?: Readonly<
     Record<string, { readonly Address: string; readonly Port: number }>

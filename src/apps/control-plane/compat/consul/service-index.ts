@@ -10,7 +10,6 @@ export interface ConsulServiceRecord {
 
 type Key = "id" | "check" | "machine" | "node";
 
-/** Indexes the registry's Consul services by service ID, check ID, machine and node. */
 export class ServiceIndex {
   /** The native registration that each record is indexed under. */
   readonly #natives = new Map<InstanceRecord, string>();
@@ -20,7 +19,6 @@ export class ServiceIndex {
     return this.#natives.keys();
   }
 
-  /** Indexes a new or changed record. */
   update(record: InstanceRecord): void {
     const { native } = record.instance;
     const former = this.#natives.get(record);
@@ -56,10 +54,7 @@ export class ServiceIndex {
     return record && registration && { record, registration };
   }
 
-  /**
-   * @param by `id`, `check` and `machine` (sender or service address) find agent services; `node` finds catalog
-   * services
-   */
+  /** @param by `id`, `check` and `machine` (sender or service address) find agent services; `node` finds catalog ones */
   find(by: Key, text: string): ConsulServiceRecord[] {
     return [...(this.#byKey.get(`${by} ${text}`) ?? [])].flatMap((record) => {
       const registration = this.registrationOf(record);

@@ -49,7 +49,6 @@ export interface ServiceManagerOptions {
  */
 export class ServiceManager {
   readonly index = new ServiceIndex();
-  /** This machine's advertised host. */
   readonly host: string;
   readonly #options: ServiceManagerOptions;
   readonly #kept = new Map<InstanceRecord, OwnedConsulService>();
@@ -139,10 +138,7 @@ export class ServiceManager {
     return this.#attempt(registration, () => this.registerOwned(registration, place, caller, true));
   }
 
-  /**
-   * Records a TTL report.
-   * @returns the service, or `undefined` if this replica does not run the check
-   */
+  /** Records a TTL report. @returns `undefined` if this replica does not run the check */
   report(
     record: InstanceRecord,
     checkId: string,
@@ -172,10 +168,7 @@ export class ServiceManager {
     for (const session of this.#sessions.values()) session.closed();
   }
 
-  /**
-   * Takes over an adopted service immediately. Otherwise a closed port would expire the service instead of failing its
-   * check.
-   */
+  /** Takes over an adopted service at once, or a closed port would expire the service instead of failing its check. */
   #upserted(record: InstanceRecord): void {
     this.index.update(record);
     if (!record.isOwn || this.#kept.has(record) || !this.index.has(record)) return;
@@ -204,10 +197,7 @@ export class ServiceManager {
     void this.#silent.review();
   }
 
-  /**
-   * Whether a timeout counts as a failure. It does not while the application may be reporting to an unreachable
-   * replica.
-   */
+  /** A timeout does not count as a failure while the application may be reporting to an unreachable replica. */
   #countsSilence(kept: OwnedConsulService): boolean {
     const isSure = !kept.isProvisional && kept.takenAtMs === undefined;
     const isSteady = this.#noteContact();

@@ -7,7 +7,7 @@ import { bodyHashOfIndex, buildConsulIndex, hashOfBody } from "./consul-index.ts
 /** The pause between rebuilds as a multiple of the build time, so that building uses at most a sixth of the time. */
 const REST_FACTOR = 5;
 
-/** The maximum pause between rebuilds. Only a stalled machine would cause a longer pause. */
+/** Only a stalled machine would cause a longer pause between rebuilds. */
 const MAX_REST_MS = 5_000;
 
 /** The time within which a peer's change either arrives at this replica or is lost. */
@@ -21,16 +21,13 @@ const EMPTY = /^(\[\]|\{\}|null|\{"consul":\[\]\})$/;
 /** A constant abort reason, because `abort()` without a reason allocates an error with a stack trace. */
 const UNWANTED = "no query waits any more";
 
-/** A version of the data from which a response is built. */
 export interface AnswerState {
-  /** Builds the JSON body. */
   make(): Promise<Buffer>;
   readonly version: number;
   /** Whether the data is authoritative: an instance that is not listed does not exist. */
   readonly isComplete: boolean;
 }
 
-/** The source of the data behind a query's response. */
 export interface AnswerSource {
   /**
    * Resolves immediately if `version` is outdated, and otherwise at the next change or when `signal` aborts.

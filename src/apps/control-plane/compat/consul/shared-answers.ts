@@ -12,10 +12,10 @@ import { answerQuery } from "./blocking-query.ts";
 import { json } from "./lists.ts";
 import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
 
-/** The maximum number of cached responses. Only queries for made-up names exceed it. */
+/** Only queries for made-up names exceed this limit. */
 const MAX_ANSWERS = 2_000;
 
-/** The maximum number of concurrent blocking queries: half of the port's connection limit. */
+/** Half of the port's connection limit. */
 const MAX_WAITING = 4_096;
 
 type Since = AnswerSource["since"];
@@ -34,10 +34,7 @@ export class SharedAnswers {
     this.#clock = clock;
   }
 
-  /**
-   * Answers a query, blocking if requested.
-   * @param variant forms the cache key together with the path
-   */
+  /** Blocks if the query asks for it. @param variant forms the cache key together with the path */
   answer(request: RegistryRequest, variant: string, source: AnswerSource): Promise<HttpAnswer> {
     const answer = this.#of(`${request.path.join("/")} ${variant}`, source);
     return answerQuery(answer, request, {
@@ -66,7 +63,6 @@ export class SharedAnswers {
     return answer;
   }
 
-  /** Creates the data source for a response that covers all services. */
   ofAll(list: (catalog: Catalog) => Promise<Buffer>): Since {
     return async (caller, known, signal) => {
       const catalog = await this.#registry.catalogSince(caller, DEFAULT_NAMESPACE, known, signal);
@@ -99,7 +95,6 @@ export class SharedAnswers {
   }
 }
 
-/** Creates the data source for a constant response. */
 const ofNothing =
   (body: Buffer): Since =>
   async (_caller, version, signal) => {

@@ -13,7 +13,6 @@ const zip = promisify(gzip);
 /** The highest gzip level that is as fast as level 1. It compresses the repetitive list to less than 5 %. */
 const ZIP_LEVEL = 3;
 
-/** One service's encoded part of the application list. */
 interface Part {
   readonly version: number;
   readonly applications: readonly Application[];
@@ -22,7 +21,7 @@ interface Part {
 interface Encoded {
   readonly version: number;
   readonly body: Buffer;
-  /** The gzipped response, created on first request. */
+  /** Created on first request. */
   zipped?: HttpAnswer | Promise<HttpAnswer>;
 }
 

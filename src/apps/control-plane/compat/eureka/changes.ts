@@ -23,7 +23,6 @@ const REGISTER_AGAIN: HttpAnswer = {
 };
 
 /**
- * Handles the Eureka requests that register, renew, update and remove instances.
  * @param names the path after the prefix: `apps`, the application, the instance, and `status` for an operator's
  * override
  * @returns `undefined` for a request that is not part of Eureka's API

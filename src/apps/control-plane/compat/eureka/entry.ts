@@ -11,7 +11,6 @@ export const SECURE_PORT = "https";
 const USUAL_PORT = 80;
 const USUAL_SECURE_PORT = 443;
 
-/** An instance in Eureka's response format. */
 export type Entry = ReturnType<typeof entryOf>;
 
 export function entryOf(service: string, endpoint: Endpoint) {
@@ -34,7 +33,6 @@ export function entryOf(service: string, endpoint: Endpoint) {
   };
 }
 
-/** The Java class name for each data center type. */
 const CLASSES = {
   MyOwn: "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo",
   Netflix: "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo",

@@ -3,10 +3,7 @@ import type { RegistryApi } from "../http/registry-http.ts";
 import { handleEurekaChange } from "./changes.ts";
 import { createEurekaReadHandler } from "./reads.ts";
 
-/**
- * The REST API of Netflix' Eureka at `http://HOST:PORT/eureka/`, so that its clients work without a change.
- * Source: github.com/Netflix/eureka/wiki/Eureka-REST-operations.
- */
+/** Netflix' Eureka API at `http://HOST:PORT/eureka/`. Source: github.com/Netflix/eureka/wiki/Eureka-REST-operations. */
 export function eurekaApi(registry: RegistryService): RegistryApi {
   const read = createEurekaReadHandler(registry);
   return (request) => {

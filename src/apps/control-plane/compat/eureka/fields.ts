@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { jsonText } from "../../../../shared/core/json-limits.ts";
 
-/** A string field. Also accepts numbers and booleans, which clients use interchangeably with strings. */
+/** Also accepts numbers and booleans, which clients use interchangeably with strings. */
 const text = z.union([z.string(), z.number().transform(String), z.boolean().transform(String)], {
   error: "must be a text",
 });
@@ -29,7 +29,7 @@ const port = z.union(
   { error: 'must be like {"$": 8080, "@enabled": "true"}' },
 );
 
-/** A string map. Drops the `@class` key that Java clients add to an empty map. */
+/** Drops the `@class` key that Java clients add to an empty map. */
 const pairs = z.custom<Record<string, unknown>>(isObject, "must be an object").transform((sent) => {
   const texts: Record<string, string> = {};
   for (const key in sent) if (key !== "@class") texts[key] = jsonText(sent[key]);

@@ -1,7 +1,6 @@
 import type { Entry } from "./entry.ts";
 import { xmlOf } from "./xml.ts";
 
-/** The texts before and after a value's content. */
 export type Frame = readonly [open: string, close: string];
 
 /** A response encoding (JSON or XML) that can be written in parts. */

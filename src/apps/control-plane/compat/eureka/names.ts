@@ -14,15 +14,12 @@ import {
 import { type ServiceKeyCandidates, serviceFor } from "../named-services.ts";
 import { isOfOtherApplication } from "./native.ts";
 
-/**
- * Converts an application name to a service name, which must be a valid host name: `ORDERS` becomes `orders`, and
- * `ORDER_SERVICE` becomes `order-service`.
- */
+/** A service name must be a valid host name: `ORDERS` becomes `orders`, and `ORDER_SERVICE` becomes `order-service`. */
 function serviceNameOf(application: string): string {
   return application.toLowerCase().replace(/[^-a-z0-9]/g, "-");
 }
 
-/** Returns an application's possible service keys, in the default namespace because Eureka has no namespaces. */
+/** Uses the default namespace, because Eureka has no namespaces. */
 export function eurekaServiceCandidates(application: string): ServiceKeyCandidates {
   const [label, hashed] = [
     serviceNameOf(application),
@@ -53,10 +50,7 @@ export function applicationOf(service: string): string {
   return service.toUpperCase();
 }
 
-/**
- * Converts a Eureka id, which can be any text, to a valid instance id. An invalid id is sanitized and gets a hash
- * suffix.
- */
+/** A Eureka id can be any text. One that is not a valid instance id is sanitized and gets a hash suffix. */
 export function instanceIdOf(text: string): InstanceId {
   if (isInstanceId(text)) return text as InstanceId;
   return `${hostPartOfId(text, "instance")}-${hash64(text).toString(36)}` as InstanceId;

@@ -1,9 +1,6 @@
 import { EUREKA_PREFIX } from "../../../../shared/core/eureka-native.ts";
 
-/**
- * Encodes an instance's `native` field as a JSON array: the application, `lastDirtyTimestamp`, and the Eureka fields
- * that do not fit into the metadata.
- */
+/** Encodes a JSON array: the application, `lastDirtyTimestamp`, and the fields that do not fit into the metadata. */
 export function toNative(application: string, dirtyMs: number, overflow?: object): string {
   return `${prefixOf(application)}${dirtyMs}${overflow ? `,${JSON.stringify(overflow)}` : ""}]`;
 }

@@ -28,10 +28,7 @@ const NOT_SYNCED_RESPONSE: HttpAnswer = {
 
 const NOT_FOUND: HttpAnswer = { status: 404, body: "there is no such application or instance\n" };
 
-/**
- * @returns a handler for GET requests, which receives the path after the prefix and returns `undefined` for an unknown
- * path
- */
+/** The handler receives the path after the prefix, and returns `undefined` for an unknown path. */
 export function createEurekaReadHandler(
   registry: RegistryService,
 ): (
@@ -69,7 +66,6 @@ interface Question {
 /** @returns the response body, or `undefined` if nothing matches */
 type LookUp = (question: Question) => Promise<Buffer | string | undefined>;
 
-/** Creates the handlers for lookups by application, instance id and virtual address. */
 export function newLookUps(): Readonly<Record<string, LookUp>> {
   const byId = new EndpointIndex((_view, endpoint) => [
     splitMetadata(endpoint).kept.instanceId ?? endpoint.id,
@@ -95,10 +91,7 @@ export function newLookUps(): Readonly<Record<string, LookUp>> {
   };
 }
 
-/**
- * Encodes the first matching instance.
- * @param application restricts the match to this application name
- */
+/** Encodes the first matching instance. @param application restricts the match to this application name */
 function instanceDocument(
   listed: readonly ServiceEndpointEntry[],
   format: Format,
@@ -111,7 +104,7 @@ function instanceDocument(
   return entry && format.document("instance").join(format.instance(entry));
 }
 
-/** Creates a lookup by virtual address. An instance may have several, separated by commas. */
+/** An instance may have several virtual addresses, separated by commas. */
 function byAddress(field: "vipAddress" | "secureVipAddress"): LookUp {
   const index = new EndpointIndex(({ service }, endpoint) =>
     (splitMetadata(endpoint).kept[field] ?? service).split(","),

@@ -1,4 +1,3 @@
-/** Matches valid XML element names. */
 const NAME = /^[A-Za-z_][-\w.]*$/;
 
 /** Matches control characters that XML cannot represent (group 1), and characters to escape. Source: XML 1.0, 2.2. */

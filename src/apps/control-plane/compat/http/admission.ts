@@ -28,10 +28,7 @@ export type AdmittedRequestHandler = (
  */
 export type AdmissionCheck = (head: RequestHead, peer: Peer) => HttpAnswer | AdmittedRequestHandler;
 
-/**
- * Creates the check that admits requests to `api`. Clients may send their token as a Bearer token, as the password in
- * the URL, in `X-Consul-Token`, or as `?token=`.
- */
+/** Clients may send their token as a Bearer token, as the password in the URL, in `X-Consul-Token`, or as `?token=`. */
 export function createAdmissionCheck(
   api: RegistryApi,
   listen: string,
@@ -77,7 +74,7 @@ const FROM_PAGE: HttpAnswer = {
 
 const fields = new HeadFields();
 
-/** Extracts the headers that admission needs from a valid head. If a token header repeats, the first one wins. */
+/** Expects a valid head. If a token header repeats, the first one wins. */
 function headersOf(head: string) {
   const headers = {
     accept: "",
@@ -99,7 +96,7 @@ function headersOf(head: string) {
   return headers;
 }
 
-/** Creates the Host check. It caches its last result, because nearly all clients send the same Host. */
+/** The check caches its last result, because nearly all clients send the same Host. */
 function hostCheck(
   listen: string,
   hostNames: readonly string[],
@@ -130,7 +127,6 @@ function tokenIn(headers: ReturnType<typeof headersOf>, query: URLSearchParams):
   );
 }
 
-/** The part before the first `mark`, and the part after it. */
 function split(text: string, mark: string): [string, string?] {
   const at = text.indexOf(mark);
   return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)];

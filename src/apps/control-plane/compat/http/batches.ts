@@ -1,7 +1,6 @@
 /** Keeps batches to a few milliseconds, because no response is sent until the whole batch is handled. */
 const MAX_BATCH = 64;
 
-/** A connection with pending work. */
 export interface BatchedConnection {
   /** Parses as much of the next request as has arrived. */
   read(): void;

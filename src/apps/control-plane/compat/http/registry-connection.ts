@@ -15,7 +15,6 @@ import { RequestReader } from "./request-reader.ts";
 import { writeAnswer, writePart } from "./write-answer.ts";
 
 export interface ConnectionTimeouts {
-  /** The timeout for a connection without a request. */
   readonly idleMs: number;
   /** The timeout for receiving a request, and for the client to close its side after the last response. */
   readonly requestMs: number;
@@ -23,7 +22,6 @@ export interface ConnectionTimeouts {
   readonly unreadMs: number;
 }
 
-/** What all connections of a port share. */
 export interface ConnectionContext {
   readonly security?: ListenerSecurity | undefined;
   readonly admit: AdmissionCheck;
@@ -96,7 +94,6 @@ export class RegistryConnection implements BatchedConnection {
     this.#sendOn(writeAnswer(this.#socket, answer, this.#isHead, lines));
   }
 
-  /** Adds `elapsedMs` to the time in the current phase, and enforces that phase's timeout. */
   checkTimeouts(elapsedMs: number): void {
     const { idleMs, requestMs, unreadMs } = this.#context.timeouts;
     this.#waitedMs += elapsedMs;

@@ -1,7 +1,6 @@
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 
-/** An HTTP request from a client written for another registry's API. */
 export interface RegistryRequest {
   readonly method: string;
   /** The percent-decoded path segments: `/v1/agent/services` has three. */

@@ -24,7 +24,6 @@ export interface NacosClient {
 }
 
 interface Answer {
-  /** The response's message type. */
   readonly type: string;
   /** The fields that clients require even in an error response. */
   readonly nothing?: object;
@@ -32,7 +31,6 @@ interface Answer {
   answer(client: NacosClient, body: unknown): object | Promise<object>;
 }
 
-/** The request handlers, by Nacos request type. */
 export const NACOS_REQUEST_HANDLERS: ReadonlyMap<string, Answer> = new Map<string, Answer>([
   ["HealthCheckRequest", { type: "HealthCheckResponse", answer: () => ({}) }],
   ["InstanceRequest", { type: "InstanceResponse", answer: changeInstance }],
@@ -89,7 +87,6 @@ async function query({ subscriptions }: NacosClient, body: unknown): Promise<obj
   return { serviceInfo: await subscriptions.query(wanted) };
 }
 
-/** Returns one page of a group's service names. */
 export function serviceNames(
   { registry, caller }: Pick<NacosClient, "registry" | "caller">,
   { namespace, groupName, pageNo, pageSize }: z.output<typeof listRequest>,

@@ -30,7 +30,6 @@ import type { NamedViews } from "../named-services.ts";
 import { fromNative, isOfOtherName, type NacosName, nativePrefixOf, toNative } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
-/** Nacos' default cluster name. */
 const DEFAULT_CLUSTER = "DEFAULT";
 
 export function idOf({ ip, port }: Pick<NacosInstance, "ip" | "port">): InstanceId {
@@ -88,7 +87,6 @@ export function registrationOf(
   return { instance: instance as ValidInstance, defaults: undefined };
 }
 
-/** The service and filters of a Nacos query or subscription. */
 export interface NacosServiceQuery extends NacosName {
   /** Comma-separated cluster names; empty for all clusters. */
   readonly clusters: string;

@@ -1,10 +1,8 @@
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 
-/** A request or a response of Nacos' protocol. */
 export interface NacosMessage {
   /** `InstanceRequest`, for example. */
   readonly type: string;
-  /** The parsed JSON body. */
   readonly body: unknown;
 }
 
@@ -16,9 +14,7 @@ export interface NacosSink {
   fail(error: unknown): void;
 }
 
-/** The handler for the events of a client's open stream. */
 export interface NacosConnection {
-  /** Called when the client sends a message on the stream. */
   message(): void;
   /** @param hasLeft whether the client closed the stream deliberately; after any other close, the client reconnects */
   closed(hasLeft: boolean): void;

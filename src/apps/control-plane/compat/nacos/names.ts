@@ -13,7 +13,6 @@ import {
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { type ServiceKeyCandidates, serviceFor } from "../named-services.ts";
 
-/** The full name of a service in Nacos. */
 export interface NacosName {
   /** `public`, or empty, is Weir's default namespace. */
   readonly namespace: string;
@@ -29,10 +28,7 @@ const MAX_NAME_LENGTH = 512;
 /** The prefix of a Nacos instance's `native` field. A JSON array follows: namespace, group, name and overflow values. */
 const NATIVE_PREFIX = "nacos:";
 
-/**
- * Returns a Nacos name's possible service keys. `orders` maps to `shop-orders` in group `SHOP`, and to `orders` in the
- * default group.
- */
+/** `orders` maps to `shop-orders` in group `SHOP`, and to `orders` in the default group. */
 export function nacosServiceCandidates(name: NacosName): ServiceKeyCandidates {
   const { groupName, serviceName } = name;
   if (serviceName === "" || serviceName.length > MAX_NAME_LENGTH) {
@@ -61,7 +57,6 @@ export function namespaceOf(namespace: string): string {
   return isName(label) && !hasNonAsciiCharacters(namespace) ? label : hashedNameOf(namespace);
 }
 
-/** Returns the prefix of the Weir service names for a Nacos group. */
 export function prefixOf(groupName: string): string {
   return groupName === DEFAULT_GROUP ? "" : `${serviceNameOf(groupName)}-`;
 }
@@ -72,10 +67,7 @@ export function nativePrefixOf({ namespace, groupName, serviceName }: NacosName)
   );
 }
 
-/**
- * Whether an instance was registered under a different Nacos name. False for instances from other APIs.
- * @param prefix the `nativePrefixOf` the requested name
- */
+/** False for instances from other APIs. @param prefix the `nativePrefixOf` the requested name */
 export function isOfOtherName(native: string | undefined, prefix: string): boolean {
   return native?.startsWith(NATIVE_PREFIX) === true && !native.startsWith(prefix);
 }
@@ -84,7 +76,7 @@ export function toNative(name: NacosName, overflow: object): string {
   return `${nativePrefixOf(name)},${JSON.stringify(overflow)}]`;
 }
 
-/** Decodes a Nacos instance's `native` field. Returns `undefined` for an instance from another API. */
+/** Returns `undefined` for an instance from another API. */
 export function fromNative(
   native: string | undefined,
 ): (NacosName & { readonly overflow: object }) | undefined {

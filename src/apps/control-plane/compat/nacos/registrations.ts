@@ -21,10 +21,7 @@ export class Registrations {
     this.#session = session;
   }
 
-  /**
-   * Replaces the client's set of instances in a service, as Nacos does.
-   * @throws MeshError
-   */
+  /** Replaces the client's set of instances in a service, as Nacos does. @throws MeshError */
   async publish(
     service: ServiceKey,
     name: NacosName,

@@ -10,7 +10,6 @@ import { nacosServiceCandidates } from "./names.ts";
 /** The limit per client, far more services than one application should call. */
 const MAX_SUBSCRIPTIONS = 1_000;
 
-/** One Nacos client's service queries and subscriptions. */
 export class Subscriptions {
   readonly #registry: RegistryService;
   readonly #clock: Clock;
@@ -27,7 +26,6 @@ export class Subscriptions {
     this.#sink = sink;
   }
 
-  /** Returns the service's current instances. */
   async query(wanted: NacosServiceQuery) {
     return this.#infoOf(wanted, await this.#since(wanted, -1, new AbortController().signal));
   }

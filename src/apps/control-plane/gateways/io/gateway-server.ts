@@ -6,7 +6,6 @@ import { unary } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import type { GatewayService } from "../gateway-service.ts";
 
-/** Creates the gRPC handlers of `weir.v1.GatewayService`. */
 export function gatewayService(gateways: GatewayService): GrpcService {
   const handlers: GatewayServiceServer = {
     reportGateway: unary((request, { principal }) => {

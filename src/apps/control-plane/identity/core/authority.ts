@@ -47,7 +47,6 @@ export interface Replica {
   readonly nats?: NatsMember;
 }
 
-/** A replica's NATS server. */
 export interface NatsMember {
   /** The server name; `""` once a later join has replaced it. Never reused, because NATS remembers removed servers. */
   readonly name: string;
@@ -59,7 +58,6 @@ export interface NatsMember {
 
 /** The NATS state of a cluster whose replicas run the NATS servers themselves. */
 export interface OwnNats {
-  /** The cluster's name. */
   readonly cluster: string;
   /** The NATS server that stores the data until the data is replicated to three servers. */
   readonly founder: string;
@@ -113,7 +111,7 @@ export interface GuardCount {
 
 /** The CA state shared by the replicas of an initialised cluster. Earlier releases preserve the optional fields. */
 export interface Authority {
-  /** The cluster's id, which never changes. */
+  /** Never changes. */
   readonly id: string;
   readonly trustDomain: string;
   /** Rises with each change, at least to the current time, so that changes after a restore outrank lost changes. */
@@ -126,7 +124,7 @@ export interface Authority {
   readonly leafLifeMs: number;
   /** The time until which leaves issued under an earlier, longer lifetime may be valid. */
   readonly longLeavesUntilMs: number;
-  /** The CA roots, oldest first. The last root is the active one. */
+  /** Oldest first. The last root is the active one. */
   readonly roots: readonly Root[];
   readonly replicas: readonly Replica[];
   readonly tokens: readonly Token[];
@@ -143,7 +141,7 @@ export interface Authority {
   readonly endedMs?: number;
   /** Lets a replica without local resources verify that the store has all Access, BackendTls and Rights changes. */
   readonly guards?: GuardCount;
-  /** The join records, oldest first. */
+  /** Oldest first. */
   readonly holders?: readonly Holder[];
   /** The number of holder records dropped because of the size limit. */
   readonly unlistedCount?: number;
@@ -156,7 +154,6 @@ export function activeRoot({ roots }: Authority): Root {
   return roots.at(-1) as Root;
 }
 
-/** Returns the suffix of the names of all issuers under a root. */
 export function issuerNameSuffix({ pin }: Root): string {
   return ` of ${pin.slice(0, 12)}`;
 }
@@ -172,7 +169,6 @@ export function trustOf(authority: Authority): MemberTrust {
   return { trustDomain, version, roots, mode, revoked, generation, pin: activeRoot(authority).pin };
 }
 
-/** Returns the root that currently issues members' certificates. */
 export function issuingRoot(authority: Authority, nowMs: number): Root {
   const active = activeRoot(authority);
   return nowMs < (active.waitsUntilMs ?? 0) ? (trustedRoots(authority)[0] ?? active) : active;
@@ -224,7 +220,7 @@ export function withGuardCount(authority: Authority, guards: GuardCount | undefi
   return guards.count > count || guards.store > store ? { ...authority, guards } : authority;
 }
 
-/** Returns the root in the `retired` state, in which its holders may still renew. */
+/** Holders may still renew under a retired root. */
 export function retireRoot(root: Root): Root {
   return { ...root, state: "retired", untilMs: root.untilMs + GRACE_MS };
 }

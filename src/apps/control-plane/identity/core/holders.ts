@@ -19,16 +19,14 @@ export function holdersOf(authority: Authority): Holder[] {
   return all.sort((a, b) => a.joinedAtMs - b.joinedAtMs);
 }
 
-/** Returns the revoked holders whose records still exist. */
 export function revokedHoldersOf(authority: Authority): Holder[] {
   const trust = trustOf(authority);
   return (authority.holders ?? []).filter((one) => one.wasRevoked || isRevoked(trust, one.holder));
 }
 
-/** Placeholder join details for a holder whose join was not recorded. */
 export const UNKNOWN_JOIN = { machine: "", joinedAtMs: 0, createdBy: "" } as const;
 
-/** Adds a holder record. @returns `authority` itself if the holder is already recorded */
+/** @returns `authority` itself if the holder is already recorded */
 export function withHolder(authority: Authority, holder: Holder): Authority {
   const { holders = [] } = authority;
   const isKnown = holders.some((one) => one.holder === holder.holder);

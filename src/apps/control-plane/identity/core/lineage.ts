@@ -11,7 +11,6 @@ export interface Lineage {
   readonly version: number;
 }
 
-/** Returns the position of a CA state in the cluster's history. */
 export function lineageOf({ recoveredAtMs = 0, nats, version }: Authority): Lineage {
   return {
     recoveredAtMs,

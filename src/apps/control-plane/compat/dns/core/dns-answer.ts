@@ -3,10 +3,9 @@ import type { Random } from "../../../../../shared/core/random.ts";
 import { type DnsEndpoint, selectDnsEndpoints } from "./dns-endpoint.ts";
 import { instanceName, readDnsName } from "./dns-name.ts";
 
-/** A DNS response code. Source: RFC 1035, 4.1.1. */
+/** Source: RFC 1035, 4.1.1. */
 export type DnsCode = "NOERROR" | "FORMERR" | "SERVFAIL" | "NXDOMAIN" | "NOTIMP" | "REFUSED";
 
-/** A resource record for the queried name. */
 export type DnsRecord =
   | { readonly type: "A" | "AAAA"; readonly ip: string }
   | { readonly type: "CNAME"; readonly target: string }
@@ -32,9 +31,8 @@ export interface DnsAnswer {
   readonly records: readonly DnsRecord[];
 }
 
-/** The data and helpers from which DNS answers are built. */
 export interface DnsSource {
-  /** Returns the service's endpoints, or an empty list for an unknown service. */
+  /** Empty for an unknown service. */
   list(service: ServiceKey): readonly DnsEndpoint[];
   /** Whether the data is authoritative: a service that is not listed does not exist. */
   readonly isComplete: boolean;

@@ -7,7 +7,6 @@ import {
   serviceKey,
 } from "../../../../../shared/core/names.ts";
 
-/** A parsed name in one of Weir's DNS zones. */
 export type DnsName =
   | { readonly kind: "zone"; readonly zone: string }
   /** `tag` is `""` for all instances. */
@@ -22,10 +21,8 @@ export type DnsName =
   | { readonly kind: "address"; readonly zone: string; readonly ip: string }
   | { readonly kind: "unknown"; readonly zone: string };
 
-/** The zone for applications that were written for Consul. */
 const CONSUL_DOMAIN = "consul";
 
-/** The label that precedes the zone in instance names. */
 const ADDRESS_LABEL = "addr";
 
 interface Wanted {

@@ -32,7 +32,6 @@ const TCP_ROOM: DnsResponseLimit = { maxBytes: 65_535, asksAgain: false };
  */
 const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
-/** The part of the registry that the DNS server uses. */
 export type DnsRegistry = Pick<RegistryService, "resolve" | "isComplete" | "awaitsPeers">;
 
 export type Replicas = () => readonly ReplicaAddress[];
@@ -45,25 +44,19 @@ interface Listed {
   readonly endpoints: readonly DnsEndpoint[];
 }
 
-/** Answers DNS queries from the registry, independently of the transport. */
 export class DnsResponder {
   readonly #registry: DnsRegistry;
   readonly #answers: Tally<DnsCode>;
   readonly #replicas: Replicas;
-  /** Caches each queried service's endpoints, with the version from which they were computed. */
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
-  /** @param answers counts the responses by code */
   constructor(registry: DnsRegistry, answers: Tally<DnsCode>, replicas: Replicas = () => []) {
     this.#replicas = replicas;
     this.#registry = registry;
     this.#answers = answers;
   }
 
-  /**
-   * @param peer the client's `host:port`
-   * @returns `undefined` if the message is not a query
-   */
+  /** @param peer the client's `host:port` @returns `undefined` if the message is not a query */
   respond(message: Buffer, peer: string, transport: "udp" | "tcp"): Buffer | undefined {
     const query = readQuery(message);
     if (query === undefined) return undefined;

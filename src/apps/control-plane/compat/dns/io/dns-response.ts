@@ -33,13 +33,12 @@ const MAX_POINTER = 0x3fff;
 /** The offset of the target field in an SRV record whose name is a compression pointer. Source: RFC 2782. */
 const TARGET_OFFSET = 18;
 
-/** A response's maximum size, and whether the client retries over TCP when the response is marked truncated. */
+/** `asksAgain`: whether the client retries over TCP when the response is marked truncated. */
 export interface DnsResponseLimit {
   readonly maxBytes: number;
   readonly asksAgain: boolean;
 }
 
-/** Encodes the response to a query. */
 export function writeResponse(
   query: DnsQuery,
   { code, zone = "", records }: DnsAnswer,
@@ -148,7 +147,6 @@ function optRecord(): Buffer {
   return bytesOf({ type: "OPT", name: ".", udpPayloadSize: OWN_UDP_BYTES, ...none });
 }
 
-/** Encodes a record whose name is a compression pointer to `offset`. */
 function pointingTo(offset: number, content: Content): Buffer {
   const pointer = Buffer.alloc(2);
   pointer.writeUInt16BE(POINTER | (offset & MAX_POINTER));

@@ -25,8 +25,7 @@ export interface RunningDns {
 }
 
 /**
- * Starts a DNS server for UDP and TCP on one port. Callers are identified only by their addresses.
- * @param answers counts the responses by code
+ * Listens for UDP and TCP on one port. Callers are identified only by their addresses.
  * @throws MeshError LISTEN_FAILED with advice on how to fix the problem
  */
 export async function startDns(
