@@ -30,7 +30,6 @@ export class DrainPolls {
   readonly #answers = new Map<string, PeerAnswer>();
   readonly #asked = new Set<string>();
 
-  /** @param replicaId the id of the local replica */
   constructor(peers: Peers, replicaId: string, clock: Clock) {
     this.#peers = peers;
     this.#replicaId = replicaId;

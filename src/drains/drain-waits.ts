@@ -45,7 +45,6 @@ export interface DrainWaitsOptions {
   /** The other replicas: a drain waits for their agents as well. */
   readonly peers: Peers;
   readonly delivery: {
-    /** Lists the agents that have not acknowledged a revision of a resource. */
     pending(
       resource: DeliveryQuestion["resource"],
       agents: readonly ServiceAgent[],

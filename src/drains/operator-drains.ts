@@ -4,7 +4,7 @@ import { findRecord } from "../registry/find-record.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
 import type { Peers } from "../replication/peers.ts";
 
-/** Records drains requested by operators. Any replica can record a drain for any registration. */
+/** Any replica can record a drain for any registration. */
 export class OperatorDrains {
   readonly #registry: JournaledRegistry;
   readonly #peers: Peers;

@@ -10,7 +10,6 @@ import type { DataPlaneConfig } from "./settings.ts";
 import type { AccessLog } from "./telemetry/access-log.ts";
 import type { Tracer } from "./telemetry/request-trace.ts";
 
-/** The options with which the agent, gateway or library configures its data plane. */
 export interface DataPlaneOptions {
   /** Returns an id that is unique among agents. */
   readonly id: () => string;
@@ -32,7 +31,7 @@ export interface DataPlaneOptions {
   readonly trustForwardedFor?: readonly string[];
   /** Forwards requests of local programs to hosts outside the mesh. Default: `false`. */
   readonly passesOutside?: boolean;
-  /** Writes spans of requests. Default: none are written. */
+  /** Default: no spans are written. */
   readonly tracing?: Tracer | undefined;
   /** Returns the traffic that local instances served since the last call. Default: served traffic is not reported. */
   readonly takeServed?: () => readonly ServiceTraffic[];
@@ -42,7 +41,6 @@ export interface DataPlaneOptions {
     readonly served: () => readonly string[];
     readonly answer: (question: TapQuestion) => Promise<TapAnswer>;
   };
-  /** Called after every change of a local instance's registration. */
   readonly onRegistration?: (instance: RegistrationView) => void;
   /** Called when the Watch stream was opened or lost, or could not be opened. */
   readonly onConnection?: (news: ConnectionChange) => void;

@@ -48,10 +48,8 @@ import { type CutPool, LongConnections } from "./upstream/long-connections.ts";
 import { ServiceTable } from "./upstream/service-table.ts";
 import { SessionDrains } from "./upstream/session-drains.ts";
 
-/** The interval between traffic reports to the control plane. */
 const TRAFFIC_MS = 1_000;
 
-/** The data plane's external dependencies. */
 export interface DataPlaneDependencies extends StreamDependencies {
   /** Finds the machine's addresses. Without it, unspecified addresses default to 127.0.0.1. */
   readonly network?: LocalNetwork;
@@ -87,7 +85,6 @@ export class DataPlane {
   /** `undefined` without an identity. */
   readonly security: MeshSecurity | undefined;
   #options: DataPlaneOptions;
-  /** The keys of the services that the `subscribe` setting lists. */
   #configured: ReadonlySet<ServiceKey> = new Set();
   /** Label updates that override the labels with which the instances were added. */
   readonly #labels = new Map<string, InstanceLabels>();
@@ -177,12 +174,10 @@ export class DataPlane {
 
   readonly limitsOf = (service: ServiceKey) => this.table.entry(service)?.upstream.limits;
 
-  /** The local instances and the state of their registrations. */
   instances(): RegistrationView[] {
     return this.#registrations?.views() ?? [];
   }
 
-  /** The addresses of all known replicas. */
   get replicas(): readonly string[] {
     return this.#client.addresses;
   }

@@ -11,7 +11,7 @@ import type { StreamSubscription } from "./watcher.ts";
 /** Watchers are rarely at more than a few different versions. */
 const MAX_CACHED_DELTAS = 16;
 
-/** The cache size for `formerFrame`. After a reconnect storm, agents are at one of a few recent versions. */
+/** After a reconnect storm, agents are at one of a few recent versions. */
 const MAX_CACHED_FORMERS = 16;
 
 /** A delta is one message, and gRPC clients reject messages over 4 MiB by default. */
@@ -42,7 +42,7 @@ export class WatchedService {
     this.#encoder = encoder;
   }
 
-  /** Drops outdated frames. @param hasNewEndpoints false when only defaults changed */
+  /** @param hasNewEndpoints false when only defaults changed */
   changed(hasNewEndpoints: boolean): void {
     this.#record = undefined;
     this.#forget();
@@ -81,7 +81,6 @@ export class WatchedService {
     };
   }
 
-  /** The current list for a watcher in simple mode. */
   list(wanted: Metadata | undefined): ServiceList {
     if (wanted !== undefined)
       return this.#listOf(

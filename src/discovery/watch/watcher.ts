@@ -4,7 +4,6 @@ import { Subscription, WatcherState } from "../core/subscription.ts";
 import type { WatchHello, WatchSink } from "../watch-service.ts";
 import { SubscriptionTable } from "./subscription-table.ts";
 
-/** One stream's subscription to one service. */
 export type StreamSubscription = Subscription<Watcher>;
 
 /** One Watch stream: its subscriptions, and which of them have updates to send. */
@@ -44,7 +43,6 @@ export class Watcher extends WatcherState {
     this.subscriptions.delete(subscription);
   }
 
-  /** True while the subscription has something to send. */
   isDirty(subscription: StreamSubscription): boolean {
     return this.#dirty?.has(subscription) ?? false;
   }

@@ -1,4 +1,3 @@
-/** Encodes and decodes the messages of the Watch API's simple mode. */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import {
   EndpointList,

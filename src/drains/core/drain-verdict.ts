@@ -12,7 +12,6 @@ import { isLive, type ReplicaState } from "../../shared/core/replica-state.ts";
 /** A replica may have kept running for this long after its last heartbeat. */
 const LAST_BEAT_MS = 1_000;
 
-/** Another replica, and its last answer about a drain. */
 export interface PeerReport {
   readonly replicaId: string;
   /** `unheard`: only other replicas receive its heartbeats. */
@@ -23,7 +22,6 @@ export interface PeerReport {
   readonly answer: PendingAnswer | string;
 }
 
-/** The answers of all replicas about a drain, combined. */
 export interface DrainVerdict {
   /** The entries that block the drain, without run ids, for display. Empty when the process may be killed. */
   readonly pending: readonly PendingAgent[];

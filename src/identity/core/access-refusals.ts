@@ -5,7 +5,6 @@ import { type AccessRule, callerPattern } from "./access-rules.ts";
 /** The maximum length of a quoted request path, so that the explanation fits within the message size limit. */
 const MAX_QUOTED = 200;
 
-/** A request that was refused. */
 export interface RefusedRequest {
   readonly service: ServiceKey;
   /** The caller's SPIFFE ID; `""` if it has none. */
@@ -28,7 +27,7 @@ export function whyStrictRefuses(
   );
 }
 
-/** Explains why the access rules reject a request. @param own the rules in `all` that match the caller */
+/** @param own the rules in `all` that match the caller */
 export function whyRulesRefuse(
   { service, id, address, method, target }: RefusedRequest,
   all: readonly AccessRule[],

@@ -24,7 +24,7 @@ export interface AccessSpec {
   readonly mode?: SecurityMode | undefined;
   /** Audit mode: requests that `allow` would reject are counted but let through. */
   readonly audit?: boolean | undefined;
-  /** The allow rules. If omitted, every caller is allowed. */
+  /** If omitted, every caller is allowed. */
   readonly allow?: readonly AccessRule[] | undefined;
 }
 
@@ -43,7 +43,7 @@ export function callerPattern(id: string, service: ServiceKey): string {
   return name.name.startsWith(prefix) ? name.name.slice(prefix.length) : name.name;
 }
 
-/** Returns the rules that match a caller. @param id the caller's verified SPIFFE ID; `""` if it has none */
+/** @param id the caller's verified SPIFFE ID; `""` if it has none */
 export function rulesFor(
   rules: readonly AccessRule[],
   id: string,
@@ -81,7 +81,7 @@ export function allowedTarget(
   return patterns.some(matches) ? path + target.slice(queryAt) : undefined;
 }
 
-/** Parses an Access spec. @returns `undefined` if any part is unknown, because an unknown field may restrict access */
+/** @returns `undefined` if any part is unknown, because an unknown field may restrict access */
 export function readAccessSpec(json: string): AccessSpec | undefined {
   const isFlag = (value: unknown): boolean => typeof value === "boolean";
   const isTexts = (value: unknown): boolean =>

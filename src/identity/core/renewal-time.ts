@@ -1,4 +1,4 @@
-/** What the caller's side of a connection knows about its certificates. Times are milliseconds since 1970. */
+/** The caller's view of a connection's certificates. Times are milliseconds since 1970. */
 export interface RenewalState {
   /** The time of the handshake, or of the last attempt to renew the connection. */
   readonly triedAtMs: number;

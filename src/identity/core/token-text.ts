@@ -19,7 +19,7 @@ export function joinTokenText({ id, secret, pin, addresses }: JoinToken): string
   return `weir-join-1.${id}.${secret}.${pin}.${addresses.join(",")}`;
 }
 
-/** The error message for an invalid join token. It never includes the token. */
+/** Never includes the token. */
 export const NOT_A_JOIN_TOKEN =
   "this is not a whole join token; `weir token create` prints one that begins with weir-join-1";
 
@@ -56,7 +56,6 @@ export function isAccountHolder(holder: string): boolean {
   return holder.startsWith(ACCOUNT_HOLDER);
 }
 
-/** Returns the error for a join that would replace an existing identity with a different identity. */
 export function identityMismatchError(tokenFor: string, present: string): MeshError {
   const remedy =
     "give each program a folder of its own with --state-dir or --identity, or remove the present identity's folder";

@@ -21,7 +21,6 @@ import type { JoinCredential } from "./join-credential.ts";
 const ISSUE_TIMEOUT_MS = 15_000;
 
 export interface EnrolmentOptions {
-  /** The control plane's addresses. */
   readonly addresses: readonly string[];
   readonly clock: Clock;
   readonly log: Log;

@@ -28,7 +28,6 @@ export interface IdentityConnection {
   close(): void;
 }
 
-/** The ways in which a cluster member connects to a replica's identity service. */
 export interface IdentityTransport {
   /** @returns a function that opens connections with the member's current certificate */
   dialerOf(identity: MeshIdentity): (address: string) => IdentityConnection;

@@ -117,7 +117,7 @@ export async function saveIdentity(
   }
 }
 
-/** Throws if the folder holds a different identity. A corrupt file is ignored, and overwritten by the next save. */
+/** A corrupt file is ignored, and overwritten by the next save. */
 function checkSameIdentity(folder: string, saved: SavedIdentity): void {
   const file = readChecksummed(join(folder, FILE), IDENTITY_FILE);
   const present = file.kind === "ok" ? parsed(file.body.toString()) : undefined;

@@ -14,12 +14,10 @@ export interface JoinCredential {
   readonly isAccount: boolean;
   /** Returns the credential fields of a join request. @throws MeshError */
   shown(): { readonly token: string; readonly serviceAccountToken: string };
-  /** Whether a join with this credential created the given holder. */
   hasMade(holder: string): boolean;
 }
 
 export interface JoinSettings {
-  /** A join token. */
   readonly join?: string | undefined;
   readonly joinTokenFile?: string | undefined;
   readonly joinPin?: string | undefined;

@@ -26,7 +26,7 @@ export interface ManagedIdentityOptions extends EnrolmentOptions {
   readonly folder: string;
   /** Used to join again if the certificate can no longer be renewed. */
   readonly token?: JoinCredential | undefined;
-  /** Persists the identity. Default: `saveIdentity`. */
+  /** Default: `saveIdentity`. */
   readonly save?: (folder: string, saved: SavedIdentity) => Promise<void>;
 }
 

@@ -63,7 +63,7 @@ function stemsFrom(saved: SavedIdentity, token: JoinCredential): boolean {
   return token.hasMade(idAndHolderOf(saved).holder);
 }
 
-/** Returns the replica addresses saved with the identity in a folder. @throws MeshError */
+/** @throws MeshError */
 export function savedReplicas(folder: string): readonly string[] {
   return readIdentity(folder)?.replicas ?? [];
 }

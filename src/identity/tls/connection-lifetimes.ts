@@ -10,7 +10,6 @@ const EXPIRY_MARGIN_MS = 60_000;
 /** The grace period for in-flight requests once a peer is distrusted. Longer than the access gate's grace period. */
 const CUT_AFTER_MS = 7_000;
 
-/** A connection with mutual TLS. */
 export interface MeshConnection {
   readonly socket: TLSSocket;
   /** The certificate that this side presented last, at the handshake or in a renewal. */

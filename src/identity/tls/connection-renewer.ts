@@ -25,7 +25,6 @@ interface Renewal {
 export class ConnectionRenewer {
   readonly #identity: MeshIdentity;
   readonly #renewals = new WeakMap<MeshConnection, Renewal>();
-  /** The ports with a renewal in progress. */
   readonly #pending = new Set<string>();
 
   constructor(identity: MeshIdentity) {

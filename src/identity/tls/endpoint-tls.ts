@@ -19,11 +19,10 @@ import { ConnectionRenewer } from "./connection-renewer.ts";
 import { RENEWAL_PROTOCOL } from "./renewal-protocol.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
-/** The parameters of an outgoing TLS connection. */
 export interface TlsDial {
   readonly tls: EndpointTls;
   readonly address: AttemptTarget["address"];
-  /** The protocols to offer by ALPN. */
+  /** Offered by ALPN. */
   readonly protocols: readonly string[];
   /** Where to connect, or a socket that is connected. */
   readonly options: ConnectionOptions & { readonly onread?: OnReadOpts };

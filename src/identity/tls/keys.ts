@@ -45,7 +45,7 @@ export function isSignedBy(
   }
 }
 
-/** Parses all certificates in a PEM text. @throws Error if a certificate is malformed */
+/** @throws Error if a certificate is malformed */
 export function certificatesIn(pem: string): X509Certificate[] {
   return (pem.match(CERTIFICATE) ?? []).map((one) => new X509Certificate(one));
 }

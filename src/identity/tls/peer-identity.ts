@@ -3,7 +3,6 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import { parseSpiffeId } from "../../shared/core/spiffe-id.ts";
 import { isRevoked, type Trust } from "../../shared/core/trust.ts";
 
-/** The identity in a mesh certificate. */
 export interface PeerIdentity {
   /** The SPIFFE ID. */
   readonly id: string;

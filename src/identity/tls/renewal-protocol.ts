@@ -21,7 +21,6 @@ const TIMEOUT_MS = 10_000;
 const BINDING_BYTES = 16;
 const MAX_LINE_LENGTH = MAX_BINDINGS * (2 * BINDING_BYTES + 1);
 
-/** Whether the handshake of a connection has selected the renewal protocol. */
 export function isRenewal(socket: Socket): socket is TLSSocket {
   return "alpnProtocol" in socket && socket.alpnProtocol === RENEWAL_PROTOCOL;
 }

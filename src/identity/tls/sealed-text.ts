@@ -23,7 +23,7 @@ export function sealText(text: string, publicKey: string): string {
   return `${sender}.${Buffer.concat(parts).toString("base64")}`;
 }
 
-/** Decrypts the result of `sealText`. @throws Error if it was encrypted for another key */
+/** @throws Error if the text was encrypted for another key */
 export function unsealText(sealed: string, key: string): string {
   const [sender = "", text = ""] = sealed.split(".");
   const bytes = Buffer.from(text, "base64");

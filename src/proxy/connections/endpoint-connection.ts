@@ -23,7 +23,6 @@ export interface ConnectionUser {
   closed(error: Error | undefined): void;
 }
 
-/** An error showing that the endpoint did not start to process the request. */
 export class RequestNotStartedError extends Error {
   readonly end: "refused" | "too-large";
 
@@ -36,7 +35,6 @@ export class RequestNotStartedError extends Error {
 /** A connection that carries HTTP/1.1 requests to an endpoint, one at a time. */
 export interface RequestCarrier {
   user: ConnectionUser | undefined;
-  /** Number of finished requests. */
   readonly answeredCount: number;
   /** @param body valid only during the call. @returns `false` when the user should wait for `drained`. */
   write(head: string, body: Buffer): boolean;
@@ -53,14 +51,10 @@ export interface RequestCarrier {
   destroy(): void;
 }
 
-/** The pool that a connection belongs to. */
 export interface ConnectionOwner {
   /** Incremented by the pool's connections at each read, which shows whether the endpoint is alive. */
   readCount?: number;
-  /**
-   * The number of connections that the pool has opened. If it grows during a connect timeout, the accept queue was
-   * full.
-   */
+  /** If this count grows during a connect timeout, the accept queue was full. */
   readonly openedCount?: number;
   connected(connection: EndpointConnection): void;
   upgraded?(connection: EndpointConnection): void;
@@ -70,10 +64,7 @@ export interface ConnectionOwner {
 /** Multiplies the connect timeout for a handshake, which costs each side 1 to 2 ms and may wait for the CPU. */
 const HANDSHAKE_FACTOR = 4;
 
-/**
- * A response without a length (except SSE) counts as a stream after this time, so the pool limit still protects a slow
- * server.
- */
+/** A response without a length (except SSE) counts as a stream only after this time, to protect slow servers. */
 const STREAM_AFTER_MS = 5_000;
 
 const BATCH = new WriteBatch();
@@ -83,7 +74,6 @@ const SOURCE_PORTS = new SourcePorts();
 
 const NOTHING = Buffer.alloc(0);
 
-/** How a connection is opened. */
 interface ConnectionWay {
   /** Needed for targets with TLS. */
   readonly tls?: PoolTls | undefined;
@@ -101,7 +91,6 @@ function readFrom(stream: MuxStream, received: (bytes: Buffer) => boolean): Sock
   ) as unknown as Socket;
 }
 
-/** A connection to one process of an endpoint, for any protocol. */
 export class EndpointConnection implements RequestCarrier {
   user: ConnectionUser | undefined;
   answeredCount = 0;
@@ -114,7 +103,6 @@ export class EndpointConnection implements RequestCarrier {
   timedOutWhileBusy = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;
-  /** Whether the connection was upgraded to another protocol, such as WebSocket. */
   isUpgraded = false;
   /** The `performance.now()` time from which the current response counts as a stream. */
   streamSinceMs: number | undefined;

@@ -15,7 +15,6 @@ export const KEEP_ALIVE_DELAY_MS = 30_000;
 /** Shared by all connections, because bytes are forwarded before the next read. */
 const READ_BUFFER = new SharedBuffer(READ_BYTES);
 
-/** What a pool needs for TLS. */
 export interface PoolTls {
   readonly dialer: TlsDialer;
   /** Retires an endpoint's connections, so that new requests open new connections. */

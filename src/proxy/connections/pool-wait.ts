@@ -1,11 +1,8 @@
-/** Decides what an attempt does after it has waited one connect timeout for a pooled connection. */
 import type { AttemptLimits, AttemptListener } from "../exchange.ts";
 
-/** The view of a pool that a waiting attempt needs. */
 export interface WaitedPool {
   /** Why the pool allows fewer requests than its settings do. */
   readonly whyLimited?: string | undefined;
-  /** Grows with each connection that has opened. */
   readonly openedCount: number;
   /** Whether a limit makes requests wait. */
   isFull(limits: AttemptLimits): boolean;
@@ -27,7 +24,6 @@ export function decideAfterPoolWait(
   return hasTime && listener.keepsWaiting?.() !== false ? "wait" : "pool-full";
 }
 
-/** The detail of an attempt that ends as `pool-full`. */
 export function explainPoolFull(pool: WaitedPool, limits: AttemptLimits): string {
   if (pool.whyLimited !== undefined) return pool.whyLimited;
   return pool.isFull(limits)

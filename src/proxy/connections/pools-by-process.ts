@@ -3,7 +3,6 @@ import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { hasHostAddressChanged } from "../../shared/network/host-lookup.ts";
 import type { EndpointConnection } from "./endpoint-connection.ts";
 
-/** How often idle connections are checked. */
 export const SWEEP_INTERVAL_MS = 1_000;
 
 /** The connections to one port of one process of an endpoint. */
@@ -16,11 +15,9 @@ export interface ConnectionPool {
   sweep(): void;
   /** Closes idle connections at once, and busy ones after their last request. */
   retire(): void;
-  /** Closes all connections at once. */
   destroy(): void;
 }
 
-/** The pools of one protocol, by process. */
 export class PoolsByProcess<Pool extends ConnectionPool> {
   /** Pools by endpoint key. Most processes use one port, and so have one pool. */
   readonly #pools = new Map<string, Pool[]>();
@@ -80,7 +77,6 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
     }
   }
 
-  /** Closes all connections at once. */
   destroy(): void {
     clearInterval(this.#sweeper);
     for (const pool of [...this.#pools.values()].flat().concat([...this.#retired])) pool.destroy();

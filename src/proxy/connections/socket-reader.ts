@@ -4,7 +4,7 @@ import { MuxStream } from "../mux/mux-stream.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
-/** The read buffer's size. It fits a 64 KiB body together with its head. */
+/** Fits a 64 KiB body together with its head. */
 export const READ_BYTES = 112 * 1024;
 
 /** Shared by all clients, because bytes are forwarded before the next read. */

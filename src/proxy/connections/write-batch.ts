@@ -1,4 +1,3 @@
-/** A write that is deferred until its batch is flushed. */
 export interface DeferredWrite {
   flush(): void;
 }

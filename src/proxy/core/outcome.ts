@@ -105,7 +105,6 @@ const DEADLINE_JITTER_MS = 5;
 /** gRPC's C core (Python, C++) sends a timeout of up to 1 % more than it waits. Source: its timeout_encoding.cc. */
 const DEADLINE_ROUNDING = 0.01;
 
-/** Whether a call that is cancelled after `elapsedMs` was cancelled because of its deadline. */
 export function isDeadlineOver(timeoutMs: number, elapsedMs: number): boolean {
   return elapsedMs >= Math.min(timeoutMs - DEADLINE_JITTER_MS, timeoutMs * (1 - DEADLINE_ROUNDING));
 }

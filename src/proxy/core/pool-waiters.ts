@@ -1,4 +1,3 @@
-/** A request that waits for room on a connection. */
 export interface Waiter {
   /** Returns true if the request has used so much of its deadline that fresher requests should go first. */
   yieldsToNewer?(): boolean;
@@ -36,7 +35,6 @@ export class PoolWaiters<Item extends Waiter> {
     this.#fresh.set(waiter, this.#nowMs());
   }
 
-  /** Removes a cancelled request. */
   delete(waiter: Item): void {
     const sinceMs = this.#fresh.get(waiter);
     if (sinceMs === undefined) return void this.#late.delete(waiter);

@@ -54,7 +54,6 @@ export class RetryBudget {
     return true;
   }
 
-  /** How many retries could start now. */
   balance(nowMs: number): number {
     this.#expire(nowMs);
     const reserve = (this.#options.minPerSecond * this.#options.ttlMs) / 1_000;
