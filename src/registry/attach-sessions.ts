@@ -196,7 +196,7 @@ export class OpenSession {
     return this.#registry.register(input, this.#groupFor);
   }
 
-  /** Publishes changes; called once after a batch. */
+  /** Called once after a batch. */
   flush(): void {
     this.#changedAtMs = this.#parts.clock.nowMs();
     this.beat();

@@ -2,7 +2,6 @@ import type { LeaseKey } from "./core/registry.ts";
 
 export type NoticeKind = "superseded" | "reattach" | "evicted";
 
-/** The server's end of an Attach session. */
 export interface AttachSink {
   notice(lease: LeaseKey, kind: NoticeKind, detail: string): void;
   /** Asks the client to move to another replica. @param moveTo the id of the replica to try first; `""` for any */

@@ -19,7 +19,6 @@ export interface Contact {
   isShared(changedAtMs: number): boolean;
 }
 
-/** The constant peer connectivity of a standalone replica. */
 export const STANDALONE_CONTACT: Contact = {
   isCutOff: false,
   mayBeApart: false,

@@ -41,12 +41,10 @@ interface ConnectTimeouts {
   readonly settings: { readonly connectTimeoutMs: number };
 }
 
-/** Whether an attempt may have ended because of a deadline. */
 export function mayBeDeadlineMiss(end: AttemptEnd, status: number): boolean {
   return status === 504 || end === "timed-out" || end === "client-gone";
 }
 
-/** The outcome by which balancing and ejection score an endpoint. */
 export function scoredOutcome(
   outcome: AttemptOutcome,
   verdict: Verdict | undefined,
@@ -70,7 +68,7 @@ export function verdictOnAbandoned(
   return isSilent && !isSameEvent ? "silent" : undefined;
 }
 
-/** Judges a closed TCP connection. @param hasReplies whether the service's protocol is known to have replies */
+/** @param hasReplies whether the service's protocol is known to have replies */
 export function verdictOnConnection(
   connection: MeteredConnection,
   durationMs: number,

@@ -38,7 +38,6 @@ export interface ChannelBalancerOptions {
   readonly caller?: () => string;
 }
 
-/** Balances gRPC channel calls across the endpoints of the services in a table. */
 export class ChannelBalancer implements ChannelServices {
   readonly #options: ChannelBalancerOptions;
   /**
@@ -183,7 +182,7 @@ class BalancedService implements ChannelService, CalledService {
     this.#tell();
   }
 
-  /** Rebuilds the endpoint map. Reuses objects whose address is unchanged, because connections are tied to them. */
+  /** Reuses objects whose address is unchanged, because connections are tied to them. */
   #refresh(): void {
     const former = this.#byLoad;
     this.#byLoad = new Map();

@@ -57,7 +57,6 @@ export interface ChannelEndpoint {
   end(outcome: AttemptOutcome, beganAtMs: number, respondedAtMs: number | undefined): void;
 }
 
-/** The parts of a call that a hashing policy may use. */
 export interface CallRequest extends Pick<RouteRequest, "header"> {
   readonly path: string;
 }
@@ -72,9 +71,7 @@ export interface CallRoute {
   pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined;
   whyEmpty(): string;
 
-  /** Randomly selects the fault to inject into one attempt, if any. See `drawFault`. */
   drawFault(): { readonly delayMs: number; readonly status: number } | undefined;
-  /** Counts an attempt that an injected fault ended. */
   injected(outcome: AttemptOutcome, delayMs: number): void;
 
   /** For a routed call, use `reported` and `end` instead of the endpoint's methods of the same names. */
@@ -98,7 +95,6 @@ export interface EndedCall {
   readonly latencyMs: number;
 }
 
-/** One channel's subscription to a service. */
 export interface ChannelService {
   readonly key: ServiceKey;
   readonly state: ChannelServiceState;
@@ -121,20 +117,18 @@ export interface ChannelService {
   /** @returns `undefined` if the service has no routing rules; use `pick` in that case */
   route(request: RouteRequest, path: string): CallRoute | undefined;
 
-  /** Counts a call after its last attempt. */
+  /** Call after the last attempt. */
   callEnded(call: EndedCall, route: CallRoute | undefined): void;
 
-  /** Returns a human-readable explanation of why no endpoint is available, and what to do. */
   whyEmpty(): string;
 
-  /** The monotonic time used to measure calls. */
+  /** Monotonic. */
   nowMs(): number;
 
   /** Unsubscribes. Calls in flight still report their end to their endpoint. */
   close(): void;
 }
 
-/** The services of one mesh. */
 export interface ChannelServices {
   /**
    * Subscribes to a service.

@@ -1,4 +1,3 @@
-/** Applies the port and the instance that an upstream selects to the endpoints of a service. */
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { choosePort, type Destination, portNameFor } from "../../routing/core/port-choice.ts";
 import type { Port } from "../../shared/core/instance.ts";

@@ -37,7 +37,7 @@ export interface SuspectEndpoint {
 }
 
 interface History {
-  /** The number of consecutive failures. */
+  /** Consecutive failures only. */
   failures: number;
   /** When the endpoint last became reachable; -Infinity if never. */
   returnedAtMs: number;
@@ -90,7 +90,7 @@ export class Ejections {
       this.#return(suspect);
   }
 
-  /** Cancels all timers and probes, and prevents new ones. */
+  /** Also prevents new timers and probes. */
   stop(): void {
     this.#isStopped = true;
     for (const timers of [this.#pending, this.#awaitedTrials]) {

@@ -12,7 +12,6 @@ const MAX_REDRAWS = 4;
 /** Balances across a service's endpoints, or the subset that a route selects. Load state is shared per service. */
 export class EndpointChoice {
   readonly policies: PolicyByLevel;
-  /** Endpoints that new requests may go to. */
   candidates: readonly EndpointLoad[] = [];
   /** The version of the service's endpoint list at the last selection. */
   version = -1;
@@ -44,7 +43,6 @@ export class EndpointChoice {
     return this.#usable;
   }
 
-  /** Whether a usable endpoint exists that is not in `tried`. */
   canServe(tried: readonly EndpointLoad[]): boolean {
     if (tried.length === 0) return this.#isHealthy;
     return this.usable.some((load) => !tried.includes(load));

@@ -7,7 +7,6 @@ import type { RecordContent, ServiceRecord } from "./service-record.ts";
  */
 export const HOLD_MS = 120_000;
 
-/** A service record whose resources are held back because they are older than the current ones. */
 export interface HeldRecord {
   readonly content: RecordContent;
   readonly epoch: number;
@@ -34,7 +33,6 @@ export class ResourceRollbackGuard<Entry extends ServiceRecord> {
     return true;
   }
 
-  /** Returns the held records whose hold time has expired. */
   due(nowMs: number): [Entry, HeldRecord][] {
     return [...this.#held].filter(([, { untilMs }]) => untilMs <= nowMs);
   }

@@ -63,13 +63,12 @@ interface History {
  */
 export class Outliers {
   readonly #service: Service;
-  /** The ejected endpoints, including those that await a trial request. */
+  /** Includes endpoints that await a trial request. */
   readonly #ejected = new Set<EndpointLoad>();
   readonly #histories = new WeakMap<EndpointLoad, History>();
   /** The alternatives when the first current ejection began. A later baseline would hide a gradual cascade. */
   #former: AlternativeFailureRates | undefined;
   #nextTrialAtMs = Number.POSITIVE_INFINITY;
-  /** The number of requests that must pass before the next trial. */
   #requestsToTrial = 0;
   #reviewedAtMs = NEVER;
 
@@ -77,7 +76,6 @@ export class Outliers {
     this.#service = service;
   }
 
-  /** Records the client key for which a hashing policy picked an endpoint. */
   recordHashKey(load: EndpointLoad, key: number): void {
     const history = this.#historyOf(load);
     const isOther = key !== (history.key ?? key);
@@ -133,7 +131,6 @@ export class Outliers {
     this.#service.selectAgain();
   }
 
-  /** Returns an endpoint to full service. */
   recover(load: EndpointLoad, nowMs: number): void {
     const wasCandidate = load.ejection === undefined;
     load.isUnproven = false;
@@ -243,7 +240,7 @@ export class Outliers {
   }
 }
 
-/** Concatenates two lists lazily, because each request compares only the first few endpoints. */
+/** Lazy, because each request compares only the first few endpoints. */
 function* joined<Item>(first: readonly Item[], second: readonly Item[]): Iterable<Item> {
   yield* first;
   yield* second;

@@ -12,16 +12,14 @@ import type { BalancedEndpoint } from "./channel-endpoint.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 import { whyNoEndpoint } from "./why-empty.ts";
 
-/** The part of a channel's service that a routed call needs. */
 export interface CalledService {
   readonly clock: Clock;
   readonly random: Random;
-  /** Returns the request's key for hashing policies. */
   hashOf(service: UpstreamService, request: CallRequest): number;
   endpointOf(load: EndpointLoad): BalancedEndpoint | undefined;
 }
 
-/** One call of a channel to a service with rules. The channel's endpoints are all `BalancedEndpoint`s. */
+/** The channel's endpoints are all `BalancedEndpoint`s. */
 export class RoutedCall implements CallRoute {
   readonly #decide: () => RequestRouting<OwnRequest>;
   #isUndecided: boolean;

@@ -3,7 +3,7 @@ import type { EndpointSet } from "../../discovery/core/endpoint-set.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import type { ServiceRecord } from "./service-record.ts";
 
-/** Returns a service's state to save for the next run, or `undefined` if there is nothing worth saving. */
+/** `undefined` if there is nothing worth saving for the next run. */
 export function savedService(
   entry: ServiceRecord & { set: EndpointSet },
 ): SavedService | undefined {

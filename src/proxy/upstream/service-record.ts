@@ -44,7 +44,7 @@ export function isServiceRecordDeleted(
   return isHeld && update.settled && exists && record.recordEpoch !== epoch;
 }
 
-/** Applies the service's default balancing policy. @returns why the policy is unsupported, or `""` on success. */
+/** @returns why the default balancing policy is unsupported, or `""` on success. */
 export function applyServiceDefaults(
   record: ServiceRecord,
   own: ServiceSettings,
@@ -119,7 +119,6 @@ function followRoutes(
   return rules;
 }
 
-/** Builds the result that reports a rejected policy or route to the control plane. */
 export function rejectedRecordResult(id: "policy" | "routes", reason: string): ApplyResult {
   return {
     outcome: "kept",

@@ -5,7 +5,6 @@ import type { RouteMatch } from "../../routing/core/match.ts";
 import type { Locality } from "../../shared/core/instance.ts";
 import type { RetryBudgetOptions } from "../core/retry-budget.ts";
 
-/** How requests to one service are handled. */
 export interface ServiceSettings extends Balancing {
   readonly connectTimeoutMs: number;
   /** Whether the connect timeout also limits the wait for a pooled connection. Default: only the request timeout does. */
@@ -14,7 +13,7 @@ export interface ServiceSettings extends Balancing {
   /** Whether calls to an undeclared name are exempt from the request timeout. */
   readonly sparesUndeclared?: boolean;
   readonly idleTimeoutMs: number;
-  /** The maximum number of retries; 0 disables retries. */
+  /** 0 disables retries. */
   readonly retryAttempts: number;
   /** Default: 20 % of requests, and 10 per second. */
   readonly retryBudget?: RetryBudgetOptions;
@@ -37,7 +36,6 @@ export interface ServiceSettings extends Balancing {
  */
 const QUICK_CONNECT_SHARE = 0.25;
 
-/** Returns the settings with a shorter handshake timeout. */
 export function quickLimitsOf(settings: ServiceSettings) {
   return {
     ...settings,
@@ -50,7 +48,6 @@ export function requestTimeoutOf(settings: ServiceSettings, route: RouteMatch | 
   return isSpared ? Number.POSITIVE_INFINITY : settings.requestTimeoutMs;
 }
 
-/** Whether two settings objects can use the same balancer. */
 export function isBalancedAlike(one: ServiceSettings, other: ServiceSettings): boolean {
   const keyOf = ({ policy, maxLoad, locality, subset }: ServiceSettings): string =>
     JSON.stringify([policy, maxLoad, locality, subset]);

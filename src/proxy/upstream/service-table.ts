@@ -34,7 +34,6 @@ export const MAX_SERVICES = MAX_SUBSCRIPTIONS;
 /** The most requests that may wait for a service's first update. Each also holds a client connection. */
 const MAX_WAITERS_A_SERVICE = 1_000;
 
-/** A service in the table. */
 export interface ServiceEntry extends ServiceRecord {
   readonly set: EndpointSet;
   /** The source of the endpoints: `saved` on disk, or `live` from a server. `waiting` until either provides them. */
@@ -43,7 +42,6 @@ export interface ServiceEntry extends ServiceRecord {
   exists: boolean;
   /** The monotonic time of the last update, or of the save to disk; `undefined` if unknown. */
   updatedAtMs: number | undefined;
-  /** Whether a warning about an endpoint on a forbidden Unix socket has been logged. */
   isForbiddenReported: boolean;
 }
 
@@ -65,9 +63,7 @@ export interface ServiceTableOptions {
   readonly isPolicyFixed: (key: ServiceKey) => boolean;
   /** Whether the configuration subscribes to this service, which is then never evicted. Default: false. */
   readonly isConfigured?: (key: ServiceKey) => boolean;
-  /** Called when the table starts watching a service. */
   readonly onSubscribe: (namespace: string, service: string) => void;
-  /** Called when the table stops watching a service. */
   readonly onForget: (namespace: string, service: string) => void;
   /** Called when the last request to a draining or removed endpoint ends. */
   readonly onIdle: (key: ServiceKey, endpoint: Endpoint) => void;
@@ -75,7 +71,6 @@ export interface ServiceTableOptions {
   readonly onChange: () => void;
 }
 
-/** All services that this agent watches, by name. */
 export class ServiceTable implements WatchedServices, InFlightRequestSource {
   readonly wantsAll: boolean;
   readonly #options: ServiceTableOptions;
@@ -83,7 +78,6 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   /** The same entries by namespace and name, so that a request does not have to build and hash a key. */
   readonly #byName = new Map<string, Map<string, ServiceEntry>>();
   readonly #waiters = new Map<ServiceKey, Set<(upstream: UpstreamService) => void>>();
-  /** Listeners for changes of a service's endpoints. */
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
   readonly #observers = new Set<() => void>();
   readonly #unused = new UnusedServices();
@@ -181,7 +175,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     return () => void this.#observers.delete(listener);
   }
 
-  /** Reapplies the settings to all services. Call when the results of `settingsOf` change. */
+  /** Call when the results of `settingsOf` change. */
   settingsChanged(): void {
     const { settingsOf, isPolicyFixed } = this.#options;
     for (const entry of this.#entries.values()) {
@@ -202,12 +196,12 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     }
   }
 
-  /** Reapplies the security mode to all services. Call when the result of `modeOf` may have changed. */
+  /** Call when the result of `modeOf` may have changed. */
   modeChanged(): void {
     for (const entry of this.#entries.values()) if (this.#secure(entry)) this.#changed(entry.key);
   }
 
-  /** Updates a service's TLS configuration. @returns whether the configuration changed */
+  /** @returns whether the service's TLS configuration changed */
   #secure({ upstream, resources }: ServiceEntry): boolean {
     if (!upstream.transport.update(this.#options.modeOf?.(), resources)) return false;
     upstream.selectAgain();
@@ -237,7 +231,6 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     }
   }
 
-  /** The services to save for the next run. */
   saved(): SavedService[] {
     const answered = [...this.#entries.values()].filter(({ origin }) => origin !== "waiting");
     return answered.flatMap((entry) => savedService(entry) ?? []);

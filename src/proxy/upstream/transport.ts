@@ -66,7 +66,7 @@ export class Transport {
   }
 }
 
-/** Parses a backend TLS spec. An unreadable spec still enables TLS, with the defaults. */
+/** An unreadable spec still enables TLS, with the defaults. */
 function backend(json: string): EndpointTls {
   try {
     const { serverName, ca }: BackendTlsSpec = JSON.parse(json);

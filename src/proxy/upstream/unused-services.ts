@@ -28,7 +28,6 @@ export class UnusedServices {
     this.#empty.delete(key);
   }
 
-  /** Yields the services that are due for eviction. */
   *due(nowMs: number): Iterable<ServiceKey> {
     yield* this.#ended;
     for (const [key, requestedAtMs] of this.#unknown) {

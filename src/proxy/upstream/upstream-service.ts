@@ -43,7 +43,6 @@ export class UpstreamService {
   readonly retryBudget: RetryBudget;
   /** The TLS configuration. Call `selectAgain` after changing it. */
   readonly transport: Transport;
-  /** Called whenever the candidates are reselected. */
   onSelected: (() => void) | undefined;
   /** `undefined` for a service without a `Route` or a `Rollout`. */
   rules: ServiceRules | undefined;
@@ -54,7 +53,6 @@ export class UpstreamService {
   /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
   hasReplies = false;
   #settings: ServiceSettings;
-  /** The settings with a shorter handshake timeout. */
   #quickLimits: ReturnType<typeof quickLimitsOf>;
   #whole: EndpointChoice;
   #subsets = new WeakMap<LabelSubset, EndpointChoice>();
@@ -97,7 +95,6 @@ export class UpstreamService {
     return this.#byId.values();
   }
 
-  /** Endpoints that new requests may go to. */
   get candidates(): readonly EndpointLoad[] {
     return this.#whole.candidates;
   }
@@ -117,7 +114,6 @@ export class UpstreamService {
     return this.#forbidden;
   }
 
-  /** Whether requests may go to the address of an endpoint. */
   allows(endpoint: Endpoint): boolean {
     if (this.transport.refuses(endpoint)) return false;
     return (
@@ -129,7 +125,7 @@ export class UpstreamService {
     return this.#byId.size;
   }
 
-  /** Replaces the endpoints. Each id may occur only once. */
+  /** Each id may occur only once. */
   update(endpoints: readonly Endpoint[]): void {
     // Most endpoints keep their order and stay in place in the Map. The rest are removed and appended again.
     const former = new Map<string, EndpointLoad>();
@@ -198,7 +194,6 @@ export class UpstreamService {
     this.selectAgain();
   }
 
-  /** Ends an ejection. */
   restore(load: EndpointLoad): void {
     if (load.ejection === undefined) return;
     load.ejection = undefined;
@@ -336,17 +331,15 @@ export class UpstreamService {
     if (load.inFlight === 0) this.#becameIdle(load);
   }
 
-  /** Whether the policy uses the endpoints' load reports. */
   get readsReports(): boolean {
     return this.#whole.policies.readsReports;
   }
 
-  /** Records the load report from an endpoint's response. Call before `end`. */
+  /** Call before `end`. */
   reported(load: EndpointLoad, report: LoadReport, nowMs: number, choice = this.#whole): void {
     choice.policies.reported(load, report, nowMs);
   }
 
-  /** @returns `undefined` when the service has no such endpoint. */
   loadOf(id: string): EndpointLoad | undefined {
     return this.#byId.get(id);
   }
@@ -359,7 +352,6 @@ export class UpstreamService {
     return state !== "draining" || keepsSessions;
   }
 
-  /** Called when a draining endpoint's session drain time has ended. */
   sessionsEnded(load: EndpointLoad): void {
     if (load.inFlight === 0) this.#becameIdle(load);
   }
@@ -378,7 +370,6 @@ export class UpstreamService {
     this.#idleListeners.push(listener);
   }
 
-  /** Explains why `pick` or `targetOf` found nothing, and what to do; for error messages. */
   whyEmpty(): string {
     return whyEmpty(this);
   }
@@ -424,7 +415,7 @@ export class UpstreamService {
   }
 }
 
-/** Builds the map key of one process. The key is unambiguous, because ids contain no slash. */
+/** The key is unambiguous, because ids contain no slash. */
 function loadKey(id: string, registrationId: string): string {
   return `${id}/${registrationId}`;
 }

@@ -15,7 +15,6 @@ interface Service {
   targetOf(endpoint: Endpoint, traffic: "http", port?: string): AttemptTarget | undefined;
 }
 
-/** Explains why a service has no endpoint for a request, and how to fix that. */
 export function whyEmpty(service: Service): string {
   const { key, candidates, forbidden } = service;
   const portless = candidates.find(({ endpoint }) => !service.targetOf(endpoint, "http"));
@@ -50,7 +49,6 @@ export function whyNoEndpoint(service: Service, decision: Decision | undefined):
   return `the rule ${rule.name} of ${rules.service} sends the request to ${backend.name}, where no instance can take it; start one, or change the route`;
 }
 
-/** Explains why an endpoint's address or lack of TLS is not allowed, and how to fix that. */
 export function whyForbidden(endpoint: Endpoint, { key, transport }: Service): string {
   const { id, address } = endpoint;
   if (transport.refuses(endpoint)) return whyNoPlaintext(key, endpoint);

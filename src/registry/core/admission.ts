@@ -52,7 +52,6 @@ export type RegisterResult =
   | { readonly kind: "registered"; readonly record: InstanceRecord }
   | RegisterRefusal;
 
-/** A registration request, with the known state of its instance. */
 export interface RegistrationCandidate {
   readonly key: ServiceKey;
   readonly instance: Instance;
@@ -95,7 +94,6 @@ export function withRegistryFields(
   return native === undefined ? owned : { ...owned, native };
 }
 
-/** Returns a refusal if the registration conflicts with the instance's known state; otherwise `undefined`. */
 export function conflictOf(candidate: RegistrationCandidate): RegisterRefusal | undefined {
   const { key, instance, registrationId, state, firstHlc } = candidate;
   const name = `${key}/${instance.id}`;
@@ -122,7 +120,6 @@ export function conflictOf(candidate: RegistrationCandidate): RegisterRefusal | 
   return stale(`the lease of ${name} ended in generation ${ended}`, ended + 1);
 }
 
-/** Returns a refusal if one more instance would exceed a limit; otherwise `undefined`. */
 export function limitRefusalOf(
   registry: { readonly instanceCount: number; readonly usedServiceCount: number },
   limits: RegistryLimits,

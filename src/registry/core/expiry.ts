@@ -5,7 +5,6 @@ import type { InstanceRecord, RecordLeases } from "./record.ts";
 import type { Registry } from "./registry.ts";
 import type { ScopeCount, SelfPreservation } from "./self-preservation.ts";
 
-/** How often leases are checked. */
 export const EXPIRY_INTERVAL_MS = 1_000;
 
 /** A longer gap between expiry rounds means that this process was paused, rather than that clients went silent. */
@@ -28,10 +27,8 @@ export const EXPIRY_REASONS = ["silent", "refused", "replaced"] as const;
 
 export type ExpiryReason = (typeof EXPIRY_REASONS)[number];
 
-/** Number of registrations that expired in a round, by reason. */
 export type ExpiryCounts = Readonly<Record<ExpiryReason, number>>;
 
-/** The time of a round on the monotonic and on the wall clock. */
 export interface RoundTime {
   readonly nowMs: number;
   readonly wallMs: number;

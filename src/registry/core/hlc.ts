@@ -16,7 +16,6 @@ export function nextHlc(last: number, wallMs: number): number {
   return Math.max(last + 1, Math.floor(wallMs) * TICKS_PER_MS);
 }
 
-/** The hybrid clock of one replica. */
 export class HybridClock {
   #last = 0;
 
@@ -25,7 +24,6 @@ export class HybridClock {
     return this.#last;
   }
 
-  /** Advances the clock, so that later timestamps are higher than `hlc`. */
   advance(hlc: number): void {
     this.#last = Math.max(this.#last, hlc);
   }
@@ -58,7 +56,6 @@ export class HybridClock {
   }
 }
 
-/** Returns the first timestamp of a wall-clock millisecond. */
 export function hlcAt(wallMs: number): number {
   return Math.floor(wallMs) * TICKS_PER_MS;
 }

@@ -106,7 +106,6 @@ export function compareProcesses(
   return a.firstHlc - b.firstHlc || compareTexts(a.registrationId, b.registrationId);
 }
 
-/** Whether an attachment of this generation and adoption has ended. */
 export function hasAttachmentEnded(
   generation: number,
   adoption: number,
@@ -140,7 +139,7 @@ function compareAttachments(a: Attachment | undefined, b: Attachment | undefined
   );
 }
 
-/** Compares decisions by revision. On a tie the drain wins, which is the safe choice. */
+/** On a tie the drain wins, which is the safe choice. */
 function compareDecisions(a: Decision, b: Decision): number {
   return a.revision - b.revision || Number(a.isDraining) - Number(b.isDraining);
 }

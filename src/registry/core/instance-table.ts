@@ -29,7 +29,7 @@ export type GroupFor = (
 export class InstanceTable {
   readonly directory = new ServiceDirectory();
   readonly services: ReadonlySortedMap<ServiceKey, RegisteredService> = this.directory.byKey;
-  /** A digest of all instance states, so that two replicas can compare their tables. */
+  /** Lets two replicas compare their tables. */
   readonly digest = new TableDigest();
   readonly tombstones: Tombstones;
   instanceCount = 0;

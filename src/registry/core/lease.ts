@@ -4,12 +4,10 @@ export type LeaseOutcome = "done" | "not-found" | "superseded" | "not-owner";
 /** Three renewal intervals of 5 s: one lost packet or one long GC pause does not end a lease. */
 export const DEFAULT_LEASE_MS = 15_000;
 
-/** Returns how often a client renews a lease: every third of `leaseMs`, but at most once a second. */
 export function renewIntervalMs(leaseMs: number): number {
   return Math.max(1_000, Math.floor(leaseMs / 3));
 }
 
-/** A member of the lease group in `group`, until `isGone` is set. */
 interface Leaseholder {
   readonly group: unknown;
   readonly isGone: boolean;
@@ -60,7 +58,7 @@ export class LeaseGroup<Member extends Leaseholder> {
     return [...new Set(this.#listed)].filter((member) => member.group === this && !member.isGone);
   }
 
-  /** Adds a member. The member's `group` must refer to this group. */
+  /** The member's `group` must refer to this group. */
   add(member: Member): void {
     this.#size++;
     if (this.#size === 1) this.#listed = [member];

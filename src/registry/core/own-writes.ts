@@ -5,7 +5,7 @@ import type { RegisterInput } from "./admission.ts";
 import { type Attachment, FINAL_GENERATION, type ProcessState } from "./instance-state.ts";
 import type { InstanceRecord } from "./record.ts";
 
-/** Builds this replica's attachment for a registration, with a higher version than the previous attachment. */
+/** The result has a higher version than the previous attachment. */
 export function attachmentOf(
   instance: Instance,
   { defaults, isProvisional }: RegisterInput,

@@ -11,7 +11,6 @@ import {
 import type { LeaseGroup } from "./lease.ts";
 import { ServedEndpoint } from "./served-endpoint.ts";
 
-/** A service with its registrations. */
 export type RegisteredService = ServiceEntry<InstanceRecord>;
 
 /** Registrations that one client renews together. */
@@ -29,7 +28,6 @@ export class InstanceRecord {
   /** When the instance became suspect because its lease ran out; 0 if it is not suspect. */
   suspectSinceMs = 0;
   group: RecordLeases;
-  /** True once the record has been removed. */
   isGone = false;
   #endpoint: ServedEndpoint;
 
@@ -48,12 +46,10 @@ export class InstanceRecord {
     return this.#former;
   }
 
-  /** The current and former processes of the instance. */
   get state(): InstanceState {
     return this.#former === NONE ? [this.process] : [this.process, ...this.#former];
   }
 
-  /** Whether this replica owns the instance and tracks its lease. */
   get isOwn(): boolean {
     return this.group.ownerId === "";
   }
@@ -75,7 +71,6 @@ export class InstanceRecord {
     return this.process.attachment.adoption;
   }
 
-  /** Whether the lease has run out and the instance is kept only by self-preservation. */
   get isSuspect(): boolean {
     return this.process.attachment.isSuspect;
   }
@@ -98,7 +93,6 @@ export class InstanceRecord {
     return this.#endpoint;
   }
 
-  /** Moves the record to another lease group. */
   regroup(group: RecordLeases): void {
     if (this.group === group) return;
     this.group.left();
@@ -106,7 +100,6 @@ export class InstanceRecord {
     group.add(this);
   }
 
-  /** Stores all but the newest process of `state` as the former processes, up to `MAX_FORMER`. */
   setFormer(state: InstanceState): void {
     this.#former = state.length === 1 ? NONE : trimmed(state.slice(1));
   }
@@ -145,7 +138,6 @@ export class InstanceRecord {
   }
 }
 
-/** A registration's service defaults, and the fields that determine its age. */
 interface Registered {
   readonly id: InstanceId;
   readonly defaults: ServiceDefaults | undefined;
@@ -158,7 +150,6 @@ export class ServiceEntry<Member extends Registered> {
   readonly namespace: string;
   readonly name: string;
   readonly records = new IdMap<Member>();
-  /** The number of instances in each state. */
   readonly states: Record<EndpointState, number> = {
     healthy: 0,
     unhealthy: 0,
@@ -169,7 +160,6 @@ export class ServiceEntry<Member extends Registered> {
   readonly protocols: Record<Protocol, number> = { http1: 0, http2: 0, grpc: 0, tcp: 0 };
   /** The defaults of the oldest registration that has any. */
   defaults: ServiceDefaults | undefined;
-  /** True while instances disagree about the defaults. */
   hasConflictingDefaults = false;
   /** When the last instance left, or 0. */
   emptySinceMs = 0;
@@ -230,7 +220,6 @@ function isOlder(a: Registered, b: Registered): boolean {
   return compareProcesses(a.process, b.process) < 0;
 }
 
-/** Whether both defaults are equal, or both are `undefined`. */
 export function sameDefaults(
   a: ServiceDefaults | undefined,
   b: ServiceDefaults | undefined,

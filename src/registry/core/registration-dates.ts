@@ -17,7 +17,6 @@ export class RegistrationDates {
   readonly #others: OtherReplicas | undefined;
   readonly #recoversUntilMs: number;
   readonly #hearsAll = (): boolean => this.#others?.hearsAll() ?? true;
-  /** When each manual registration of this replica was last repeated. */
   readonly #repeatedHlc = new WeakMap<InstanceRecord, number>();
 
   constructor(hlc: HybridClock, { others, recoversUntilMs }: RegistryOptions) {
@@ -80,7 +79,6 @@ export class RegistrationDates {
     return Math.max(this.#hlc.tick(time.wallMs), (newest?.firstHlc ?? 0) + 1);
   }
 
-  /** Records the time at which a manual registration was made or repeated. */
   repeated(
     record: InstanceRecord,
     given: number | undefined,

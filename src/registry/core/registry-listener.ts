@@ -18,7 +18,7 @@ export interface RegistryListener {
   handedOver(record: InstanceRecord, formerGeneration: number, former: RecordLeases): void;
 }
 
-/** Receives the registry's changes synchronously and in order. Every callback is optional. */
+/** Receives the registry's changes synchronously and in order. */
 export interface RegistryObserver extends Partial<RegistryListener> {
   /** Called at the end of a batch of changes, when observers may publish them. */
   publish?(): void;

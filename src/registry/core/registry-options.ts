@@ -1,7 +1,6 @@
 import type { Origin } from "../../shared/core/origin.ts";
 import type { RegistryLimits } from "./admission.ts";
 
-/** A replica's view of its connectivity to the other replicas. */
 export interface OtherReplicas {
   hearsAll(): boolean;
   /** Like `hearsAll`, but also requires contact with replicas that have long been silent. */

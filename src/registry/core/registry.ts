@@ -62,7 +62,6 @@ export type LeaseGroupProvider = (
   present: InstanceRecord | undefined,
 ) => RecordLeases;
 
-/** Monotonic and wall time. */
 export interface RegistryTime {
   readonly nowMs: number;
   readonly wallMs: number;
@@ -108,12 +107,10 @@ export class Registry {
     return this.#table.instanceCount;
   }
 
-  /** The current run of this replica. */
   get self(): Origin {
     return this.#self;
   }
 
-  /** Returns the number of instances that the given replica owns. */
   ownedCount(replicaId: string): number {
     if (replicaId !== this.#self.replicaId) return this.foreign.get(replicaId)?.size ?? 0;
     return [...this.foreign.values()].reduce((left, { size }) => left - size, this.instanceCount);
@@ -184,12 +181,10 @@ export class Registry {
     return this.#table.stateOf(service, id);
   }
 
-  /** A digest of all instance states, for comparison with another replica. */
   get digest(): TableDigest {
     return this.#table.digest;
   }
 
-  /** Returns why `find` has no record for a lease. */
   whyMissing({ service, instanceId, registrationId }: LeaseKey): "not-found" | "superseded" {
     if (registrationId === "") return "not-found";
     const state = this.stateOf(service, instanceId);
@@ -198,7 +193,6 @@ export class Registry {
     return isOut || servedProcessOf(state) !== undefined ? "superseded" : "not-found";
   }
 
-  /** Whether an operator has evicted the registration. */
   wasEvicted({ service, instanceId, registrationId }: LeaseKey): boolean {
     const state = this.stateOf(service, instanceId);
     return state.some(
@@ -337,7 +331,6 @@ export class Registry {
     this.#table.changeCount++;
   }
 
-  /** Moves a record to another lease group of this replica. */
   regroup(record: InstanceRecord, group: RecordLeases): void {
     record.regroup(group);
     this.#table.changeCount++;
@@ -382,7 +375,6 @@ export class Registry {
     this.register({ instance, defaults: own.defaults }, () => own.group, time, repeatedHlc);
   }
 
-  /** Updates a record's attachment, with this replica as its owner. */
   #amend(record: InstanceRecord, change: Partial<Attachment>, group = record.group): void {
     const { process, former, service, id } = record;
     const revision = revisionAfter(process.attachment, this.#self);
@@ -391,7 +383,7 @@ export class Registry {
     this.#write(service.key, id, [{ ...process, attachment }, ...former], group);
   }
 
-  /** Applies and replicates a local change. @param group the record's lease group; default: its current group */
+  /** Applies and replicates a local change. @param group default: the record's current lease group */
   #write(service: ServiceKey, id: InstanceId, state: InstanceState, group?: RecordLeases): void {
     this.#table.put(service, id, state, () => group);
     this.#listener.written(service, id);
