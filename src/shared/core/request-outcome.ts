@@ -33,7 +33,7 @@ export const REFUSED_BY = "x-weir-refused-by";
 
 const REFUSAL_CAUSE = /^(?:access|overload|(?:limit|rule):[\w.()-]{1,70})$/;
 
-/** Parses the cause of a refusal. @param cause an untrusted header value */
+/** @param cause an untrusted header value */
 export function parseRefusalCause(cause: string): RequestResult | undefined {
   return REFUSAL_CAUSE.test(cause) ? { outcome: "refused", cause } : undefined;
 }

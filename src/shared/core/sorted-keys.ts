@@ -11,13 +11,13 @@ export class SortedKeys {
     this.#all = all;
   }
 
-  /** Records an insertion. @param key must not have been in the collection */
+  /** @param key must not have been in the collection */
   added(key: string): void {
     const keys = this.#edited();
     keys?.splice(firstAfter(keys, key), 0, key);
   }
 
-  /** Records a deletion. @param key must have been in the collection */
+  /** @param key must have been in the collection */
   deleted(key: string): void {
     const keys = this.#edited();
     keys?.splice(firstAfter(keys, key) - 1, 1);
@@ -37,7 +37,6 @@ export class SortedKeys {
   }
 }
 
-/** A map that can also be read in the order of its keys. */
 export class SortedMap<Key extends string, Value> extends Map<Key, Value> {
   readonly #order = new SortedKeys(() => this.keys());
 

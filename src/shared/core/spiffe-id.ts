@@ -3,7 +3,6 @@ import { isName, type ServiceKey, serviceKey, splitServiceKey } from "./names.ts
 export const ROLES = ["service", "reader", "operator", "replica"] as const;
 export type Role = (typeof ROLES)[number];
 
-/** The parsed parts of a mesh SPIFFE ID. */
 export interface MeshName {
   readonly trustDomain: string;
   readonly role: Role;

@@ -1,5 +1,3 @@
-/** Helpers to measure untrusted text and display it safely. */
-
 /** How much untrusted text a message quotes: enough to recognise it, too little to flood a log. */
 const ECHO_CHARACTERS = 40;
 
@@ -20,7 +18,6 @@ export function utf8Length(text: string): number {
   return bytes;
 }
 
-/** Whether a surrogate pair starts at `index`. */
 function isPairAt(text: string, index: number): boolean {
   if ((text.charCodeAt(index) & 0xfc00) !== 0xd800) return false;
   return (text.charCodeAt(index + 1) & 0xfc00) === 0xdc00;
@@ -34,7 +31,6 @@ export function echo(text: string): string {
     : `"${start}..." (${text.length} characters)`;
 }
 
-/** Truncates a text that may contain user input of any length, and appends `...` if it was cut. */
 export function shortened(text: string, maxCharacters: number): string {
   return text.length <= maxCharacters ? text : `${text.slice(0, maxCharacters).toWellFormed()}...`;
 }

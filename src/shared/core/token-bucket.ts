@@ -1,4 +1,4 @@
-/** A token bucket rate limiter. The bucket starts full. */
+/** The bucket starts full. */
 export class TokenBucket {
   #tokens = Number.POSITIVE_INFINITY;
   #filledAtMs = 0;

@@ -49,7 +49,6 @@ export function laterTrust(former: MemberTrust, sent: MemberTrust, asked = forme
   return { ...sent, receipt: sent.receipt || former.receipt };
 }
 
-/** One root in the succession of a cluster's roots. */
 export interface RootLink {
   /** The CA that signs the issuers. */
   readonly cert: string;

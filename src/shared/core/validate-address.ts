@@ -2,7 +2,6 @@ import type { Address } from "./instance.ts";
 import { echo, utf8Length } from "./text.ts";
 import { type Violations, violation } from "./violations.ts";
 
-/** Represents a missing address. */
 export const NO_ADDRESS: Address = Object.freeze({ kind: "ip", value: "" });
 
 /** The size of `sockaddr_un.sun_path` on Linux, minus the terminating null byte. */
@@ -19,11 +18,7 @@ const ENDS_IN_NUMBER = /(?:^|\.)\d+\.?$/;
 const CONTROL_CHARACTER = /[\u0000-\u001f\u007f]/;
 const WILDCARD = /^(?:0\.0\.0\.0|[0:]*:[0:]*)$/;
 
-/**
- * Adds a violation unless the address can be dialled.
- * @param field the path of the address within its request.
- * @param isIp tests whether a text is a literal IPv4 or IPv6 address.
- */
+/** @param field the path of the address within its request */
 export function checkAddress(
   found: Violations,
   field: string,

@@ -56,7 +56,7 @@ export function instanceViolations(
   return addNestedViolations(undefined, path, found);
 }
 
-/** Adds the violations of a locality; an empty part is valid and means unknown. */
+/** An empty part of a locality is valid, and means unknown. */
 export function checkLocality(found: Violations, field: string, locality: Locality): Violations {
   let inner = checkLocalityPart(undefined, "region", locality.region);
   inner = checkLocalityPart(inner, "zone", locality.zone);

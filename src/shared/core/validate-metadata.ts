@@ -9,7 +9,6 @@ export const MAX_METADATA_VALUE_BYTES = 256;
 
 const KEY = /^[A-Za-z0-9._/-]{1,63}$/;
 
-/** Adds the violations of an instance's metadata. */
 export function checkMetadata(found: Violations, field: string, metadata: Metadata): Violations {
   if (metadata.size === 0) return found;
   if (metadata.size > MAX_METADATA_PAIRS) {

@@ -8,23 +8,20 @@ export const MAX_REGISTRATION_ID_CHARACTERS = 64;
 const NAME_RULE = "use 1 to 63 of a-z, 0-9 and -, with a letter or digit at both ends";
 const ID_RULE = "use A-Z, a-z, 0-9 and - . _ : @, with a letter or digit at both ends";
 
-/** Whether the text is a valid client-supplied registration id. */
 export function isRegistrationId(text: string): boolean {
   return text.length <= MAX_REGISTRATION_ID_CHARACTERS && isInstanceId(text);
 }
 
-/** Adds a violation unless `text` can name a namespace, a service or a port. */
 export function checkName(found: Violations, field: string, text: string): Violations {
   return isName(text) ? found : violation(found, field, `${problemOf(text)}; ${NAME_RULE}`);
 }
 
-/** Adds a violation unless `text` can be an instance's id. */
 export function checkInstanceId(found: Violations, field: string, text: string): Violations {
   if (isInstanceId(text)) return found;
   return violation(found, field, `${problemOf(text)}; use 1 to 128 characters, ${ID_RULE}`);
 }
 
-/** Adds a violation unless `text` is a valid registration id, or empty, in which case the server chooses the id. */
+/** An empty registration id is valid: the server then chooses the id. */
 export function checkRegistrationId(found: Violations, field: string, text: string): Violations {
   if (text === "" || isRegistrationId(text)) return found;
   return violation(found, field, `${problemOf(text)}; use 1 to 64 characters, ${ID_RULE}`);

@@ -66,7 +66,7 @@ export class VersionVector {
   }
 }
 
-/** Whether `a` is older than `b`. Both positions must belong to the same replica. */
+/** Both positions must belong to the same replica. */
 export function isBefore(a: OriginPosition, b: OriginPosition): boolean {
   return a.epoch === b.epoch ? a.sequence < b.sequence : a.epoch < b.epoch;
 }

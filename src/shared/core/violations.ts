@@ -13,7 +13,6 @@ export const MAX_VIOLATIONS = 16;
 /** The number of violations listed in the error message. The error's details hold up to `MAX_VIOLATIONS`. */
 const MAX_IN_MESSAGE = 3;
 
-/** Adds a violation, unless there are `MAX_VIOLATIONS` already. */
 export function violation(found: Violations, field: string, description: string): Violations {
   if (found === undefined) return [{ field, description }];
   if (found.length < MAX_VIOLATIONS) found.push({ field, description });
@@ -32,7 +31,6 @@ export function addNestedViolations(
   return all;
 }
 
-/** Builds one INVALID_ARGUMENT error from all of a request's violations. */
 export function invalidArgument(violations: readonly FieldViolation[]): MeshError {
   const spelledOut = violations
     .slice(0, MAX_IN_MESSAGE)

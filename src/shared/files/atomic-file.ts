@@ -26,10 +26,7 @@ export async function replaceFile(
   }
 }
 
-/**
- * Gives a new file the owner and mode of the one that it replaces: a command that root runs
- * must not lock out the program whose files it writes.
- */
+/** Copies the replaced file's owner and mode, so that a command run by root cannot lock a program out of its files. */
 export async function inheritAccess(file: FileHandle, path: string): Promise<void> {
   const former = await stat(path).catch(() => undefined);
   if (former === undefined) return;

@@ -68,10 +68,7 @@ function headLine({ magic, version }: FileFormat, sha256: string, bodyBytes: num
   return `${magic} ${version} ${sha256} ${String(bodyBytes).padStart(16, "0")}\n`;
 }
 
-/**
- * Reads and verifies a file of any version up to `format.version`. @throws LaterFormatError, or MeshError
- * STORAGE_FAILED
- */
+/** Verifies a file of any version up to `format.version`. @throws LaterFormatError, or MeshError STORAGE_FAILED */
 export function readChecksummed(path: string, format: FileFormat): ChecksummedContent {
   let bytes: Buffer;
   try {

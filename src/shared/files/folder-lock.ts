@@ -57,7 +57,6 @@ export function lockFolder(folder: string, name = "lock"): () => void {
   throw inUse(folder, path, readHolder(path)?.pid ?? 0);
 }
 
-/** Whether an error of `lockFolder` means that another process holds the lock. */
 export function isHeldByAnother(error: unknown): boolean {
   return error instanceof MeshError && error.detail.info?.["pid"] !== undefined;
 }

@@ -39,7 +39,6 @@ export const ACME_HOST_FILE: FileFormat = { magic: "weir-acme-host", version: 1 
 /** The public keys of one issuer of tokens, with the time of their download, as JSON. */
 export const KEY_SET_FILE: FileFormat = { magic: "weir-key-set", version: 1 };
 
-/** The files in a server's state directory. */
 const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
   [/^snapshot$/, SNAPSHOT_FILE],
   [/^peer-copies$/, PEER_COPIES_FILE],
@@ -50,7 +49,6 @@ const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
   [/^authority$/, AUTHORITY_FILE],
 ];
 
-/** Returns the format of a file in a server's state directory, or `undefined` for an unknown name. */
 export function formatOfServerFile(name: string): FileFormat | undefined {
   return SERVER_FILES.find(([pattern]) => pattern.test(name))?.[1];
 }

@@ -1,6 +1,5 @@
 import { errorMessage, MeshError } from "../core/mesh-error.ts";
 
-/** Cause and fix for errors of the file system, by code. */
 const FIXES: Readonly<Record<string, string>> = {
   ENOSPC: "the disk is full; free some space",
   EFBIG: "the file size limit is reached; raise it (ulimit -f)",
@@ -26,7 +25,7 @@ export function storageFailed(action: string, path: string, cause: unknown): Mes
   });
 }
 
-/** Whether a write failed for lack of space, quota or file size. @param error from `storageFailed` */
+/** @param error from `storageFailed` */
 export function isOutOfSpaceError(error: unknown): boolean {
   return (
     error instanceof MeshError && ["ENOSPC", "EDQUOT", "EFBIG"].includes(errorCode(error.cause))

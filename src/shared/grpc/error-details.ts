@@ -69,7 +69,6 @@ function badRequest(violations: NonNullable<MeshErrorDetail["violations"]>): Uin
   return BadRequest.encode({ fieldViolations }).finish();
 }
 
-/** The error details decoded from a peer's gRPC status. */
 export interface DescribedError {
   readonly reason: string;
   readonly detail: MeshErrorDetail;

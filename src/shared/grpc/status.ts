@@ -12,7 +12,7 @@ const MAX_STATUS_BYTES = 3072;
 /** `grpc-message` is percent-encoded, which triples the size of non-ASCII text. */
 const MAX_MESSAGE_CHARACTERS = 500;
 
-/** gRPC status by error code. `satisfies` turns a missing code into a compile error. */
+/** `satisfies` turns a missing code into a compile error. */
 const GRPC_CODES = {
   INVALID_ARGUMENT: Code.INVALID_ARGUMENT,
   SERVICE_NOT_FOUND: Code.NOT_FOUND,
@@ -65,7 +65,6 @@ export interface ServiceFailure {
   readonly metadata: Metadata;
 }
 
-/** The gRPC code of a failure, for the per-item results of a batch. */
 export function grpcCode(code: MeshErrorCode): Code {
   return GRPC_CODES[code];
 }
@@ -96,10 +95,7 @@ function statusBytes(code: Code, message: string, error: MeshError): Uint8Array 
   }
 }
 
-/**
- * Converts the error of a failed call to a MeshError. Uses the server's error code and details if present, and
- * otherwise the closest match for the gRPC code.
- */
+/** Uses the server's error code and details if present, and otherwise the closest match for the gRPC code. */
 export function fromServiceError(error: unknown): MeshError {
   if (error instanceof MeshError) return error;
   if (!isServiceFailure(error)) {

@@ -1,6 +1,5 @@
 import type { MeshError } from "../core/mesh-error.ts";
 
-/** Why a stream to the control plane ended. */
 export interface StreamEnd {
   /** A gRPC status code; 0 when the server ended the stream normally. */
   readonly code: number;

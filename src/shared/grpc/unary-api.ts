@@ -1,4 +1,3 @@
-/** Customises one API client method, relative to its generated message types. */
 export interface MethodOptions {
   /** Converts the method's argument to the request message. */
   write?(request: never): object;

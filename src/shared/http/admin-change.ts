@@ -30,7 +30,7 @@ function hostOf(origin: string): string | undefined {
   return URL.canParse(origin) ? new URL(origin).host : undefined;
 }
 
-/** Reads the request's body as a JSON object. @throws MeshError INVALID_ARGUMENT */
+/** @throws MeshError INVALID_ARGUMENT */
 export async function readJsonObjectBody(request: IncomingMessage): Promise<AdminChange["fields"]> {
   const pieces: Buffer[] = [];
   let size = 0;

@@ -4,7 +4,7 @@ import { invalidArgument } from "../core/violations.ts";
 import type { Principal } from "../listener/authorizer.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 
-/** Returns the service named in the query of an admin request. @throws MeshError INVALID_ARGUMENT */
+/** @throws MeshError INVALID_ARGUMENT */
 export function serviceFromQuery({ query }: AdminRequest): ServiceKey {
   const service = query.get("service") ?? "";
   if (service !== "") return serviceKey(query.get("namespace") || DEFAULT_NAMESPACE, service);
@@ -12,7 +12,6 @@ export function serviceFromQuery({ query }: AdminRequest): ServiceKey {
   throw invalidArgument([{ field: "service", description }]);
 }
 
-/** A request on the admin port. */
 export interface AdminRequest {
   readonly path: string;
   readonly query: ReadonlyMap<string, string>;

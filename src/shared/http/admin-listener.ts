@@ -96,9 +96,7 @@ export interface AdminOptions extends BindOptions {
   readonly security?: ListenerSecurity;
   /** The timeout for a client that stops reading its response. Default: 30 s. */
   readonly unreadMs?: number;
-  /** The POST handlers. Default: none. */
   readonly changes?: AdminChanges;
-  /** Static files for browsers. Default: none. */
   readonly files?: AdminFiles;
 }
 

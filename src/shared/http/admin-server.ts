@@ -31,10 +31,7 @@ type AnswerTo = (
   response: ServerResponse,
 ) => HttpAnswer | Promise<HttpAnswer>;
 
-/**
- * Creates a Node HTTP server for connections that a listener has already accepted.
- * @param unreadMs the timeout for a client that stops reading its response
- */
+/** Serves connections that a listener has accepted. @param unreadMs the timeout for a client that stops reading */
 export function adminServer(
   answerTo: AnswerTo,
   unreadMs = UNREAD_RESPONSE_TIMEOUT_MS,

@@ -8,7 +8,6 @@ import {
 import type { Principal } from "../listener/authorizer.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 
-/** An authenticated request's caller, and the authenticator of its port. */
 export interface AuthenticatedCaller {
   readonly identity: Identity;
   /** `address:port`. */
@@ -16,7 +15,6 @@ export interface AuthenticatedCaller {
   readonly authenticator: Authenticator;
 }
 
-/** The request context that is passed to a handler. */
 export interface HttpCaller {
   readonly caller: Principal;
   /** Aborts when the caller stops waiting for the response. */
@@ -95,7 +93,7 @@ export function portFullAnswer(maxConnections: number): HttpAnswer {
   );
 }
 
-/** Converts an error to a response. Only the message of a MeshError is shown to the caller. */
+/** Only the message of a MeshError is shown to the caller. */
 export function errorToHttpAnswer(error: unknown): HttpAnswer {
   if (!(error instanceof MeshError)) {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);

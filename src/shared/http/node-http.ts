@@ -1,5 +1,2 @@
-/**
- * Node's HTTP module. An `import` would read all of its exports, which loads Node's copy of undici: up to
- * 14 MB that Weir never uses.
- */
+/** An `import` would read all exports of `node:http`, which loads undici: up to 14 MB that Weir never uses. */
 export const { Agent, createServer, request, STATUS_CODES } = process.getBuiltinModule("node:http");

@@ -40,7 +40,6 @@ export interface ApiRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** One page of a list response. */
 export interface Page<T> {
   readonly items: readonly T[] | null;
   readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
@@ -52,7 +51,6 @@ export interface Status {
   readonly message?: string;
 }
 
-/** Returns the API path of a kind's collection. */
 export function kindCollectionPath(
   { apiVersion, plural }: KubernetesKind,
   namespace?: string,
@@ -62,7 +60,6 @@ export function kindCollectionPath(
   return `${group}${scope}/${plural}`;
 }
 
-/** The path and query of a list or a watch. */
 export function kindQueryPath(
   kind: KubernetesKind,
   { namespace, labelSelector, fieldSelector }: ObjectFilter,
@@ -83,7 +80,6 @@ export function statusError({ code = 500, message = "" }: Status): MeshError {
   });
 }
 
-/** Whether the server reported this HTTP status. */
 export function hasStatus(error: unknown, status: number): boolean {
   return error instanceof MeshError && error.detail.info?.["status"] === String(status);
 }

@@ -7,7 +7,6 @@ export type AccessProgram = "verb" | "agent" | "library" | "mirror" | "member";
 /** The flag or option names of the access settings in one program, for use in error messages. */
 export interface AccessNames {
   readonly ca: string;
-  /** The setting for the system's CA store. */
   readonly systemCa: string;
   readonly pair: string;
   readonly serverName: string;

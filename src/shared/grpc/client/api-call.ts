@@ -17,10 +17,8 @@ const PAGE_SIZE = 1_000;
 type Message = Record<string, unknown>;
 type Method = MethodDefinition<Message, Message>;
 
-/** A unary call of a generated method. */
 export type Call = (method: Method, request: unknown, timeoutMs?: number) => Promise<Message>;
 
-/** Returns a function that makes unary calls with a deadline, and rejects with user-friendly errors. */
 export function createUnaryCaller(client: Client, address: string, access: ChannelAccess): Call {
   return (method, request, timeoutMs = CALL_TIMEOUT_MS) =>
     new Promise((resolve, reject) => {
@@ -64,7 +62,7 @@ export function withProbeAfterPause(call: Call, probe: () => Promise<unknown>, c
   };
 }
 
-/** The client of a generated service definition. @param methods options by method name */
+/** @param methods options by method name */
 export function unaryApi<Definition extends object>(
   definition: Definition,
   call: Call,

@@ -4,7 +4,6 @@ import { fromServiceError } from "../status.ts";
 import type { ChannelAccess } from "./channel-access.ts";
 import type { ConnectFailure } from "./connect-diagnosis.ts";
 
-/** Plain English for the system errors that grpc-js quotes in its messages. */
 const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, "connection refused"],
   [/ENOTFOUND|EAI_AGAIN|Name resolution failed/, "no such host name"],
@@ -29,7 +28,6 @@ export async function apiError(
   return withAdvice(known, address, why);
 }
 
-/** @param why the diagnosis of a failed connection, if there is one */
 export function withAdvice(error: MeshError, address: string, why?: ConnectFailure): MeshError {
   const sentence = why?.message ?? sentenceFor(error, address);
   if (sentence === undefined) return error;
@@ -56,7 +54,6 @@ function sentenceFor({ code, message }: MeshError, address: string): string | un
   }
 }
 
-/** Translates a grpc-js connection error message into plain English. */
 export function causeInWords(message: string): string {
   return CAUSES.find(([pattern]) => pattern.test(message))?.[1] ?? message;
 }

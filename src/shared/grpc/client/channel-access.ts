@@ -12,11 +12,7 @@ import { TlsCredentials } from "./tls-credentials.ts";
 export interface ChannelAccess {
   /** @throws MeshError when its files cannot be used. */
   credentials(): ChannelCredentials;
-  /**
-   * Headers for each call.
-   *
-   * @throws MeshError when the token would cross a network in plaintext, or cannot be read.
-   */
+  /** Headers for each call. @throws MeshError when the token is unreadable, or would cross a network in plaintext */
   metadata(address: string): Metadata;
   /** Diagnoses a failed connection within two seconds. Resolves with `undefined` if the cause is unknown. */
   explain(address: string, grpcDetails: string): Promise<ConnectFailure | undefined>;
@@ -37,7 +33,6 @@ export interface ChannelAccessParts {
 /** Plaintext without a token, for loopback and networks that are protected by other means. */
 export const PLAIN_ACCESS: ChannelAccess = channelAccess({});
 
-/** Creates a `ChannelAccess` from optional certificates and an optional token. */
 export function channelAccess(parts: ChannelAccessParts): ChannelAccess {
   const { certificates, serverName, token = () => undefined, program = "verb" } = parts;
   const names = ACCESS_NAMES[program];

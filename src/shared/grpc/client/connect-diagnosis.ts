@@ -25,7 +25,6 @@ const CUT_OFF = /ECONNRESET/;
 
 const CERTIFICATE_ALERT = /alert (?:certificate \w+|bad certificate|unknown ca)/;
 
-/** The diagnosed cause of a failed connection. */
 export interface ConnectFailure {
   readonly message: string;
   readonly condition?: ErrorCondition;
@@ -40,7 +39,6 @@ export interface FailedConnect {
   readonly names: AccessNames;
 }
 
-/** The outcome of a handshake made for the diagnosis. */
 interface HandshakeResult {
   /** An error's code; `""` when the handshake succeeded and the connection stayed open. */
   readonly errorCode: string;

@@ -1,4 +1,3 @@
-/** An address to connect to, and the name that it belongs to. */
 export interface Destination {
   /** `host:port` as configured or received from a server; used to verify certificates and in messages. */
   readonly name: string;
@@ -6,7 +5,6 @@ export interface Destination {
   readonly address: string;
 }
 
-/** A replica of the control plane and its address for clients. */
 export interface ReplicaAddress {
   readonly replicaId: string;
   /** `host:port` */

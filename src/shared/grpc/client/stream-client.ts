@@ -133,9 +133,7 @@ export class StreamClient<Request> {
   }
 }
 
-/** The target, credentials and channel options for a new stream. */
 export interface StreamSetup {
-  /** The destination as it was configured. */
   readonly name: string;
   /** The destination's address for grpc-js. */
   readonly target: string;

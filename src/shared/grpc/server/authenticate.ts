@@ -110,10 +110,7 @@ function sessionOf(call: ServerInterceptingCallInterface): Http2Session | undefi
   return http2StreamOf({ call })?.session;
 }
 
-/**
- * Returns a lookup of a call's peer. Certificates are slow to read, so it caches per connection, or skips them for
- * tokens.
- */
+/** Looks up a call's peer. Certificates are slow to read, so they are cached per connection, or skipped for tokens. */
 function peersOfCalls(security: ListenerSecurity) {
   const peers = new WeakMap<Http2Session, { readonly peer: Peer; readonly staleAtMs: number }>();
   return (call: ServerInterceptingCallInterface): Omit<Peer, "address"> => {

@@ -35,7 +35,6 @@ export class BrokenConnections {
     };
   }
 
-  /** Cleans up the next batch of broken connections, oldest first. */
   cleanUpSome(): void {
     for (const cleanUp of this.#cleanUps.splice(0, MAX_CLEANED_A_TURN)) cleanUp();
   }

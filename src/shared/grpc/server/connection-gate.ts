@@ -25,9 +25,8 @@ export const MAX_WAITING = 8_192;
 
 export interface ConnectionGateOptions
   extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded" | "yieldsTo"> {
-  /** Hands an admitted connection to the server. */
   readonly open: (socket: Socket) => void;
-  /** The pending handshakes. While they are at their limit, few connections are admitted. */
+  /** While the pending handshakes are at their limit, few connections are admitted. */
   readonly handshakes: PendingHandshakes;
   /** Runs the task some milliseconds later. */
   readonly later: (task: () => void) => void;

@@ -1,6 +1,5 @@
 import { status as Code } from "@grpc/grpc-js";
 
-/** The number of calls of one method that ended with one status. */
 export interface FinishedCallCount {
   /** `weir.v1.RegistryService/Register` */
   readonly method: string;
@@ -15,10 +14,7 @@ export type CountFinishedCall = (code: Code) => void;
 /** gRPC's statuses are the numbers 0 to 16. Source: google/rpc/code.proto. */
 const CODE_COUNT = 17;
 
-/**
- * Counts finished calls by method and status. Only served methods are counted, so requests for
- * arbitrary paths cannot add rows.
- */
+/** Only served methods are counted, so requests for arbitrary paths cannot add rows. */
 export class FinishedCalls {
   readonly #methods = new Map<string, Float64Array>();
 
@@ -32,7 +28,6 @@ export class FinishedCalls {
     };
   }
 
-  /** Returns the non-zero counts by method and status. */
   list(): FinishedCallCount[] {
     const rows = ([method, counts]: [string, Float64Array]): FinishedCallCount[] =>
       [...counts].flatMap((count, code) =>

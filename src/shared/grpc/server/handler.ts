@@ -27,7 +27,6 @@ import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
 /** A callback for failures other than MeshError, which are hidden from the peer but must reach the operator. */
 export type UnexpectedErrorHandler = (error: unknown, path: string) => void;
 
-/** The default handler for unexpected errors: writes a warning to stderr. */
 const warn: UnexpectedErrorHandler = (error, path) => {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   process.emitWarning(`${path} failed unexpectedly: ${text}`);
@@ -39,7 +38,6 @@ const warn: UnexpectedErrorHandler = (error, path) => {
  */
 const uncounted: CountFinishedCall = () => undefined;
 
-/** The information about the caller that a handler receives. */
 export interface CallContext {
   readonly principal: Principal;
   /** Aborts when the caller cancels, its deadline passes or its connection breaks. */
@@ -162,10 +160,7 @@ export interface StreamListener<Request> {
   halfClosed?(): void;
   /** Delays `halfClosed` by two round trips, so that a cancellation is not mistaken for a half-close. */
   readonly confirmsHalfClose?: boolean;
-  /**
-   * Called when the stream accepts writes again. If omitted, the server stops reading requests while the peer does not
-   * read the responses.
-   */
+  /** Called when writes are accepted again. If omitted, the server stops reading while the peer reads no responses. */
   writable?(): void;
   /** Called exactly once, whichever side ended the stream; never during `open`. */
   closed?(): void;
@@ -306,7 +301,6 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
     this.#close(failure.code);
   }
 
-  /** Handles a disconnect or a cancellation by the peer. */
   broke(): void {
     this.#stopWatch?.();
     if (this.#isOpen) this.#close(Code.CANCELLED);

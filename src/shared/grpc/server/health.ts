@@ -33,7 +33,7 @@ export class HealthRegistry {
   /** The open watch calls, each with whether its service name is known. Only known names receive changes. */
   readonly #watchers = new Map<WatchCall, boolean>();
 
-  /** Sets the serving status, which is false while the server drains, and notifies the watchers. */
+  /** @param isServing false while the server drains */
   set(isServing: boolean): void {
     if (isServing === this.#isServing) return;
     this.#isServing = isServing;
@@ -53,7 +53,6 @@ export class HealthRegistry {
     call.end();
   }
 
-  /** Returns the `grpc.health.v1.Health` service, backed by this registry. */
   service(): GrpcService {
     const handlers: HealthServer = {
       check: unary(({ service }) => {

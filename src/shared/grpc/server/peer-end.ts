@@ -1,12 +1,8 @@
 import type { Http2Session } from "node:http2";
 import { http2StreamOf } from "./unread-answers.ts";
 
-/** Describes how a cancelled stream ended. */
 export interface PeerEnd {
-  /**
-   * Whether the peer reset the stream or closed its connection, which also happens when its process exits. False if the
-   * connection broke.
-   */
+  /** True if the peer reset the stream or closed its connection, as on process exit. False if the connection broke. */
   readonly isDeliberate: boolean;
 }
 

@@ -15,7 +15,6 @@ export const MAX_PENDING = 256;
 /** A silent connection holds its handshake slot this long, so at least 256 connections per second are admitted. */
 export const HANDSHAKE_MS = 1_000;
 
-/** The part of a grpc-js call that identifies its connection. */
 interface Call {
   getPeer(): string;
 }
@@ -45,7 +44,7 @@ export class PendingHandshakes {
     this.#sinceMs.set(peer, this.#nowMs());
   }
 
-  /** Whether the call's connection has a pending handshake. Runs for every call, so the empty case is fast. */
+  /** Runs for every call, so the empty case is fast. */
   has(call: Call): boolean {
     return this.#sinceMs.size > 0 && this.#sinceMs.has(call.getPeer());
   }
@@ -72,10 +71,7 @@ type Handle = (
   finished?: CountFinishedCall,
 ) => void;
 
-/**
- * Wraps handlers: a connection's handshake finishes once its first request was handled, and each
- * call is counted by how it ended.
- */
+/** Ends a connection's handshake once its first request was handled, and counts each call by how it ended. */
 export function withHandshakeTracking(
   definition: ServiceDefinition,
   handlers: object,

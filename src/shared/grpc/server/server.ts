@@ -17,7 +17,6 @@ import { MAX_CONCURRENT_STREAMS } from "./suspended-connections.ts";
 /** Time that open calls have to end when the server stops. */
 const SHUTDOWN_MS = 2_000;
 
-/** A gRPC service's definition and its implementation. */
 export interface GrpcService {
   readonly definition: ServiceDefinition;
   readonly handlers: object;
@@ -52,7 +51,6 @@ export interface GrpcServerOptions {
   readonly admission: Admission;
   /** Certificates and tokens. Without them, the port uses plaintext and is open to all clients. */
   readonly security?: ListenerSecurity | undefined;
-  /** Counts calls by method and status. */
   readonly finished?: FinishedCalls;
   /** The flag that sets the address. Default: `--listen`. */
   readonly flag?: string;

@@ -5,7 +5,6 @@ import { baseCallOf } from "./base-call.ts";
 /** A peer that reads no message in this time is considered stalled. Even at 100 kbit/s, one message takes less. */
 export const UNREAD_MS = 30_000;
 
-/** The part of a call that shows how many responses are buffered for its peer. */
 export type AnsweredCall = Pick<
   ServerDuplexStream<unknown, unknown>,
   "writableLength" | "destroyed"

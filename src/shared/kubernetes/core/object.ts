@@ -1,4 +1,3 @@
-/** A kind of object in the Kubernetes API. */
 export interface KubernetesKind {
   /** `v1`, or `GROUP/VERSION`. */
   readonly apiVersion: string;
@@ -7,13 +6,13 @@ export interface KubernetesKind {
   readonly plural: string;
 }
 
-/** Identifies one object. Cluster-scoped objects have no namespace. */
+/** Cluster-scoped objects have no namespace. */
 export interface ObjectName {
   readonly name: string;
   readonly namespace?: string | undefined;
 }
 
-/** A reference to an owner object. Deleting the owner also deletes the owned object. */
+/** Deleting the owner also deletes the owned object. */
 export interface OwnerReference {
   readonly apiVersion: string;
   readonly kind: string;
@@ -33,7 +32,6 @@ export interface ObjectMeta extends ObjectName {
   readonly ownerReferences?: readonly OwnerReference[];
 }
 
-/** The fields that all Kubernetes objects have. */
 export interface KubernetesObject {
   readonly metadata: ObjectMeta;
 }

@@ -22,7 +22,6 @@ interface ContainerStatus {
   readonly ready?: boolean;
 }
 
-/** The parts of a pod that its readiness depends on. */
 export interface RunningPod extends KubernetesObject {
   readonly spec: {
     readonly serviceAccountName?: string;

@@ -8,7 +8,6 @@ export const SERVICE: KubernetesKind = { apiVersion: "v1", kind: "Service", plur
  */
 export const WHILE_SELECTED_ANNOTATION = "weir.mesh/while-selected";
 
-/** The part of a Service's `spec` that chooses its pods. */
 export interface Selection {
   readonly type?: string | undefined;
   readonly selector?: Readonly<Record<string, string>> | null | undefined;
