@@ -17,7 +17,7 @@ export interface AgentPageAccess {
   readonly authorization: string | undefined;
 }
 
-/** Fetches a page from an agent's admin port. @throws MeshError UNREACHABLE */
+/** @throws MeshError UNREACHABLE */
 export async function fetchAgentPage(
   address: string,
   path: string,

@@ -47,7 +47,6 @@ const COLUMNS: readonly Column<AgentSummary>[] = [
   { title: "NOTE", text: ({ lastRejection }) => lastRejection },
 ];
 
-/** `weir agents`: connected agents, and how up to date each is. */
 export function defineAgents(
   command: Command,
   context: CliContext,

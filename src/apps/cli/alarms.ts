@@ -5,7 +5,6 @@ import { EXIT } from "./exit-code.ts";
 import { printable } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
-/** `weir alarms test FILE`: sends a test message over each notification channel. */
 export function defineAlarms(
   command: Command,
   context: CliContext,

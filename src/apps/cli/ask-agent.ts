@@ -7,7 +7,6 @@ import type { CliContext } from "./context.ts";
 /** The default admin port of `weir agent` and `weir dev`. */
 export const DEFAULT_AGENT = "127.0.0.1:15000";
 
-/** Maps the HTTP statuses of an agent's admin port to error codes. */
 const CODES: Readonly<Record<number, MeshErrorCode>> = {
   400: "INVALID_ARGUMENT",
   401: "UNAUTHENTICATED",
@@ -15,7 +14,6 @@ const CODES: Readonly<Record<number, MeshErrorCode>> = {
   404: "SERVICE_NOT_FOUND",
 };
 
-/** Adds the `--agent` option to a command. */
 export function withAgentOption(command: Command, description: string): Command {
   return command.addOption(new Option("--agent <host:port>", description).argParser(parseHostPort));
 }
@@ -40,7 +38,6 @@ export async function fetchAgentPage<T>(
   throw new MeshError("PROTOCOL_VIOLATION", message);
 }
 
-/** Parses JSON; returns `undefined` if the text is invalid. */
 export function parseJsonOrUndefined(body: string): unknown {
   try {
     return JSON.parse(body);

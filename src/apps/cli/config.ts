@@ -47,7 +47,6 @@ async function unitToShow(
   }
 }
 
-/** `weir config PROGRAM [flags]`: the effective settings, and where each comes from. */
 export async function defineConfig() {
   const all = await Promise.all(
     NAMES.map(async (name) => [name, await loadProgramFlags(name)] as const),

@@ -12,13 +12,10 @@ import { UsageError } from "./exit-code.ts";
 /** The default address of `weir server` and `weir dev`. */
 export const DEFAULT_SERVER = "127.0.0.1:7400";
 
-/** The help heading of `--namespace`, `--output` and `--help`. */
 export const GENERAL_OPTIONS = "General options:";
 
-/** The help heading of the flags with which a command reaches the control plane. */
 export const CONNECTION_OPTIONS = "Connection options:";
 
-/** The options that select a control plane and the credentials for connecting to it. */
 export interface AccessOptions {
   readonly server?: readonly string[];
   readonly namespace?: string;
@@ -31,12 +28,10 @@ export interface AccessOptions {
   readonly insecure?: boolean;
 }
 
-/** The options of commands that print a control plane response. */
 export interface ConnectionOptions extends AccessOptions {
   readonly output: "table" | "json";
 }
 
-/** Adds `--server`, the options for TLS and tokens, `--namespace` and `--output`. */
 export function withConnection(command: Command): Command {
   return withOutput(withControlPlane(command));
 }
@@ -95,7 +90,6 @@ export function parseServers(text: string): string[] {
   return text.split(",").map((one) => parseHostPort(one.trim()));
 }
 
-/** Returns a control plane API that fails over between the replicas. */
 export async function connectToAnyReplica(
   context: CliContext,
   options: AccessOptions,
@@ -106,7 +100,6 @@ export async function connectToAnyReplica(
   return withElectionRetries(withFailover(replicas), context.clock);
 }
 
-/** Connects, runs `use`, and closes the connection even if `use` fails. */
 export async function withApi<T>(
   context: CliContext,
   options: ConnectionOptions,

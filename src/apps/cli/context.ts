@@ -23,7 +23,6 @@ export interface CliContext {
   readonly clock: Clock;
   readonly signals: Signals;
   readonly systemd: Systemd;
-  /** The version of this program. */
   readonly version: string;
   /** The commit that this program was built from, or `unknown`. */
   readonly commit: () => Promise<string>;
@@ -56,18 +55,17 @@ export interface CliContext {
   ): Promise<ControlPlaneAccessSettings>;
   /** The control plane addresses that `weir join` stored with the configured identity, if any. */
   joinedServers(access: ControlPlaneAccessSettings): readonly string[];
-  /** A unique id. */
   newId(): string;
   /** Sends a test message over each channel of an alarms file, by name. @throws MeshError INVALID_ARGUMENT */
   testAlarms(path: string): Promise<ReadonlyMap<string, SendResult>>;
-  /** Reads a text file. @throws MeshError INVALID_ARGUMENT when it cannot be read. */
+  /** @throws MeshError INVALID_ARGUMENT when the file cannot be read */
   readText(path: string, maxMib?: number): Promise<string>;
   /** Reads a file, stdin for `-`, or a folder's YAML and JSON files. @throws MeshError INVALID_ARGUMENT */
   readDocuments(path: string, maxMib: number): Promise<{ path: string; text: string }[]>;
   /** The resources in a file of a server's state directory. @throws MeshError */
   readPolicies(path: string): Promise<readonly Pick<Revision, "key" | "spec">[]>;
   backupFolder(path: string): Promise<BackupFolder>;
-  /** Fetches a page from an agent's admin port. @throws MeshError UNREACHABLE */
+  /** Reads from an agent's admin port. @throws MeshError UNREACHABLE */
   agentPage(
     address: string,
     path: string,
@@ -77,7 +75,6 @@ export interface CliContext {
 
 /** Results go to `out` (stdout), messages for people to `say` (stderr). */
 export interface Terminal {
-  /** Whether the output goes to a terminal with colours. */
   readonly hasColours: boolean;
   /** The current size in characters; `undefined` unless the output is a terminal with cursor control. */
   size(): { readonly rows: number; readonly columns: number } | undefined;

@@ -32,7 +32,6 @@ const PENDING_COLUMNS: readonly Column<PendingDrain>[] = [
   { title: "DETAIL", text: ({ detail }) => detail },
 ];
 
-/** `weir drain SERVICE INSTANCE`: prints SAFE once the instance's process can be stopped. */
 export function defineDrain(
   command: Command,
   context: CliContext,
@@ -58,7 +57,6 @@ export function defineDrain(
     });
 }
 
-/** `weir undrain SERVICE INSTANCE`. */
 export function defineUndrain(command: Command, context: CliContext): void {
   withInstance(command).action(
     async (service: string, instanceId: string, options: DrainOptions) => {
@@ -87,7 +85,6 @@ export function defineEvict(command: Command, context: CliContext): void {
   });
 }
 
-/** Adds the arguments and options shared by commands that act on one instance. */
 function withInstance(command: Command): Command {
   return withConnection(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
@@ -114,7 +111,6 @@ async function withServer(
   return server === undefined ? options : { ...options, server: [server] };
 }
 
-/** The lease of the instance that the arguments name. */
 function leaseOf(
   context: CliContext,
   options: ConnectionOptions & { readonly registrationId?: string },

@@ -35,7 +35,6 @@ const COLUMNS: readonly Column<InstanceListing>[] = [
   { title: "METADATA", text: ({ instance }) => formatPairs(instance.metadata) },
 ];
 
-/** `weir endpoints SERVICE`: the instances to which agents send a service's requests. */
 export function defineEndpoints(command: Command, context: CliContext): void {
   withConnection(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
@@ -84,7 +83,7 @@ function addressOf({ instance }: InstanceListing): string {
   return formatAddress(instance.address, instance.ports[0]?.port ?? 0);
 }
 
-/** Converts a listing to the stable JSON output format. */
+/** The JSON output format is stable. */
 function asJson(listing: InstanceListing): object {
   const { instance, registeredAtMs } = listing;
   return {

@@ -76,7 +76,6 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
   ),
 });
 
-/** `weir explain SERVICE`: shows where the service's next request goes, and why. */
 export function defineExplain(command: Command, context: CliContext): void {
   withAgentOption(
     withRequestFlags(withConnection(command)),
@@ -141,7 +140,6 @@ async function ask(
   return [await fetchAgentPage(context, options, agent, `/explain?${query}`, PAGE)];
 }
 
-/** Converts a control plane response to the format of the agent's /explain page. */
 function explanationOf(
   service: string,
   response: ResponseOf<"discovery", "explain">,

@@ -30,7 +30,6 @@ const WEIGHT_SOURCE: ExplanationColumn = {
 
 const REASON: ExplanationColumn = { title: "WHY", text: reasonText };
 
-/** Formats the service's endpoints as a table, with the agent's measurements if available. */
 export function explanationTable({ endpoints }: ServiceExplanation, hasColours: boolean): string {
   const isMeasured = endpoints.some(({ measured }) => measured !== null);
   const sources = endpoints.some(({ weightWhy }) => weightWhy) ? [WEIGHT_SOURCE] : [];
@@ -38,7 +37,6 @@ export function explanationTable({ endpoints }: ServiceExplanation, hasColours: 
   return table(columns, endpoints, hasColours);
 }
 
-/** Returns the notes printed after the table, including the source and age of the data. */
 export function explanationNotes(
   { service, policy, hashOn, session, list, endpoints, weights }: ServiceExplanation,
   { client, agent }: { readonly client?: string; readonly agent?: string },

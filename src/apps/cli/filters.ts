@@ -16,7 +16,6 @@ export function collectPair(text: string, former: Metadata = new Map()): Metadat
   return new Map([...former, [key, value]]);
 }
 
-/** True when `metadata` has all of these pairs. */
 export function hasPairs(metadata: Metadata, pairs: Metadata): boolean {
   return [...pairs].every(([key, value]) => metadata.get(key) === value);
 }

@@ -15,7 +15,6 @@ import { withLogFlags } from "./programs/program-flags.ts";
 import { type Programs, runProgram } from "./programs/programs.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
-/** Matches a valid HAProxy backend name. */
 const BACKEND = /^[-\w.:]+$/;
 
 interface HaproxyFlags extends AccessOptions {

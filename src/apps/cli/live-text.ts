@@ -1,7 +1,6 @@
 import type { Terminal } from "./context.ts";
 import { styled } from "./table.ts";
 
-/** Displays text in a terminal, and redraws the text in place on each update. */
 export class LiveText {
   readonly #terminal: Terminal;
   #lineCount = 0;

@@ -15,7 +15,6 @@ const ENDPOINTS = z.object({
 
 const INSTANCES = z.object({ instances: z.array(z.object({ key: z.string() })) });
 
-/** The control plane of an agent on this machine. */
 export interface FoundServer {
   readonly server: string;
   /** The admin address of the agent that uses this control plane. */

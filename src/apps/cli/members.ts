@@ -12,7 +12,6 @@ import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
 import { type Column, printable, table } from "./table.ts";
 
-/** A cluster member, and whether it is the leader. */
 interface Row extends ClusterMember {
   readonly isLeader: boolean;
 }
@@ -40,7 +39,6 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: "NOTE", text: (member) => notesOf(member).join(", ") },
 ];
 
-/** `weir members`: shows the cluster's replicas as seen by one replica, and that replica's NATS connection. */
 export function defineMembers(command: Command, context: CliContext): void {
   withConnection(command).action(async (options: ConnectionOptions) => {
     const cluster = await withApi(context, options, (api) => api.admin.listMembers({}));

@@ -43,7 +43,6 @@ const COLUMNS = (there: string): readonly Column<ServicePlan>[] => [
   { title: "NOTE", text: ({ notes }) => notes.join("; ") },
 ];
 
-/** `weir migrate consul|eureka`: previews a migration, syncs both registries, or removes the copied instances. */
 export function defineMigrate(
   migrate: Command,
   context: CliContext,

@@ -36,7 +36,6 @@ interface Servers {
   readonly isTls: boolean;
 }
 
-/** `weir mirror etcd|zookeeper SERVICE=FOLDER...`: syncs services, so that teams can migrate one service at a time. */
 export function defineMirror(
   mirror: Command,
   context: CliContext,

@@ -9,7 +9,6 @@ export interface OtherResponses<T> {
   readonly failures: readonly { readonly id: string; readonly reason: string }[];
 }
 
-/** Returns the other replicas of the cluster, except those that are dead or have left. */
 export function otherLiveReplicas(cluster: ClusterSummary | undefined): ClusterMember[] {
   const members = cluster?.members ?? [];
   return members.filter(({ isSelf, state }) => !isSelf && state !== "dead" && state !== "left");

@@ -5,13 +5,11 @@ const API_VERSION = "weir/v1";
 
 export const NO_SERVICES = "no services; register one with: weir register orders 127.0.0.1:8081";
 
-/** Prints one JSON document for programs. */
 export function printJson(context: CliContext, fields: object): void {
   const document = { apiVersion: API_VERSION, ...fields };
   context.terminal.out(`${JSON.stringify(document, undefined, 2)}\n`);
 }
 
-/** Prints one line of a stream of JSON documents. */
 export function printJsonLine(context: CliContext, fields: object): void {
   context.terminal.out(`${JSON.stringify({ apiVersion: API_VERSION, ...fields })}\n`);
 }

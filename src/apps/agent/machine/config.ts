@@ -53,7 +53,6 @@ const programSchema = z.preprocess((entry) => {
   return { ...Object(entry), instances: nested.map(withService) };
 }, entrySchema);
 
-/** One entry of `programs`, with the settings of its machine. */
 export interface ProgramConfig extends ApplicationConfig {
   /** The service identity with which the application calls other services. */
   readonly program: ServiceKey;
@@ -67,7 +66,6 @@ export interface MachineConfig extends ApplicationConfig {
 
 type ProgramEntry = z.infer<typeof programSchema>;
 
-/** The complete settings schema of `weir agent`. */
 export const machineSchema = agentSchema.extend({
   programs: setting(
     z
@@ -140,7 +138,6 @@ export function idOfProgram(program: ServiceKey): string {
   return isInstanceId(id) ? id : defaultId(hash64(program).toString(16), "agent");
 }
 
-/** The name of an entry's directory below `programs`. */
 export function directoryOf(program: ServiceKey): string {
   const { namespace, service } = splitServiceKey(program);
   return `${service}.${namespace}`;
@@ -168,7 +165,6 @@ function machineViolations(
   return violations.map(([name = "", description = ""]) => ({ path: [name], description }));
 }
 
-/** Returns an entry's service key, and the settings in which the entry overrides the machine's. */
 function programSettings(entry: ProgramEntry, machine: AgentSettings) {
   const { service: name, listen = "", metadata, upstream, tcp, routes, admin, join: token } = entry;
   const { namespace, service } = splitServiceName(name, machine.namespace);
@@ -235,7 +231,7 @@ function entryViolations(entry: ProgramEntry, machine: AgentSettings): SettingVi
   ];
 }
 
-/** Returns the listen addresses of an entry that have a fixed (non-zero) port. */
+/** Excludes addresses with port 0. */
 function fixedAddresses(of: ProgramConfig): string[] {
   const local = of.upstream.filter(({ names }) => names.length === 0);
   return [

@@ -52,7 +52,7 @@ export interface RunningMachine {
   stop(): Promise<void>;
 }
 
-/** Starts a machine agent. @throws MeshError if its admin port or identity cannot be opened, or no entry can start */
+/** @throws MeshError if the admin port or the identity cannot be opened, or no entry can start */
 export function runMachine(
   config: MachineConfig,
   softwareVersion: string,
@@ -146,7 +146,7 @@ async function startMachine(
   };
 }
 
-/** Opens the proxy of one entry. The entry's own identity takes precedence over the machine's. @throws MeshError */
+/** The entry's own identity takes precedence over the machine's. @throws MeshError */
 async function openProgram(
   given: ProgramConfig,
   machine: Runtime,

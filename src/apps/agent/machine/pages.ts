@@ -9,7 +9,6 @@ import type { Program } from "./programs.ts";
 
 const OF_PROGRAMS = ["/endpoints", "/explain", "/instances", "/resources", "/tap", "/traffic"];
 
-/** The state of the machine that the pages show. */
 export interface MachinePagesInput {
   readonly version: string;
   readonly config: () => unknown;
@@ -18,7 +17,6 @@ export interface MachinePagesInput {
   readonly isFileInForce: () => boolean;
 }
 
-/** One entry of `/programs`. */
 export interface ProgramView {
   readonly service: string;
   /** The address of the entry's request port; `""` if it has none. */
@@ -64,7 +62,6 @@ export function machinePages(input: MachinePagesInput): PlainRoutes {
   };
 }
 
-/** Describes an entry for `/programs` and the start-up banner. */
 export function programView({ config, running, problem, notApplied }: Program): ProgramView {
   return {
     service: config.program,

@@ -12,12 +12,10 @@ import type { Change } from "../runtime/change.ts";
 import type { ChangeQueue } from "../runtime/change-queue.ts";
 import { idOfProgram, type ProgramConfig } from "./config.ts";
 
-/** One entry of `programs`, and its state. */
 export interface Program {
   config: ProgramConfig;
   /** `undefined` while the entry has not started. */
   running: RunningProgram | undefined;
-  /** Why the entry has not started. */
   problem: unknown;
   /** The error with which this entry made the last reload fail. */
   notApplied: unknown;
@@ -27,7 +25,6 @@ export interface Program {
   attempt: Promise<void>;
 }
 
-/** The proxy of one entry of `programs`. */
 export interface OpenProgram {
   readonly application: Application;
   /** Prepares new settings, including a new join token. */
@@ -45,7 +42,6 @@ export interface ProgramsDependencies {
   readonly random: Random;
   readonly log: Log;
   readonly changes: ChangeQueue;
-  /** Opens the identity and the proxy of an entry. */
   open(config: ProgramConfig, cleanup: CleanupStack): Promise<OpenProgram>;
 }
 
@@ -68,7 +64,7 @@ export class Programs {
     this.#programs = configs.map((config) => newProgram(config, config.takeOver));
   }
 
-  /** All entries, in the order of the settings. */
+  /** In the order of the settings. */
   get all(): readonly Program[] {
     return this.#programs;
   }
@@ -177,10 +173,7 @@ export class Programs {
     return reload({ ...config, id }, withEntryErrors(change));
   }
 
-  /**
-   * Starts an entry; never rejects. The join runs outside the change queue, so a slow control plane blocks nothing
-   * else.
-   */
+  /** Never rejects. The join runs outside the change queue, so that a slow control plane blocks nothing else. */
   async #tryStart(program: Program, signal: AbortSignal | undefined): Promise<void> {
     const { config, takeOver } = program;
     // A reload may change or remove the entry during the attempt.

@@ -5,7 +5,6 @@ import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { Change, PortOffer } from "./change.ts";
 
-/** Options for a change that starts a proxy. */
 export interface StartChangeOptions {
   /** Whether to share the ports with the running process that has bound them. */
   readonly takeOver: boolean;

@@ -7,7 +7,6 @@ import type { BindOptions, ListenerSpec } from "../../../shared/listener/listene
  * order of the methods below. Until the commit, nothing may affect the running configuration.
  */
 export interface Change {
-  /** Options for every listener that this change opens. */
   readonly bind: BindOptions;
   /** Whether this change starts the proxy, instead of reloading it. */
   readonly isStart: boolean;
@@ -29,7 +28,6 @@ export interface Change {
   inherit(spec: ListenerSpec): boolean;
 }
 
-/** The port of a listener that is going to close. */
 export interface PortOffer {
   /** The address as configured and as bound, which differ for a host name. */
   readonly addresses: readonly string[];

@@ -3,7 +3,7 @@ import { withLabelsOf } from "../../../client/local-instance.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 
-/** The differences between two lists of local instances. Instances that appear in no list are unchanged. */
+/** Instances that appear in no list are unchanged. */
 export interface InstanceChanges {
   /** Instances that need a new registration, because they are new or their address changed. */
   readonly started: readonly InboundInstance[];

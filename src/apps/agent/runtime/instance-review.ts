@@ -17,14 +17,12 @@ export interface ReviewDependencies {
   whyNotHttp(address: HostPort, maySend: boolean, signal: AbortSignal): Promise<string | undefined>;
 }
 
-/** What a review needs to know about a running instance. */
 export interface ReviewedInstance {
   /** The instance, with the ports on which the application itself listens. */
   readonly placed: InboundInstance;
   enforcesRules(): boolean;
   /** Whether the inbound listener of the port with this index has relayed a successful response. */
   hasServed(portIndex: number): boolean;
-  /** Called when a check has changed the labels. */
   changed(): void;
 }
 

@@ -62,10 +62,7 @@ export class ListenerSet {
     await Promise.all(this.#closing);
   }
 
-  /**
-   * Returns the open listener if it matches the spec. A listener on a fallback port matches only while `mayMove` is
-   * set.
-   */
+  /** A listener on a fallback port matches the spec only while `mayMove` is set. */
   #reusable({ key, address, mayMove }: ListenerSpec): OpenListener | undefined {
     const listener = this.#open.get(key);
     if (listener === undefined || this.#specs.get(key)?.address !== address) return undefined;

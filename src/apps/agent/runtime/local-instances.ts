@@ -52,7 +52,6 @@ interface ServedInstance {
   readonly review: InstanceReview;
 }
 
-/** Keeps the configured instances registered, and serves their inbound listeners. */
 export class LocalInstances {
   readonly #plane: DataPlane;
   readonly #config: () => ProxyConfig;
@@ -79,7 +78,6 @@ export class LocalInstances {
     this.#deps = deps;
   }
 
-  /** The bound addresses of the inbound listeners. */
   get addresses(): string[] {
     return [...this.#current.values()].flatMap(({ listeners }) => [
       ...listeners.addresses.values(),
@@ -244,10 +242,7 @@ export class LocalInstances {
     this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }
 
-  /**
-   * Drains and removes an instance. First waits for a replacement to serve, because a drain without one ends
-   * immediately.
-   */
+  /** First waits for a replacement to serve, because a drain without one ends immediately. */
   async #remove(local: InboundInstance, started: readonly InboundInstance[]): Promise<void> {
     const { clock } = this.#deps;
     const { drainDeadline } = this.#config();

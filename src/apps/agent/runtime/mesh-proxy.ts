@@ -37,7 +37,6 @@ export interface ProxyDependencies
   readonly workers?: TappedWorkers | undefined;
 }
 
-/** A component that contributes to a proxy's readiness and metrics. */
 export interface StatusSource {
   whyNotReady?(): readonly string[];
   closedUpstreams?(): ReadonlyMap<ServiceKey, boolean>;
@@ -148,12 +147,11 @@ export class MeshProxy {
     });
   }
 
-  /** Registers a component that contributes to readiness and metrics. */
   addStatus(source: StatusSource): void {
     this.#statusSources.push(source);
   }
 
-  /** Returns the reasons why the proxy cannot handle requests yet; empty when it is ready. */
+  /** Empty when the proxy is ready. */
   whyNotReady(): string[] {
     const whyShutOut = this.#deps.identity?.whyUnusable?.();
     return [
@@ -168,7 +166,6 @@ export class MeshProxy {
     return whyNotServing(this.plane.instances());
   }
 
-  /** The metrics of this proxy and of its process. */
   metrics(): MetricFamily[] {
     const { clock, softwareVersion, processStats, identity } = this.#deps;
     const { plane } = this;

@@ -36,9 +36,7 @@ import type { ProxyConfig, ProxyPlan, ProxyTraits } from "./settings.ts";
 /** How long a join waits for the control plane, which may be booting at the same time. */
 const JOIN_PATIENCE_MS = 60_000;
 
-/** Options that depend on how the process was started. */
 export interface StartOptions {
-  /** Interrupts the start. */
   readonly signal?: AbortSignal | undefined;
   /** Whether a default port that is in use may be replaced by a free one. Default: `false`. */
   readonly movesDefaultPorts?: boolean;
@@ -58,7 +56,7 @@ export interface Runtime {
   readonly joined: JoinedIdentity | undefined;
 }
 
-/** Opens the certificates, the identity and the state directory of the process. @throws MeshError */
+/** @throws MeshError */
 export async function openRuntime(
   config: ProxyConfig,
   softwareVersion: string,
@@ -92,7 +90,6 @@ export function withKnownReplicas<Config extends ProxyConfig>(
     : config;
 }
 
-/** The options that the agent's role sets for one proxy. */
 export interface ProxyOptions {
   readonly traits: ProxyTraits;
   /** The identity with which the proxy authenticates to the control plane. */
@@ -105,7 +102,6 @@ export interface ProxyOptions {
   readonly caller?: ServiceKey | undefined;
 }
 
-/** The listeners that a role needs under one configuration. */
 export interface RoleListeners {
   readonly requests: readonly ListenerSpec[];
   /** Additional admin listeners, besides the admin port and the metrics port. */
@@ -113,7 +109,6 @@ export interface RoleListeners {
   readonly mayMoveAdmin: boolean;
 }
 
-/** A proxy with the connections and processes that belong to it. */
 export interface OpenProxy {
   readonly proxy: MeshProxy;
   readonly pools: EndpointPools;

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from "node:util";
 import { planReload, type SettingsReloadResult } from "../../../shared/config/reload.ts";
 import type { ProxyConfig } from "./settings.ts";
 
-/** The configuration after a reload, and which settings were applied or need a restart. */
 export interface ReloadPlan<Config> extends SettingsReloadResult {
   readonly settings: Config;
 }
@@ -26,10 +25,7 @@ const DEPENDENTS: Dependents = {
   tokenFile: ["admin"],
 };
 
-/**
- * Decides which of the new settings a running proxy can apply.
- * @param live the settings that can change without a restart
- */
+/** @param live the settings that can change without a restart */
 export function planProxyReload<Config extends ProxyConfig>(
   running: Config,
   wanted: Config,

@@ -7,7 +7,6 @@ import type { SettingSource } from "../../../shared/config/parse-settings.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ProxySettings } from "../config/schema.ts";
 
-/** The configuration that every role has. */
 export interface ProxyConfig
   extends Omit<ProxySettings, "subscribe" | "services" | "traces">,
     WatchPlan,
@@ -59,7 +58,6 @@ function isSet({ sources }: ProxyConfig, name: string): boolean {
   return sources.some((one) => one.name === name && one.source !== "default");
 }
 
-/** Whether a setting was left at its default. */
 export function isDefault({ sources }: ProxyConfig, name: string): boolean {
   return sources.some((one) => one.name === name && one.source === "default");
 }

@@ -12,7 +12,6 @@ export interface TraceDependencies extends Pick<TracingOptions, "clock" | "rando
   openSpans(url: string | undefined): Promise<SpanWriter | undefined>;
 }
 
-/** Sends the spans of a proxy to the collector that its current configuration names. */
 export class TraceExport implements Tracer {
   readonly #deps: TraceDependencies;
   #url: string | undefined;

@@ -6,7 +6,6 @@ import { isDefault } from "../runtime/settings.ts";
 
 type PodSettings = NonNullable<AgentSettings["sidecar"]>;
 
-/** The configuration of an agent that was injected into a Kubernetes pod. */
 export interface SidecarConfig extends ApplicationConfig {
   readonly role: "sidecar";
   readonly sidecar: PodSettings;

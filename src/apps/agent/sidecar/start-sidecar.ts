@@ -29,7 +29,7 @@ const REJOIN_MS = 30_000;
 /** Settings that cannot be reloaded, because the pod's other containers received these addresses at creation. */
 const IN_POD_SPEC = ["listen", "admin", "upstream"];
 
-/** Starts the agent of a pod. @throws MeshError */
+/** @throws MeshError */
 export async function startPodAgent(
   given: SidecarConfig,
   runtime: Runtime,
@@ -98,7 +98,7 @@ function followPodHealth(
   return health;
 }
 
-/** Opens the port for the kubelet's probes and hooks. @throws MeshError LISTEN_FAILED */
+/** @throws MeshError LISTEN_FAILED */
 async function openKubeletPort(
   { host, port, leaveFile }: SidecarSettings,
   agent: Pick<SidecarOptions, "isReady" | "isConnected" | "isServing" | "leave">,

@@ -1,7 +1,6 @@
 import type { ApplicationConfig } from "../application/config.ts";
 import type { PortChoice } from "../application/open-application.ts";
 
-/** The inputs to `choosePorts` other than the settings. */
 export interface PortChoiceContext {
   readonly hasCommand: boolean;
   readonly hasIdentity: boolean;

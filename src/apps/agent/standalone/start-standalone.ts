@@ -11,7 +11,6 @@ import { hasYieldedDefaultPort, recordDefaultPort } from "./io/default-port-reco
 import { choosePorts } from "./port-choice.ts";
 import { takenPortWarnings } from "./taken-ports.ts";
 
-/** Options of `weir agent`. */
 export interface AgentStartOptions extends StartOptions {
   /** The program that the agent is going to start, with its arguments. */
   readonly command?: readonly string[];
@@ -20,7 +19,7 @@ export interface AgentStartOptions extends StartOptions {
 /** A command reads these addresses from its environment, which cannot change while the command runs. */
 const IN_COMMAND_ENVIRONMENT = ["listen", "upstream"];
 
-/** Starts an agent next to its applications. @throws MeshError */
+/** @throws MeshError */
 export async function startStandalone(
   given: StandaloneConfig,
   runtime: Runtime,

@@ -32,7 +32,6 @@ import {
   writeHosts,
 } from "./io/hosts-file.ts";
 
-/** The upstream options that the agent's role sets. */
 export interface UpstreamOptions {
   readonly hasCommand: boolean;
   readonly isInPod: boolean;
@@ -169,7 +168,7 @@ export class Upstreams {
   }
 }
 
-/** Installs the rules of `--capture` permanently. @throws MeshError */
+/** @throws MeshError */
 export async function installPermanentCapture(
   config: ApplicationConfig,
   isInPod: boolean,

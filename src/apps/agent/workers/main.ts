@@ -55,7 +55,6 @@ const ALONE = {
   nameResolver: systemNameResolver,
 };
 
-/** How a worker builds the request listeners of its role. */
 interface WorkerRole {
   listeners(plan: ProxyPlan, change: Change): ListenerSpec[];
   useIssued?(issued: AcmeIssuedState): void;

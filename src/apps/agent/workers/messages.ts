@@ -31,7 +31,6 @@ export interface Credentials {
   readonly trust: Trust;
 }
 
-/** The queries that the primary can send to a worker, with the response type of each. */
 export interface WorkerResponses {
   readonly metrics: readonly MetricFamily[];
   readonly traffic: TrafficCounters;

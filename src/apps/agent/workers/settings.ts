@@ -1,6 +1,5 @@
 import type { ProxyPlan, ProxyTraits } from "../runtime/settings.ts";
 
-/** The configuration that the primary process has committed. */
 export interface CommittedPlan {
   readonly plan: ProxyPlan;
   readonly id: string;
@@ -8,7 +7,6 @@ export interface CommittedPlan {
   readonly addresses: ReadonlyMap<string, string>;
 }
 
-/** The settings with which a worker is started or reloaded. */
 export interface WorkerSettings extends CommittedPlan {
   readonly softwareVersion: string;
   readonly traits: ProxyTraits;

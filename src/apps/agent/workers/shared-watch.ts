@@ -16,7 +16,6 @@ import {
 import type { ServiceChange, ToPrimary } from "./messages.ts";
 import { WorkerView } from "./worker-view.ts";
 
-/** The callbacks that connect one worker to the shared watch. */
 export interface WatchingWorker {
   received(message: ToPrimary): void;
   ended(): void;
@@ -52,7 +51,7 @@ export class SharedWatch {
     return this.#uplink(watch, options);
   };
 
-  /** Adds a worker to the watch. Must be called after `open`. */
+  /** Must be called after `open`. */
   attach(send: Send): WatchingWorker {
     const view = new WorkerView(send);
     this.#views.add(view);

@@ -23,7 +23,6 @@ export interface WorkerPoolOptions<Settings> {
   readonly count: number;
   readonly startWorker: StartWorker<Settings>;
   readonly watch: SharedWatch;
-  /** Returns the first message for a new worker. */
   readonly greeting: () => ToWorker<Settings>;
   /** Called with each message of a worker, and with `undefined` when the worker exits. */
   readonly received: (worker: WorkerProcess<Settings>, message: ToPrimary | undefined) => void;
@@ -31,9 +30,7 @@ export interface WorkerPoolOptions<Settings> {
   readonly log: Log;
 }
 
-/** Starts an agent's worker processes, and restarts any that exit. */
 export class WorkerPool<Settings> {
-  /** The workers that have opened their ports. */
   readonly listening = new Set<WorkerProcess<Settings>>();
   readonly #options: WorkerPoolOptions<Settings>;
   readonly #running = new Set<WorkerProcess<Settings>>();

@@ -8,7 +8,6 @@ interface Followed {
   sent:
     | (Pick<ServiceEntry, "defaults" | "resources"> & { readonly endpoints: Map<string, Endpoint> })
     | undefined;
-  /** The sequence number of the last change sent. */
   sequence: number;
   /** The non-zero in-flight request counts, by registration id. */
   readonly busy: Map<string, readonly [Endpoint, number]>;
@@ -31,7 +30,7 @@ export class WorkerView {
     return [...this.#services.keys()];
   }
 
-  /** Subscribes the worker to a service. @param release called when the worker no longer needs the service */
+  /** @param release called when the worker no longer needs the service */
   follow(entry: ServiceEntry, release: () => void): void {
     this.forget(entry.key);
     this.#services.set(entry.key, { sent: undefined, sequence: 0, busy: new Map(), release });
@@ -43,7 +42,7 @@ export class WorkerView {
     this.#services.delete(key);
   }
 
-  /** Sends a service's changes to the worker, if the worker is subscribed to the service. */
+  /** Does nothing unless the worker is subscribed to the service. */
   publish(
     { key, set, defaults, resources, exists, origin }: ServiceEntry,
     evicted: readonly string[],

@@ -46,7 +46,6 @@ export class Workers implements TappedWorkers {
     this.#options = options;
   }
 
-  /** The admin pages of `proxy`, with the counts of all workers added. */
   pages(proxy: MeshProxy): AdminRoutes {
     this.#pages = new MergedPages(proxy, () => this.#pool);
     return this.#pages.routes();

@@ -34,7 +34,6 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: "LAST SEEN", text: ({ sinceSeenMs }) => formatDuration(sinceSeenMs), isNumeric: true },
 ];
 
-/** `weir access callers|suggest [SERVICE]` */
 export function defineAccess(access: Command, context: CliContext): void {
   const { terminal } = context;
   withConnection(access.command("callers"))
@@ -107,7 +106,7 @@ function suggestion(one: ServiceCallers, say: (line: string) => void) {
   };
 }
 
-/** Formats a resource as YAML. Strings are JSON-quoted, so that YAML cannot read them as another type. */
+/** Strings are JSON-quoted, so that YAML cannot read them as another type. */
 function asYaml({
   kind,
   namespace,

@@ -24,14 +24,12 @@ interface RestoreOptions extends ConnectionOptions {
   readonly toNats?: boolean;
 }
 
-/** The result of a backup, per replica. */
 interface Outcome {
   readonly saved: Map<string, string[]>;
   /** Why a replica is not in the backup, by its id or address. */
   readonly missing: Map<string, string>;
 }
 
-/** `weir backup FOLDER`: saves the state files of each replica in its own subfolder. */
 export function defineBackup(
   command: Command,
   context: CliContext,
@@ -53,7 +51,6 @@ export function defineBackup(
     });
 }
 
-/** `weir restore FOLDER --state-dir DIR`, and `weir restore --to-nats`. */
 export function defineRestore(command: Command, context: CliContext): void {
   withConnection(command)
     .argument("[dir]", "backup directory that `weir backup` created")

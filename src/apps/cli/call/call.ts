@@ -39,7 +39,6 @@ const EXITS: Readonly<Record<string, number>> = {
   DEADLINE_EXCEEDED: EXIT.timeout,
 };
 
-/** `weir call SERVICE METHOD [JSON]`: calls a service as its clients do. */
 export function defineCall(
   command: Command,
   context: CliContext,
@@ -114,7 +113,7 @@ async function callOnce(
   }
 }
 
-/** Parses a `NAME: VALUE` header as curl does, and appends it to the list. */
+/** Parses `NAME: VALUE` as curl does. */
 function collectHeader(text: string, former: readonly Header[] = []): readonly Header[] {
   const [, name, value] = /^([^:\s]+):\s*(.*)$/s.exec(text) ?? [];
   if (name === undefined || value === undefined) {

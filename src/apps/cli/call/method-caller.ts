@@ -10,11 +10,9 @@ export interface MethodCall {
   readonly metadata: readonly (readonly [name: string, value: string])[];
   /** `undefined` for no timeout. */
   readonly timeoutMs: number | undefined;
-  /** Cancels the call. */
   readonly signal: AbortSignal;
 }
 
-/** The final status of a call. */
 export interface CallEnd {
   /** The name of a gRPC status: `OK`, `NOT_FOUND`, ... */
   readonly status: string;

@@ -56,14 +56,12 @@ interface CheckOptions extends ConnectionOptions {
   readonly failOn: Exclude<Severity, "info">;
 }
 
-/** The result of one round of checks. */
 interface CheckRound {
   readonly facts: CheckFacts;
   readonly verdicts: DiagnosisResults;
   readonly failing: readonly Finding[];
 }
 
-/** `weir check`: reports what is wrong, why it matters, and the command that repairs it. */
 export function defineCheck(
   command: Command,
   context: CliContext,

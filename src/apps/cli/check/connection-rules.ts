@@ -21,7 +21,6 @@ const EXPLAINED_CODES: readonly MeshErrorCode[] = [
   "INVALID_ARGUMENT",
 ];
 
-/** Builds a rule that applies only if the first call to the control plane failed. */
 function whenFailed(
   find: (target: TargetFacts, facts: CheckFacts) => RuleViolation[],
 ): CheckRule["find"] {

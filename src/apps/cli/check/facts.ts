@@ -6,7 +6,6 @@ import type { KubernetesRight } from "../../kubernetes/core/needed-rights.ts";
 
 export type CheckRule = Rule<CheckFacts>;
 
-/** The input of the check rules: the mesh state from the API, and the results of local probes. */
 export interface CheckFacts extends MeshFacts {
   readonly target: TargetFacts;
   readonly clock: ClockFacts | undefined;
@@ -21,7 +20,6 @@ export interface CheckFacts extends MeshFacts {
 }
 
 export interface KubernetesFacts {
-  /** The URL of the API server. */
   readonly server: string;
   /** The first Kubernetes API error, which left `accounts` or `podsWithoutAgent` undefined. */
   readonly failure: string | undefined;
@@ -41,7 +39,6 @@ export interface KubernetesAccountFacts {
   readonly missing: readonly KubernetesRight[];
 }
 
-/** The control plane being checked, and the result of connecting to it. */
 export interface TargetFacts extends CheckedReplica {
   readonly usesTls: boolean;
   readonly hasToken: boolean;
@@ -84,7 +81,6 @@ export interface TakenPort {
   readonly detail: string;
 }
 
-/** An agent, seen through its admin port. */
 export interface LocalAgentFacts {
   readonly address: string;
   /** Whether the user named this agent. Only then is a missing agent an error. */
@@ -122,7 +118,6 @@ export interface AgentPages {
   }[];
   /** The agent's request port and the result of probing it; `undefined` if the port is unknown. */
   readonly listener: { readonly address: string; readonly port: PortAnswer } | undefined;
-  /** The certificate files of the agent's ports. */
   readonly certificates: readonly { readonly file: string; readonly expiresAtMs: number }[];
   readonly isOverloaded: boolean;
   /** The current and maximum number of open files; both are 0 when unknown. */

@@ -39,7 +39,7 @@ const INSTANCES = z.object({
 
 const CONFIG = z.array(z.object({ name: z.string(), value: z.unknown().optional() }));
 
-/** Reads an agent's admin pages. @param isAsked whether the user named this address. */
+/** @param isAsked whether the user named this address */
 export async function gatherAgent(
   probe: CheckProbe,
   address: string,

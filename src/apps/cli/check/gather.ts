@@ -39,7 +39,6 @@ const DEFAULT_PORTS = {
   agentListen: { port: 15_001, use: "the agent's proxy port", flag: "weir agent --listen" },
 } as const;
 
-/** What to check, and how to reach it. */
 export interface CheckScope {
   readonly target: Pick<
     TargetFacts,
@@ -47,7 +46,6 @@ export interface CheckScope {
   > & {
     readonly trust: ProbeTrust;
   };
-  /** Connects with the credentials of the command. */
   readonly connect: () => Promise<ControlPlaneApi>;
   /** The namespace whose services are checked; empty for all namespaces. */
   readonly namespace: string;

@@ -7,7 +7,6 @@ import {
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import type { CheckRule, KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
 
-/** The rules that apply only with `--kubernetes`. */
 export const KUBERNETES_RULES: readonly CheckRule[] = [
   {
     id: "kubernetes-unusable",

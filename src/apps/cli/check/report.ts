@@ -13,7 +13,6 @@ export function countBySeverity(findings: readonly Finding[]): Record<Severity, 
   return counts;
 }
 
-/** Formats the human-readable report: what was checked, three lines per finding, and the counts. */
 export function reportText(
   facts: CheckFacts,
   verdicts: DiagnosisResults,
@@ -110,7 +109,7 @@ function agentLine({ address, port, pages }: NonNullable<CheckFacts["agent"]>): 
     : `none at ${address}: ${port.detail}`;
 }
 
-/** Builds the JSON report. Within an API version, fields may be added but never changed or removed. */
+/** Within an API version, fields may be added but never changed or removed. */
 export function reportFields(
   facts: CheckFacts,
   { findings, checked, notChecked }: DiagnosisResults,

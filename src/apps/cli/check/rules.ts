@@ -13,5 +13,5 @@ export const RULES_WITHOUT_KUBERNETES: readonly CheckRule[] = [
   ...AGENT_RULES,
 ];
 
-/** All rules of `weir check`; docs/reference/checks.md lists the same rules. */
+/** docs/reference/checks.md lists the same rules. */
 export const ALL_RULES: readonly CheckRule[] = [...RULES_WITHOUT_KUBERNETES, ...KUBERNETES_RULES];

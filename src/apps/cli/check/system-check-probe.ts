@@ -42,7 +42,6 @@ const NOT_ABOUT_TRUST = [
   "HOSTNAME_MISMATCH",
 ];
 
-/** Probes over real sockets. */
 export const socketCheckProbe: CheckProbe = {
   port: probePort,
   certificate,

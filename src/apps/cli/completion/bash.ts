@@ -60,7 +60,7 @@ function branch(patterns: readonly string[], body: string): string {
   return `    ${patterns.join("|")}) ${body} ;;`;
 }
 
-/** Returns the bash `case` patterns for subcommands: the parent's path, a space, and the name. */
+/** The bash `case` patterns for subcommands: the parent's path, a space, and the name. */
 function knownPaths(verbs: readonly VerbModel[]): string[] {
   return verbs.flatMap(({ path, subcommands }) =>
     subcommands.map(({ name }) => `"${path} ${name}"`),

@@ -18,7 +18,6 @@ const WAIT_PARTS = 20;
 
 const MAX_CANDIDATES = 1_000;
 
-/** A partially typed command line, parsed into its subcommand, operands and options. */
 interface Typed {
   readonly command: Command;
   readonly operands: readonly string[];

@@ -15,7 +15,6 @@ type Shell = keyof typeof SHELLS;
 /** Names with other characters could be split or executed by the shell, so they are not offered. */
 const ONE_WORD = /^[A-Za-z0-9._:@/-]+$/;
 
-/** `weir completion bash|zsh|fish`: prints a completion script, generated from the command definitions. */
 export function defineCompletion(command: Command, { terminal }: CliContext): void {
   command
     .addArgument(

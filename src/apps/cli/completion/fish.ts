@@ -23,7 +23,6 @@ function linesOf(verb: VerbModel, verbs: readonly VerbModel[]): string[] {
   return [...subcommands, ...options, ...choices, ...asked];
 }
 
-/** Returns the fish condition that is true when the command line has selected this subcommand. */
 function conditionOf({ path, subcommands }: VerbModel, verbs: readonly VerbModel[]): string {
   const seen = (words: string): string => `__fish_seen_subcommand_from ${words}`;
   if (path === "") return "__fish_use_subcommand";

@@ -11,7 +11,6 @@ export interface OptionModel {
   readonly choices: readonly string[];
 }
 
-/** The completion data of one subcommand, or of the root command. */
 export interface VerbModel {
   /** The subcommand's words, such as `drain` or `config agent`; `""` for the root command. */
   readonly path: string;
@@ -62,7 +61,6 @@ function operandOf(argument: Argument): VerbModel["operands"][number] {
   return name === "service" || name === "instance" ? name : "other";
 }
 
-/** Returns the options of all subcommands, without duplicates. */
 export function allOptions(verbs: readonly VerbModel[]): OptionModel[] {
   const byName = new Map<string, OptionModel>();
   for (const { options } of verbs) {
@@ -79,7 +77,6 @@ export function namesOf(options: readonly OptionModel[]): string[] {
   return options.flatMap(({ names }) => [...names]);
 }
 
-/** Whether any of the subcommand's arguments is completed with names from the control plane. */
 export function needsServerCompletion({ operands }: VerbModel): boolean {
   return operands.some((operand) => operand !== "other");
 }

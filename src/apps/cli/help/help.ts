@@ -39,7 +39,6 @@ const HELP_LAYOUT: HelpConfiguration = {
   },
 };
 
-/** Applies the help layout to a command and all its subcommands. */
 export function applyHelpLayout(command: Command): void {
   for (const child of command.configureHelp(HELP_LAYOUT).commands) applyHelpLayout(child);
 }

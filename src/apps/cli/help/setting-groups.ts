@@ -3,7 +3,6 @@ import type { DeclaredSetting } from "../../../shared/config/setting.ts";
 /** Setting names by group, both in display order. A name that ends in `*` is a prefix. */
 type Groups = Readonly<Record<string, readonly string[]>>;
 
-/** The first group of every program. */
 export const COMMON = "Common";
 
 /** The group of settings that only Weir itself passes. Help and completion omit these settings. */

@@ -10,7 +10,6 @@ export interface CaOptions {
   readonly certificateTtl?: number;
 }
 
-/** Adds the options that `weir init` and `weir ca rotate` share. */
 export function withCaOptions(command: Command): Command {
   return command
     .option(
@@ -33,7 +32,7 @@ export function parseLifetimeMs(text: string): number {
   return ms;
 }
 
-/** Reads the files named by `--ca-cert` and `--ca-key`. @throws UsageError, or MeshError for an unreadable file */
+/** @throws UsageError, or MeshError for an unreadable file */
 export async function caFilesOf(context: CliContext, options: CaOptions): Promise<CaFiles> {
   const { caCert, caKey, certificateTtl: leafLifeMs } = options;
   if (caCert === undefined && caKey === undefined) return { own: undefined, leafLifeMs };

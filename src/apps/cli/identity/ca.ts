@@ -22,7 +22,6 @@ const DONE: Readonly<Record<string, string>> = {
     "the root is replaced, and all tokens and certificates are void; run `weir init` on a replica's machine for an operator's identity, and let all agents join again",
 };
 
-/** `weir ca status|rotate`. */
 export function defineCa(command: Command, context: CliContext): void {
   withConnection(
     command

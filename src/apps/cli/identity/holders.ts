@@ -7,7 +7,6 @@ import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
 
-/** `weir holders`. */
 export function defineHolders(command: Command, context: CliContext): void {
   withConnection(command).action(async (options: ConnectionOptions) => {
     const { terminal } = context;
@@ -18,7 +17,6 @@ export function defineHolders(command: Command, context: CliContext): void {
   });
 }
 
-/** The warning that commands print when the list of holders is truncated. */
 export function unlistedHoldersWarning(count: number): string {
   return `warning: the list of holders lacks room for the oldest ${formatCountOf(count, "join")}; the audit log has them`;
 }

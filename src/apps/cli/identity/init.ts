@@ -59,7 +59,6 @@ function freeFolder(context: CliContext, local: LocalIdentity, options: FolderOp
   );
 }
 
-/** `weir init`. */
 export function defineInit(command: Command, context: CliContext): void {
   command
     .requiredOption("--state-dir <dir>", "state directory of the first control plane replica")
@@ -237,7 +236,6 @@ function unitLines(token: string): string[] {
   ];
 }
 
-/** `weir join TOKEN`. */
 export function defineJoin(command: Command, context: CliContext): void {
   withFolder(command)
     .argument("[token]", "join token from `weir token create` (env: WEIR_JOIN)")

@@ -63,10 +63,10 @@ export interface LocalIdentity {
   ): Promise<InitResult>;
   /** Points the identity in `folder` to the replica's current address. @returns false if it belongs to another CA */
   followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
-  /** Rotates the CA in a state directory. @returns notes for the operator */
+  /** @returns notes for the operator */
   rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<string[]>;
   /** Lists the credentials that the CA in a state directory accepts, one per line. Needs no private key. */
   accepted(stateDir: string): Promise<string[]>;
-  /** Joins the mesh and stores the identity in `folder`. @returns the SPIFFE IDs */
+  /** @returns the SPIFFE IDs */
   join(credential: JoinOptions, folder: string, addresses: readonly string[]): Promise<string[]>;
 }

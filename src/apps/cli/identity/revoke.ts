@@ -11,7 +11,6 @@ interface RevokeOptions extends ConnectionOptions {
   readonly dryRun?: boolean;
 }
 
-/** `weir token revoke NAME`. */
 export function defineRevoke(command: Command, context: CliContext): void {
   withConnection(
     command.description(

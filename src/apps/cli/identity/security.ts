@@ -13,7 +13,6 @@ import { parseLifetimeMs } from "./ca-options.ts";
 
 type SecurityOptions = ConnectionOptions & { readonly force?: boolean; readonly since?: number };
 
-/** `weir security [permissive|strict]`. */
 export function defineSecurity(
   command: Command,
   context: CliContext,

@@ -27,7 +27,6 @@ interface CreateOptions extends ConnectionOptions {
   readonly bearer?: boolean;
 }
 
-/** `weir token create|list|delete|revoke`. */
 export function defineToken(command: Command, context: CliContext): void {
   withConnection(
     command

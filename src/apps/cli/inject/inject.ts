@@ -22,7 +22,6 @@ interface InjectOptions {
   readonly agentVolume?: string;
 }
 
-/** `weir inject`. It needs neither Kubernetes nor a control plane. */
 export function defineInject(command: Command, context: CliContext): void {
   command
     .option(

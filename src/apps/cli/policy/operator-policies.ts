@@ -5,14 +5,14 @@ import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 
 /** Balancing policies set by operators, which override the policies that instances register. */
 export interface OperatorPolicies {
-  /** Returns the service's policy, or `undefined` if no operator has set a policy. */
+  /** `undefined` if no operator has set a policy. */
   of(name: { readonly namespace: string; readonly service: string }): string | undefined;
 }
 
 /** Errors that are treated as "no policies": old servers lack the API, and a caller may lack the permission. */
 const NONE_TO_SHOW: ReadonlySet<MeshErrorCode> = new Set(["UNIMPLEMENTED", "PERMISSION_DENIED"]);
 
-/** Reads the balancing policies that operators set. @param namespace empty for every namespace. */
+/** @param namespace empty for every namespace */
 export async function operatorPolicies(
   api: ControlPlaneApi,
   namespace: string,

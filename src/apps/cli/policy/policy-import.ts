@@ -23,7 +23,6 @@ interface Imported {
   readonly warning: string;
 }
 
-/** `weir policy import PATH`: copies policies from the file of a single server to another server or a cluster. */
 export function addPolicyImport(policy: Command, context: CliContext): void {
   withConnection(policy.command("import"))
     .description("copy the policies and other resources from another server's state directory")

@@ -22,7 +22,6 @@ interface ApplyOptions extends ChangeOptions {
   readonly file: string;
 }
 
-/** `weir policy ...`: manages operator policies, which override the policies that instances register. */
 export function definePolicy(policy: Command, context: CliContext): void {
   addApply(policy, context);
   addReading(policy, context);

@@ -16,7 +16,6 @@ export type TerminalUse = "none" | "agent" | "shared";
 /** The signals that a terminal sends to all processes of its foreground job. */
 const FROM_TERMINAL: readonly string[] = ["SIGINT", "SIGQUIT", "SIGWINCH"];
 
-/** Returns the signals that shut down an agent that wraps a command. */
 export function stopSignalsOf(more: readonly StopSignal[], terminal: TerminalUse): StopSignal[] {
   const all = [...new Set([...STOP_SIGNALS, ...more])];
   return terminal === "shared" ? all.filter((name) => !FROM_TERMINAL.includes(name)) : all;

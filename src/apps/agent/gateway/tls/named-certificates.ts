@@ -64,7 +64,7 @@ export function certificatesMatchingName(
   return named.length > 0 || best === undefined ? named : withSameNames(those);
 }
 
-/** Returns the certificates issued for exactly this name, or else the matching wildcard certificates. */
+/** Exact names take precedence over wildcards. */
 function withName(all: readonly NamedCertificate[], name: string): NamedCertificate[] {
   // The name is untrusted input, and `checkHost` throws for some characters outside this pattern.
   if (!/^(\*\.)?[\w-][\w.-]*$/.test(name)) return [];
@@ -79,7 +79,6 @@ function fallbackCertificates(all: readonly NamedCertificate[], name: string): N
   return withSameNames(name === "" || forAny.length === 0 ? all : forAny);
 }
 
-/** Returns the certificates that have the same `host` and subject alternative names as the first. */
 function withSameNames(all: readonly NamedCertificate[]): NamedCertificate[] {
   const names = all[0]?.leaf.subjectAltName;
   return all.filter(({ host, leaf }) => host === all[0]?.host && leaf.subjectAltName === names);

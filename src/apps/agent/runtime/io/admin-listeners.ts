@@ -14,7 +14,6 @@ export interface AdminPortOptions {
   readonly isAnnounced: boolean;
 }
 
-/** The admin port, under the key `admin`. */
 export function adminListener(
   address: string,
   pages: AdminRoutes,

@@ -3,7 +3,7 @@ import type { Log } from "../../../../shared/log/log.ts";
 import { reserveOpenFiles } from "../../../../shared/process/open-files.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../../../shared/process/release-memory.ts";
 
-/** Sets the memory and file limits of the process. Call it when the start is complete. */
+/** Call it when the start is complete. */
 export function applyProcessLimits({
   log,
   admission,

@@ -21,7 +21,7 @@ import { whyNotHttp } from "../http-detector.ts";
 
 export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
 
-/** Creates the I/O dependencies with which an agent process sends requests. @throws MeshError */
+/** @throws MeshError */
 export async function requestDependencies(
   settings: {
     readonly sessionKeyFile?: string | undefined;

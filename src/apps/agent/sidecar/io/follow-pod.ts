@@ -11,10 +11,7 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 /** The timeout of the readiness long poll, which a replica answers within 25 s. */
 const POLL_TIMEOUT_MS = 35_000;
 
-/**
- * Long-polls the replicas in turn for the kubelet's readiness result for this pod. @returns a function that stops
- * polling
- */
+/** Long-polls the replicas in turn for the kubelet's result. @returns a function that stops polling */
 export function watchPodReadiness(
   identity: MeshIdentity,
   addresses: readonly string[],
@@ -53,7 +50,7 @@ export function watchPodReadiness(
   };
 }
 
-/** Converts an RPC error to a readiness state. UNIMPLEMENTED means that the replica runs an earlier release. */
+/** UNIMPLEMENTED means that the replica runs an earlier release. */
 function withoutAnswer({ code, message: detail }: MeshError): PodReadiness {
   const isOlder = code === "UNIMPLEMENTED";
   return { state: isOlder ? "unavailable" : "unknown", detail, current: false };

@@ -22,7 +22,7 @@ export interface CaptureRules {
 
 export const PROOF_PORT = 15_005;
 
-/** Builds the nftables rules. They contain only validated addresses and numbers, never names. */
+/** The rules contain only validated addresses and numbers, never names. */
 export function captureRules({
   salt,
   upstreams,

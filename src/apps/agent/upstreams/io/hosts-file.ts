@@ -88,11 +88,10 @@ function systemText(): string {
   }
 }
 
-/** A private hosts file for a child program. */
 export interface PrivateHostsFile {
   /** Returns the wrapper to put before the program's command. The program keeps its pid, user and environment. */
   prefix(env: Readonly<Record<string, string | undefined>>): string[];
-  /** Deletes the hosts file. Call it after the program has exited. */
+  /** Call it after the program has exited. */
   remove(): void;
 }
 

@@ -17,7 +17,7 @@ export function rateLimitKey({ service, limit, key }: LimitName): string {
 
 export type AgentDemand = ProcessDemand & { readonly processCount: number };
 
-/** Sums the demand of all processes, keyed by `rateLimitKey`. */
+/** Keyed by `rateLimitKey`. */
 export function agentDemand(all: Iterable<readonly ProcessDemand[]>): Map<string, AgentDemand> {
   const sums = new Map<string, AgentDemand>();
   for (const one of [...all].flat()) {

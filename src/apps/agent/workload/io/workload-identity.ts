@@ -1,7 +1,6 @@
 import type { MeshIdentity, Svid } from "../../../../identity/mesh-identity.ts";
 import type { Trust } from "../../../../shared/core/trust.ts";
 
-/** One of an agent's identities. */
 export interface WorkloadIdentity {
   svid(): Svid;
   trust(): Trust;

@@ -13,7 +13,7 @@ import type { CallEnd, MethodCall, MethodCaller } from "../method-caller.ts";
 import { fetchDescriptorsByReflection } from "./method-reflection.ts";
 import { MethodRegistry, pathName } from "./method-registry.ts";
 
-/** Calls methods by name at a gRPC target such as `weir:orders`. */
+/** Takes a gRPC target such as `weir:orders`. */
 export class GrpcMethodCaller implements MethodCaller {
   readonly #client: Client;
 
