@@ -6,12 +6,11 @@ import { startGateways } from "./gateways/start.ts";
 import { startServices } from "./services/start.ts";
 
 export interface Controller {
-  /** The routes of the controller's admin port. */
   readonly pages: PlainRoutes;
   stop(): Promise<void>;
 }
 
-/** Starts the configured parts of the controller. Each part connects and reconnects on its own. */
+/** Each part connects and reconnects on its own. */
 export function startController(
   config: ControllerConfig,
   deps: ControllerDependencies,

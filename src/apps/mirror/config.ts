@@ -10,7 +10,6 @@ export interface MirroredPair {
   readonly path: string;
 }
 
-/** The connection settings for the external registry. */
 export interface StoreConfig {
   readonly kind: "etcd" | "zookeeper";
   /** `host:port` of each server. */
@@ -35,7 +34,6 @@ export interface MirrorTask {
   readonly mesh: string;
 }
 
-/** The configuration of `weir mirror`. */
 export interface MirrorConfig extends MirrorTask {
   readonly access: ControlPlaneAccessSettings;
   readonly store: StoreConfig;
@@ -61,7 +59,6 @@ export interface FormerRegistry {
   readonly secret: string | undefined;
 }
 
-/** The configuration of `weir migrate`. */
 export interface MigrationConfig {
   /** `host:port` of each control plane replica. */
   readonly servers: readonly string[];

@@ -80,7 +80,6 @@ export class Exporter {
     void this.#slices.get((slice ?? former)?.service as ServiceKey)?.copy.work();
   }
 
-  /** Compares all Services and slices with the desired state, and performs the writes that are due. */
   work(): void {
     void this.#services.copy.work();
     for (const [key, { copy, present }] of this.#slices) {

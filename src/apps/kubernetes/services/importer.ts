@@ -24,7 +24,6 @@ export class Importer {
   /** The instances that this cluster's controllers have registered, by service and id. */
   readonly #registered = new Map<ServiceKey, Map<string, Endpoint>>();
   readonly #contents = new Map<string, string>();
-  /** The last endpoint list processed for each service. */
   readonly #seen = new Map<ServiceKey, readonly Endpoint[]>();
   #required: ReadonlySet<string> | undefined;
   #isStopped = false;
@@ -99,12 +98,10 @@ export class Importer {
     return this.#register(instanceEntryKey(`${namespace}/${service}`, instanceId));
   }
 
-  /** Retries failed writes immediately. */
   retry(): void {
     this.#copy.retry();
   }
 
-  /** Compares all registered instances with the plan, and performs the writes that are due. */
   work(): void {
     this.plan.endWaits(this.#nowMs);
     void this.#copy.work();

@@ -14,11 +14,11 @@ export interface LeaseOptions {
   readonly mesh: MeshSide;
   /** `undefined` until Kubernetes has been listed. */
   clusterName(): string | undefined;
-  /** Registers again an instance that the control plane does not know. */
+  /** Re-registers an instance that the control plane has lost. */
   restore(lease: LeaseName): Promise<void> | undefined;
 }
 
-/** Renews the leases of imported instances, whichever controller registered them, and whether or not Kubernetes can be reached. */
+/** Renews the leases of imported instances, whichever controller registered them, even without Kubernetes. */
 export class Leases {
   readonly #options: LeaseOptions;
   readonly #log: Log;
@@ -37,7 +37,7 @@ export class Leases {
     this.#renewed.clear();
   }
 
-  /** Renews the leases that are due, service by service. A failed renewal is retried at the next call. */
+  /** A failed renewal is retried at the next call. */
   async work(): Promise<void> {
     const { mesh, restore } = this.#options;
     if (this.#isAtWork) return;

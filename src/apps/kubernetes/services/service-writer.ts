@@ -36,7 +36,6 @@ export class ServiceWriter {
     return matchesExportPattern(this.#patterns, key);
   }
 
-  /** Recomputes the desired Service after the Service or its non-Kubernetes instances have changed. */
   update(key: ServiceKey, endpoints: readonly Endpoint[]): void {
     const service = this.#service(key);
     if (service?.isCreated) this.#present.set(key, namesOf(service.ports));
@@ -61,7 +60,7 @@ export class ServiceWriter {
     return this.#sides.cluster.services.objects.get(key);
   }
 
-  /** Creates or patches the Service. Both requests fail if the Service was changed concurrently. */
+  /** Both the create and the patch request fail if the Service was changed concurrently. */
   async #write(key: ServiceKey): Promise<void> {
     const { kubernetes } = this.#sides.deps;
     const [service, ports] = [this.#service(key), this.#wanted.get(key)];

@@ -12,7 +12,6 @@ const pattern = z.string().refine(isPattern, {
   error: ({ input }) => `${input} names no services; write NAMESPACE/SERVICE or NAMESPACE/*`,
 });
 
-/** The settings of `weir kubernetes` that concern services. */
 export const servicesShape = {
   exportServices: setting(
     words.pipe(z.array(pattern)).default([]),

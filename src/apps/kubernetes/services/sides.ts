@@ -32,7 +32,6 @@ export interface OwnSlice {
 
 type Change<Kept> = (key: string, kept: Kept | undefined, former: Kept | undefined) => void;
 
-/** Receives changes to Kubernetes objects. */
 export interface ClusterListener {
   readonly service: Change<KnownService>;
   readonly pod: Change<KnownPod>;
@@ -76,7 +75,6 @@ export class ClusterSide {
     });
   }
 
-  /** All watches, each with the plural name of its resource kind. */
   get watches(): readonly (readonly [plural: string, FollowedObjects<unknown>])[] {
     const { services, pods, slices, ownSlices } = this;
     const ofSlices = [slices, ownSlices].map((one) => [SLICE.plural, one] as const);
@@ -93,7 +91,6 @@ export class ClusterSide {
   }
 }
 
-/** Receives changes to Weir services, and connection events. */
 export interface MeshListener {
   service(service: CachedService): void;
   connected(): void;

@@ -5,7 +5,6 @@ import { type ExportedSlices, sliceContent } from "./core/exported-slices.ts";
 import { SLICE } from "./core/objects.ts";
 import { type ServiceSyncContext, STARTUP_TRUST_MS } from "./sides.ts";
 
-/** Reconciles the EndpointSlices that the controller writes for one Service. */
 export class SliceWriter {
   /** The contents of the slices that exist, by name. */
   readonly present = new Map<string, string>();

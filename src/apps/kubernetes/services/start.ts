@@ -11,14 +11,12 @@ import { ClusterSide, MeshSide } from "./sides.ts";
 /** The interval for detecting drift that no event reported, and for retrying failed writes. */
 const CHECK_MS = 1_000;
 
-/** The settings of `weir kubernetes` that concern services. */
 export interface ServicesSettings {
   readonly controlPlane: readonly string[];
   readonly clusterName?: string | undefined;
   readonly exportServices: readonly string[];
 }
 
-/** The part of the controller that imports and exports services. */
 export interface ServicesPart extends ControllerPart {
   /** Imports these Services (`NAMESPACE/NAME`) even without the import label. Each call replaces the set. */
   require(services: ReadonlySet<string>): void;

@@ -34,14 +34,14 @@ interface ForeignFields {
 const META_KEY = /^[A-Za-z0-9_-]{1,128}$/;
 const MAX_META_CHARACTERS = 512;
 
-/** Serializes a Consul instance canonically, so that equal instances give equal strings. */
+/** Canonical: equal instances give equal strings. */
 export function serializeConsulInstance(fields: ConsulFields & Partial<ForeignFields>): string {
   const { ID, Address, Port, Tags, Meta, ...foreign } = fields;
   const sorted = Object.fromEntries(Object.entries(Meta).sort());
   return JSON.stringify({ ID, Address, Port, Tags, Meta: sorted, ...foreign });
 }
 
-/** The entry format for Consul. It produces the same metadata as a registration through Weir's Consul API. */
+/** Produces the same metadata as a registration through Weir's Consul API. */
 export const CONSUL_FORMAT: EntryFormat = {
   traffic: "http",
   prefix: "",
@@ -71,10 +71,7 @@ export const CONSUL_FORMAT: EntryFormat = {
   },
 };
 
-/**
- * Returns the name by which Consul clients look up a Weir service.
- * @param metadata the metadata of any instance of the service
- */
+/** @param metadata the metadata of any instance of the service */
 export function consulNameOf(service: string, metadata: Metadata): string {
   return metadata.get(CONSUL_NAME_KEY) ?? service;
 }

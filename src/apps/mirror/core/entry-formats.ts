@@ -74,7 +74,7 @@ const SERVERSET: EntryFormat = {
     }),
 };
 
-/** The entry formats, keyed by their command-line names. */
+/** Keyed by command-line name. */
 export const ENTRY_FORMATS = {
   "grpc-go": GRPC_GO,
   curator: CURATOR,

@@ -21,7 +21,7 @@ const META_KEY = /^[A-Za-z_][A-Za-z0-9._-]*$/;
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Serializes a Eureka instance canonically, without time-dependent fields, so that instances can be compared. */
+/** Canonical and without time-dependent fields, so that instances can be compared. */
 export function serializeEurekaInstance(fields: Fields): string {
   const metadata = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
   return JSON.stringify({
@@ -33,7 +33,7 @@ export function serializeEurekaInstance(fields: Fields): string {
   });
 }
 
-/** The entry format for Eureka. It produces the same metadata as a registration through Weir's Eureka API. */
+/** Produces the same metadata as a registration through Weir's Eureka API. */
 export const EUREKA_FORMAT: EntryFormat = {
   traffic: "http",
   prefix: "",
@@ -70,10 +70,7 @@ export const EUREKA_FORMAT: EntryFormat = {
   },
 };
 
-/**
- * Returns the Eureka application name of a Weir service.
- * @param metadata the metadata of any instance of the service
- */
+/** @param metadata the metadata of any instance of the service */
 export function eurekaNameOf(service: string, metadata: Metadata): string {
   const app = jsonObject(partsOfMetadata(metadata).text)?.["app"];
   return typeof app === "string" ? app : service.toUpperCase();

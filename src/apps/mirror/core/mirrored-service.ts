@@ -27,7 +27,6 @@ export const MIRROR_ENTRY_MARK = "weir:";
 /** The name of a TLS port, as used for Eureka clients. */
 const SECURE_PORT = "https";
 
-/** A Weir service, and the folder of the external registry that it is mirrored with. */
 export interface MirroredService {
   readonly namespace: string;
   readonly service: string;
@@ -122,7 +121,7 @@ function originOf({ registry, path }: MirroredService): string {
   return `${registry}:${path}`;
 }
 
-/** Returns the host and port keys of Weir's native instances, which excludes imported instances. */
+/** Native instances are those that were not imported. */
 export function nativeInstanceAddresses(
   to: MirroredService,
   endpoints: readonly Pick<Endpoint, "address" | "ports" | "metadata">[],
@@ -153,7 +152,7 @@ export interface ForeignEntry extends StoredInstance {
   readonly name: string;
 }
 
-/** Returns the parsed entries that no mirror wrote. Skips invalid entries. */
+/** Skips invalid entries. */
 export function foreignEntries(
   { format }: MirroredService,
   entries: StoredEntries,

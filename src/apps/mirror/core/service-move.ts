@@ -11,7 +11,6 @@ import {
 } from "./mirrored-service.ts";
 import { addressOf } from "./stored-instance.ts";
 
-/** The migration progress of one service. */
 export interface ServiceMigrationProgress {
   readonly service: string;
   /** The service's name in the source registry. */
@@ -22,7 +21,6 @@ export interface ServiceMigrationProgress {
   readonly here: number;
 }
 
-/** The migration plan for one service. */
 export interface ServicePlan extends ServiceMigrationProgress {
   /** The service's health check types in the source registry, such as `http` or `ttl`. */
   readonly checks: readonly string[];
@@ -35,7 +33,6 @@ type WeirInstances = readonly Pick<Endpoint, "address" | "ports" | "metadata">[]
 /** Consul check types that Weir's Consul API does not support. */
 const OTHER_CHECKS = ["alias", "docker", "h2ping", "os_service", "script", "udp"];
 
-/** The maximum number of service names in the progress text. */
 const MAX_NAMES = 10;
 
 /** @param known Weir's instances of the service */

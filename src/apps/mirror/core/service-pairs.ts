@@ -1,14 +1,12 @@
 import { serviceNameOf } from "../../../shared/core/consul-names.ts";
 import { isName } from "../../../shared/core/names.ts";
 
-/** A service's name in Weir and in the source registry. */
 export interface ServicePair {
   readonly service: string;
   /** The service's name in the source registry. */
   readonly path: string;
 }
 
-/** The service names in Weir and in the source registry. */
 export interface ServiceNames {
   readonly theirs: readonly string[];
   /** Weir's services, each with the name by which the source registry's clients look it up. */

@@ -3,14 +3,12 @@ import { parseHostPort } from "../../../shared/core/host-port.ts";
 import { type Address, type Metadata, NO_METADATA } from "../../../shared/core/instance.ts";
 import { exceededJsonLimit } from "../../../shared/core/json-limits.ts";
 
-/** The host and port of an instance. */
 export interface InstanceHostPort {
   /** An IP address without brackets, or a host name. */
   readonly host: string;
   readonly port: number;
 }
 
-/** An instance as an external registry describes it. */
 export interface StoredInstance extends InstanceHostPort {
   readonly metadata: Metadata;
   /** Whether the port accepts only TLS. */
@@ -42,7 +40,6 @@ export function hostAndPort(text: unknown): InstanceHostPort | undefined {
   return validHostPort(parsed?.host, parsed?.port);
 }
 
-/** A host and a port from JSON, if they are valid. */
 export function validHostPort(host: unknown, port: unknown): InstanceHostPort | undefined {
   if (typeof host !== "string" || host === "") return undefined;
   if (typeof port !== "number" || !Number.isInteger(port) || port < 1 || port > 65_535) return;
@@ -81,7 +78,7 @@ export function plainMetadata(value: unknown): Metadata {
   return new Map(pairs);
 }
 
-/** Classifies a host as an IP address or a host name. Validation is left to the control plane. */
+/** Validation is left to the control plane. */
 export function addressOf(host: string): Address {
   const isIp = host.includes(":") || /^\d+\.\d+\.\d+\.\d+$/.test(host);
   return { kind: isIp ? "ip" : "hostname", value: host };

@@ -39,7 +39,6 @@ export interface ImportSource {
   onChange(entry: string, instance: Instance | undefined): void;
 }
 
-/** Returns a key that identifies an instance across all services. */
 export function instanceEntryKey(service: string, id: string): string {
   return `${service}/${id}`;
 }
@@ -71,13 +70,13 @@ export class ImportPlan {
     return this.#wanted.size;
   }
 
-  /** Returns the instance to register, or `undefined` if the entry should not exist. */
+  /** `undefined` if the entry should not exist. */
   instance(entry: string): Instance | undefined {
     const wanted = this.#wanted.get(entry);
     return wanted && importedInstance(wanted);
   }
 
-  /** Updates the plan after a Service or its `isRequired` status has changed. */
+  /** Call this method after a Service or its `isRequired` status has changed. */
   serviceChanged(service: ServiceKey, nowMs: number): void {
     const known = this.#source.services.get(service);
     const isImported =

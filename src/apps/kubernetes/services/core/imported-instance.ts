@@ -36,7 +36,6 @@ const PROTOCOLS = new Map<string, Protocol>([
 /** Metadata keys that Weir interprets, such as `weir-tls`. A pod's labels must not set them. */
 const RESERVED_LABEL = /^(weir[.-]|mirrored-from$|kubernetes\.(pod|cluster|condition)$)/;
 
-/** One endpoint of a Service, with all data needed to build its Weir instance. */
 export interface ImportedEndpoint {
   readonly cluster: string;
   readonly service: ServiceKey;
@@ -47,7 +46,7 @@ export interface ImportedEndpoint {
   readonly pod: KnownPod | undefined;
 }
 
-/** Converts the slices' TCP ports to Weir ports. Keeps the Service's order, since the first port is the default. */
+/** Keeps the Service's order, since the first port is the default. */
 export function importedPorts(
   ofService: readonly KubernetesPort[],
   ofSlices: readonly KubernetesPort[],
@@ -68,7 +67,6 @@ export function importedId(cluster: string, name: string): InstanceId {
   return (isInstanceId(id) ? id : `${hash64(name).toString(16)}@${cluster}`) as InstanceId;
 }
 
-/** Builds the Weir instance to register for a Kubernetes endpoint. */
 export function importedInstance(of: ImportedEndpoint): Instance {
   const { cluster, name, ports, pod } = of;
   const { address, condition, zone, isPod } = of.endpoint;
@@ -95,7 +93,6 @@ export function importedInstance(of: ImportedEndpoint): Instance {
   };
 }
 
-/** Whether the instance's pod is terminating. */
 export function isTerminating({ metadata }: Pick<Endpoint, "metadata">): boolean {
   return metadata.get(CONDITION_KEY) === "terminating";
 }

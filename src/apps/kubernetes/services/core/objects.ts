@@ -22,13 +22,11 @@ export const EXPORT_LABEL = "weir.mesh/export";
 /** Marks a Service that the controller created for `exportServices`, and may therefore change or delete. */
 export const CREATED_LABEL = "weir.mesh/created";
 
-/** The EndpointSlice label that names the slice's Service. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 /** The label on slices that the controller writes. Kubernetes does not modify these slices. */
 export const MANAGED_BY = { key: "endpointslice.kubernetes.io/managed-by", value: "weir.mesh" };
 
-/** A port of a Service or of a slice. */
 export interface KubernetesPort {
   readonly name?: string;
   readonly port?: number;
@@ -57,7 +55,7 @@ export interface SliceEndpoint {
   readonly targetRef?: { readonly kind?: string; readonly name?: string };
 }
 
-/** An EndpointSlice. The API server returns empty lists as `null` or omits them. */
+/** The API server returns empty lists as `null` or omits them. */
 export interface SliceObject extends KubernetesObject {
   readonly addressType: string;
   readonly ports?: readonly KubernetesPort[] | null;
@@ -83,7 +81,6 @@ export interface KnownService {
 export interface KnownPod {
   /** The pod's labels as JSON, which uses less memory than a map and compares quickly. */
   readonly labels: string;
-  /** The service that the pod's own agent registers, if any. */
   readonly agentService: string | undefined;
 }
 
@@ -106,7 +103,6 @@ export interface KnownSlice {
   readonly endpoints: ReadonlyMap<string, KnownEndpoint>;
 }
 
-/** Extracts the fields of a Service that the controller caches. */
 export function knownService({ metadata, spec = {} }: ServiceObject): KnownService {
   const { uid = "", resourceVersion = "", labels = {} } = metadata;
   const isBad = (key: string): boolean => !["true", "false", undefined].includes(labels[key]);
@@ -123,7 +119,6 @@ export function knownService({ metadata, spec = {} }: ServiceObject): KnownServi
   };
 }
 
-/** Extracts the fields of a pod that the controller caches. */
 export function knownPod({ metadata }: KubernetesObject): KnownPod {
   const { labels = {}, annotations = {} } = metadata;
   const hasAgent = labels[AGENT_LABEL] === "true";
@@ -133,7 +128,7 @@ export function knownPod({ metadata }: KubernetesObject): KnownPod {
   };
 }
 
-/** Extracts the cached fields of a slice. Kubernetes uses only the first address of an endpoint. */
+/** Kubernetes uses only the first address of an endpoint. */
 export function knownSlice({ metadata, addressType, ports, endpoints }: SliceObject): KnownSlice {
   const known = new Map<string, KnownEndpoint>();
   for (const { addresses, conditions = {}, zone = "", targetRef } of endpoints ?? []) {

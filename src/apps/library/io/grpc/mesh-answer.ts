@@ -2,7 +2,6 @@ import { status as Code, type experimental, type Metadata } from "@grpc/grpc-js"
 
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 
-/** The listener through which gRPC receives a call's response from the connection. */
 export type CallListener = Parameters<ReturnType<Subchannel["getRealSubchannel"]>["createCall"]>[3];
 
 /**

@@ -83,7 +83,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
     this.#helper.updateState(State.TRANSIENT_FAILURE, picker, failure.problem);
   }
 
-  /** Unsubscribes and destroys all leaves. Each connection closes after its last call in flight. */
+  /** Each connection closes after its last call in flight. */
   #leave(): void {
     this.#unsubscribe();
     this.#unsubscribe = () => undefined;

@@ -8,17 +8,14 @@ import { MeshCall } from "./mesh-call.ts";
 import type { MeshLookupFailure } from "./mesh-registry.ts";
 import { callOfPick } from "./mesh-selector.ts";
 
-/** A connection to one endpoint. */
 export type Leaf = InstanceType<typeof experimental.LeafLoadBalancer>;
 
 /** A snapshot of the connection states. The balancer creates a new picker whenever they change. */
 export interface Connections {
   readonly leaves: ReadonlyMap<ChannelEndpoint, Leaf>;
-  /** The endpoints that have no ready connection. */
   readonly unready: readonly ChannelEndpoint[];
   /** Whether a connection is being established. If so, calls with no ready connection wait. */
   readonly isConnecting: boolean;
-  /** Why the last connection failed. */
   readonly lastError: string;
 }
 
@@ -104,7 +101,6 @@ export class MeshPicker implements experimental.Picker {
   }
 }
 
-/** Fails every call with the same error message. */
 export class RefusingPicker implements experimental.Picker {
   readonly #result: experimental.PickResult;
 

@@ -3,10 +3,8 @@ import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import type { MeshLookupFailure } from "./mesh-registry.ts";
 
-/** The name under which Weir's load balancing policy is registered with gRPC. */
 export const MESH_POLICY = "weir";
 
-/** The result of resolving a channel's target: either a service to call, or a failure for all calls. */
 export type MeshPlan =
   | {
       readonly service: ChannelService;

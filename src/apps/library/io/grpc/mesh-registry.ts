@@ -7,18 +7,15 @@ export const DEFAULT_MESH_NAME = "default";
 /** The number of closed mesh names remembered for error messages. The limit prevents a memory leak. */
 const MAX_CLOSED_NAMES = 100;
 
-/** A mesh that is or was open in this process. */
 export interface RegisteredMesh {
   readonly name: string;
   readonly services: ChannelServices;
-  /** Whether calls that end with UNAVAILABLE are retried. */
   readonly retryUnavailable: boolean;
-  /** Connects to endpoints that use TLS. */
   readonly dialer?: TlsDialer | undefined;
   readonly isOpen: boolean;
 }
 
-/** The reason why a target has no mesh. If `isFinal` is set, waiting will not resolve the problem. */
+/** If `isFinal` is set, waiting will not resolve the problem. */
 export interface MeshLookupFailure {
   readonly problem: string;
   readonly isFinal: boolean;
@@ -63,10 +60,7 @@ export class MeshRegistry {
     return ambiguous(`several meshes are open in this process: ${names}`);
   }
 
-  /**
-   * Calls `listener` when a mesh opens or closes.
-   * @returns a function that unsubscribes
-   */
+  /** Calls `listener` when a mesh opens or closes. @returns a function that unsubscribes */
   subscribe(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

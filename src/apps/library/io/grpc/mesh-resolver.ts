@@ -52,7 +52,7 @@ class MeshResolver implements experimental.Resolver {
     this.#leave();
   }
 
-  /** Finds the target's mesh. A client keeps its mesh while that mesh is open, even if other meshes open. */
+  /** A client keeps its mesh while that mesh is open, even if other meshes open. */
   #lookUp(): void {
     if (this.#mesh?.isOpen) return;
     this.#leave();

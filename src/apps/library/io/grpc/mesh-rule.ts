@@ -41,7 +41,6 @@ export class RuledAttempt {
     );
   }
 
-  /** Starts the call with `create`, applying the rule's changes. */
   start(create: CreateCall, ...[metadata, host, , listener, number]: Parameters<CreateCall>): Call {
     const { path, changes, handling } = this.#route.decision;
     change(metadata, changes?.request);

@@ -5,7 +5,7 @@ import type { Handling } from "../../../../routing/core/service-rules.ts";
 import { CountedCall } from "./counted-call.ts";
 import { RETRY_AT_ONCE } from "./mesh-service-config.ts";
 
-/** The maximum number of cached method configurations. Real applications call fewer methods. */
+/** Real applications call fewer methods. */
 const MAX_METHODS = 1_000;
 
 const NO_CONFIG: MethodConfig = { name: [] };
@@ -45,10 +45,7 @@ export function meshSelector(
   };
 }
 
-/**
- * Returns the configuration for the method, else for its service, else the default. Source: gRPC's
- * service_config.proto.
- */
+/** The method's configuration, else its service's, else the default. Source: gRPC's service_config.proto. */
 function configOf(path: string, configs: readonly MethodConfig[]): MethodConfig {
   const [service = "", method = ""] = path.split("/").filter((part) => part !== "");
   const naming = (wanted: string): MethodConfig | undefined =>

@@ -7,7 +7,7 @@ import {
 } from "@grpc/grpc-js";
 import { MESH_POLICY, MeshConfig, type MeshPlan } from "./mesh-plan.ts";
 
-/** Attempts per call. The limit is low because further attempts are unlikely to succeed. */
+/** Further attempts are unlikely to succeed. */
 const MAX_ATTEMPTS = 3;
 
 /**
@@ -54,7 +54,7 @@ export function meshServiceConfig(plan: MeshPlan, options: ChannelOptions): Serv
   };
 }
 
-/** Parses `grpc.service_config`, which gRPC has validated before creating the resolver. */
+/** gRPC has validated `grpc.service_config` before creating the resolver. */
 function readOption(text: string | undefined): {
   methodConfig?: WrittenMethodConfig[];
   retryThrottling?: ServiceConfig["retryThrottling"];

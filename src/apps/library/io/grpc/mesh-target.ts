@@ -3,10 +3,8 @@ import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../shared/core/names.ts";
 
-/** The URI scheme of gRPC targets for mesh services. */
 export const MESH_SCHEME = "weir";
 
-/** A parsed gRPC client target. */
 export interface MeshTarget {
   /** The name given to `Mesh.connect`. If `undefined`, the only open mesh or the default mesh is used. */
   readonly mesh: string | undefined;

@@ -2,7 +2,6 @@ import type { AttemptEnd } from "../../../../proxy/core/outcome.ts";
 import { classifyConnectError, errorParts } from "../../../../shared/network/error-text.ts";
 import { NOT_SENT, NOT_SENT_DETAIL } from "../../../../shared/network/not-sent.ts";
 
-/** A failure between the proxy and an endpoint, classified for the request path. */
 export interface AttemptFailure {
   readonly end: AttemptEnd;
   readonly detail: string;
@@ -11,7 +10,6 @@ export interface AttemptFailure {
 /** The abort reason for an attempt that reached the endpoint's agent, but not the endpoint itself. */
 export const UNSENT = new Error(NOT_SENT_DETAIL);
 
-/** Whether a response's headers show that the endpoint's agent did not forward the request. */
 export function isNotSent({ connection }: Readonly<Record<string, string | string[] | undefined>>) {
   return connection?.includes(NOT_SENT) === true;
 }
@@ -68,7 +66,6 @@ const PROGRAM_FAULTS: ReadonlySet<string> = new Set([
   "UND_ERR_REQ_CONTENT_LENGTH_MISMATCH",
 ]);
 
-/** Whether the error was caused by the application's request rather than by the endpoint. */
 export function isProgramFault(error: unknown): boolean {
   return PROGRAM_FAULTS.has(errorParts(error).code);
 }

@@ -11,7 +11,6 @@ const MAX_REPLAYED_BYTES = 64 * 1024;
  * retries.
  */
 export class ProgramBody {
-  /** The error thrown by the application's stream, if any. */
   fault: Error | undefined;
   /** True while the upload is waiting for the application's stream to produce more data. */
   isAwaited = false;
@@ -32,12 +31,10 @@ export class ProgramBody {
     return !this.#isConsumed || (this.#isComplete && this.#keptBytes <= MAX_REPLAYED_BYTES);
   }
 
-  /** Whether the body is a stream, whose pace the application controls. */
   get isStream(): boolean {
     return this.#isOnce;
   }
 
-  /** Returns the body for one attempt, in a form that undici accepts. */
   forAttempt(): unknown {
     if (this.#isComplete) return this.#kept;
     return this.#isOnce ? this.#read() : this.#body;
@@ -83,7 +80,7 @@ export class ProgramBody {
   }
 }
 
-/** Converts any body that the platform's `fetch` or undici's `request` accepts to one for undici's pools. */
+/** Converts any body that the platform's `fetch` or undici's `request` accepts. */
 function sendable(body: unknown): unknown {
   if (body instanceof Readable) return bytesIfFullyBuffered(body);
   if (body instanceof URLSearchParams) return blobOf(body);

@@ -46,7 +46,6 @@ import { deliverRuleResponse } from "./own-response.ts";
 import { SocketMeter } from "./socket-meter.ts";
 import type { UpstreamPools } from "./upstream-pools.ts";
 
-/** The state shared by all HTTP requests of one mesh dispatcher. */
 export interface DispatchContext {
   readonly pools: UpstreamPools;
   /** Replaces the client address in hash policies, since an in-process caller has no address. */
@@ -173,7 +172,6 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#controller?.resume();
   }
 
-  /** Called by the application to cancel the request. */
   abort(reason: Error): void {
     if (this.#isOver) return;
     this.aborted = true;

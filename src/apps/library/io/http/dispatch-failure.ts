@@ -3,7 +3,6 @@ import { MeshError, type MeshErrorCode } from "../../../../shared/core/mesh-erro
 import { isProgramFault } from "./attempt-error.ts";
 import type { ProgramBody } from "./dispatch-body.ts";
 
-/** Error codes for requests without a response, by reason. */
 const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
   NR: "SERVICE_NOT_FOUND",
   UH: "NO_ENDPOINT",

@@ -4,7 +4,7 @@ import type { HeaderChanges, MessageChanges } from "../../../../routing/core/mes
 
 type Headers = Dispatcher.DispatchOptions["headers"];
 
-/** Adds a header unless it is set. @param name in lower case */
+/** Keeps an existing header. @param name in lower case */
 export function withHeader(
   headers: Headers | undefined,
   name: string,
@@ -31,7 +31,7 @@ export function headerValue(headers: Headers | undefined, name: string): string 
   return values.join(", ");
 }
 
-/** Applies a rule's changes to request headers. Returns a flat list of alternating names and values. */
+/** Returns a flat list of alternating names and values. */
 export function changedHeaders(headers: Headers, { host, request }: MessageChanges): string[] {
   const kept = [...pairsOf(headers)].flatMap(([key, value]) => {
     const name = key.toLowerCase();
@@ -41,7 +41,6 @@ export function changedHeaders(headers: Headers, { host, request }: MessageChang
   return [...kept, ...(request?.added.flat() ?? [])] as string[];
 }
 
-/** Applies a rule's changes to the parsed headers of a response, in place. */
 export function changeParsedHeaders(
   headers: Record<string, string | string[] | undefined>,
   changes: HeaderChanges | undefined,
@@ -51,7 +50,7 @@ export function changeParsedHeaders(
   for (const [name, value] of changes.added) appendParsedHeader(headers, { name, values: [value] });
 }
 
-/** Applies a rule's changes to raw headers, a flat list of alternating names and values. */
+/** Raw headers are a flat list of alternating names and values. */
 export function changeRawHeaders(
   headers: readonly (string | Buffer)[],
   changes: HeaderChanges | undefined,
@@ -102,10 +101,7 @@ function everyOther(list: readonly string[]): string[] {
   return list.filter((_, i) => i % 2 === 0);
 }
 
-/**
- * Removes a header from a flat list of alternating names and values.
- * @param name in lower case
- */
+/** @param rawHeaders alternating names and values @param name in lower case */
 export function withoutHeader<Part extends string | Buffer>(
   rawHeaders: readonly Part[],
   name: string,
@@ -116,7 +112,6 @@ export function withoutHeader<Part extends string | Buffer>(
   });
 }
 
-/** Appends a header's values to the parsed headers of a response, after the endpoint's own values. */
 export function appendParsedHeader(
   headers: Record<string, string | string[] | undefined>,
   added: AddedHeader | undefined,
@@ -126,7 +121,6 @@ export function appendParsedHeader(
   headers[added.name] = values.length === 1 ? values[0] : values;
 }
 
-/** Appends a header to raw headers, a flat list of alternating names and values. */
 export function appendRawHeader(
   headers: readonly (string | Buffer)[],
   added: AddedHeader | undefined,

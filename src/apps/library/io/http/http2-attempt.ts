@@ -25,12 +25,10 @@ type Chunks = AsyncIterable<string | Uint8Array> | Iterable<string | Uint8Array>
  * - does not check a streamed body against its Content-Length.
  */
 export class Http2Attempt implements Handler {
-  /** The options to pass to `dispatch` together with this handler. */
   readonly options: Dispatcher.DispatchOptions;
   readonly #handler: Handler;
   #stream: ClientHttp2Stream | undefined;
   #hasEndStream = false;
-  /** Bytes received but not yet passed to the handler. */
   #unreadBytes = 0;
   #isOver = false;
 

@@ -4,7 +4,7 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { type DispatchContext, DispatchExchange } from "./dispatch-exchange.ts";
 import { meshHost } from "./mesh-host.ts";
 
-/** The maximum number of cached origins. It guards against an application that generates origins. */
+/** Guards against an application that generates origins. */
 const MAX_ORIGINS = 1_000;
 
 export interface MeshDispatcherOptions extends Omit<DispatchContext, "isCut"> {
@@ -49,7 +49,7 @@ export class MeshDispatcher extends Dispatcher {
     return false;
   }
 
-  /** Rejects new requests to the mesh. Requests in flight continue. */
+  /** Requests in flight continue. */
   refuse(): void {
     this.#isClosed = true;
   }

@@ -27,11 +27,7 @@ export type MeshFetch = Fetcher["fetch"];
 /** Captured at load time, because an application may replace the globals with `mesh.fetch` or undici's classes. */
 const { fetch, FormData, Request } = globalThis;
 
-/**
- * The platform's `fetch` over a dispatcher.
- *
- * @returns a `fetch` that rejects with the MeshError itself when the mesh refused the request.
- */
+/** @returns a `fetch` that rejects with the MeshError itself when the mesh refused the request */
 export function meshFetch(dispatcher: Dispatcher): MeshFetch {
   return async (input: Input, init?: Init) => {
     const request = await ownRequest(input);

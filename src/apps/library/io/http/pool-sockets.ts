@@ -16,7 +16,7 @@ export class PoolSockets<Pool> {
     });
   }
 
-  /** Returns the open sockets to one process, grouped by pool. Includes retired pools. */
+  /** Includes retired pools. */
   of(key: string): ReadonlyMap<Pool, ReadonlySet<Socket>> {
     return this.#byKey.get(key) ?? new Map();
   }

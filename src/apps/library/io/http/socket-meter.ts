@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { CloseEvent, MeteredConnection } from "../../../../telemetry/core/connection-meter.ts";
 
-/** Measures an upgraded connection by the counters of its socket, because the application reads and writes the socket itself. */
+/** Measures an upgraded connection by its socket's counters, because the application uses the socket directly. */
 export class SocketMeter implements MeteredConnection {
   readonly #socket: Socket;
   readonly #requestBytes: number;

@@ -62,7 +62,7 @@ interface PoolEntry {
   readonly waiting: Send[];
 }
 
-/** Connection pools, one per endpoint process and HTTP version. */
+/** One pool per endpoint process and HTTP version. */
 export class UpstreamPools {
   readonly #entries = new Map<string, PoolEntry>();
   readonly #closing = new Set<Pool>();
@@ -79,7 +79,6 @@ export class UpstreamPools {
     this.#sweeper.unref();
   }
 
-  /** Number of pools. */
   get size(): number {
     return this.#entries.size;
   }
@@ -92,7 +91,7 @@ export class UpstreamPools {
     else sendNow(entry, send);
   }
 
-  /** Finds or creates a pool. A pool's connection limit is fixed at creation. */
+  /** A pool's connection limit is fixed at creation. */
   #entryFor(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean): PoolEntry {
     const key = isHttp2 ? target.key + HTTP2_SUFFIX : target.key;
     const entry = this.#entries.get(key);
@@ -183,7 +182,6 @@ export class UpstreamPools {
     }
   }
 
-  /** Closes all connections at once. */
   async destroy(): Promise<void> {
     clearInterval(this.#sweeper);
     clearInterval(this.#nameCheck);
