@@ -8,7 +8,6 @@ import type { Protocol } from "../shared/core/instance.ts";
 import type { MeteredConnection } from "../telemetry/core/connection-meter.ts";
 import type { AttemptEnd } from "./core/outcome.ts";
 
-/** A service's limits for one attempt. */
 export interface AttemptLimits {
   readonly connectTimeoutMs: number;
   /** The part of `connectTimeoutMs` allowed for opening a connection. Defaults to the whole timeout. */
@@ -20,7 +19,6 @@ export interface AttemptLimits {
   readonly poolSharers?: number;
 }
 
-/** Receives the outcome of an attempt. */
 export interface AttemptListener {
   /** Whether the endpoint should be asked to report its load with the response. */
   readonly wantsReport: boolean;
@@ -118,7 +116,6 @@ export type ReasonFlag =
 /** `not-sent`: the endpoint received none of the request. `broken`: the connection failed before a response. */
 export type ForwardedFailureKind = "not-sent" | "broken";
 
-/** The path that is forwarded to an endpoint. */
 export interface RoutedPath {
   /** Includes the query string. */
   readonly path: string;
@@ -178,7 +175,6 @@ export interface Exchange {
    * sending.
    */
   readonly halfClosedForMs?: number | undefined;
-  /** The final status code of a gRPC call. */
   readonly grpcStatus?: number | undefined;
   /** Whether a filter in this process sent the request. Default: `false`. */
   readonly isOwn?: boolean;
@@ -250,7 +246,6 @@ export interface RejectedRequest extends Pick<Exchange, "clientAddress" | "calle
   readonly reason: ReasonFlag;
 }
 
-/** Handles the requests that a listener accepts. */
 export interface ExchangeHandler {
   /** @param via the target host of the tunnel or upstream port through which the request arrived, if any */
   handle(exchange: Exchange, via?: string): void;
@@ -271,7 +266,6 @@ export interface ExchangeHandler {
   hasLeft?(host: string): boolean;
 }
 
-/** A header that the mesh adds to the final response. */
 export interface AddedHeader {
   /** In lower case. */
   readonly name: string;

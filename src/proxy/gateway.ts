@@ -1,7 +1,6 @@
 import type { CertificateState } from "../shared/core/gateway-report.ts";
 import type { ExchangeHandler } from "./exchange.ts";
 
-/** The Route whose rules a port exposes. */
 export interface ExposedRoute {
   readonly namespace: string;
   readonly service: string;
@@ -15,7 +14,6 @@ export interface PublicCertificate {
   readonly host?: string | undefined;
 }
 
-/** One port of a gateway. */
 export interface PublicPort {
   readonly listen: string;
   readonly route: ExposedRoute;
@@ -45,7 +43,6 @@ export interface GatewaySettings {
   readonly acme: AcmeSettings | undefined;
 }
 
-/** The ACME certificate authority that issues a gateway's certificates. */
 export interface AcmeSettings {
   readonly directory: string;
   readonly email: string | undefined;
@@ -60,7 +57,6 @@ export interface AcmeIssuedState {
   readonly challenges: readonly { readonly token: string; readonly answer: string }[];
 }
 
-/** The certificates of open public ports. */
 export interface PublicCertificates {
   useIssued(issued: AcmeIssuedState): void;
   /** Whether the ACME port has a certificate file for this name or wildcard that is not about to expire. */

@@ -9,7 +9,7 @@ const ALLOW_ORIGIN = "access-control-allow-origin";
 const ALLOW_CREDENTIALS = "access-control-allow-credentials";
 const EXPOSE_HEADERS = "access-control-expose-headers";
 
-/** The CORS headers that are removed from the service's response, because the rule overrides them. */
+/** Removed from the service's response, because the rule overrides them. */
 const REMOVED: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CREDENTIALS, EXPOSE_HEADERS]);
 
 /**
@@ -27,7 +27,7 @@ const NO_PERMISSION = {
 /** Source: Gateway API, HTTPCORSFilter. */
 const DEFAULT_MAX_AGE_SECONDS = 5;
 
-/** The CORS filter: answers preflight requests and adds CORS response headers. Source: Fetch standard, CORS protocol. */
+/** Source: Fetch standard, CORS protocol. */
 export const open: FilterFactory<"cors"> = ({ spec }) => {
   const { allowOrigins, allowCredentials = false, exposeHeaders = [] } = spec;
   const allowed = new RegExp(`^(?:${allowOrigins.map(patternOf).join("|")})$`, "i");
@@ -62,10 +62,7 @@ function patternOf(origin: string): string {
   return plain.replace(/[.+[\]]/g, "\\$&").replace("*", "[\\w.-]+");
 }
 
-/**
- * Builds the preflight's allow headers. `*` echoes the request, as browsers ignore `*` for credentials and
- * Authorization.
- */
+/** `*` echoes the request, because browsers ignore `*` for credentials and Authorization. */
 function grants(spec: CorsSpec, exchange: Exchange, method: string): HeaderList {
   const { allowMethods = [], allowHeaders = [], maxAge = DEFAULT_MAX_AGE_SECONDS } = spec;
   const listed = (names: readonly string[], asked: string) =>

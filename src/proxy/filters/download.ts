@@ -2,7 +2,6 @@ import { sendRequest } from "../../shared/http/http-request.ts";
 import { errorText } from "../../shared/network/error-text.ts";
 import type { TokenTools } from "./filter-dependencies.ts";
 
-/** See `TokenTools.download`. */
 export const download: TokenTools["download"] = async (uri, { timeoutMs, maxBodyBytes }) => {
   try {
     const response = await sendRequest(uri, { timeoutMs, maxBodyBytes, agent: "environment" });

@@ -29,7 +29,7 @@ const ALWAYS_SENT = ["authorization", "cookie", "accept"];
 
 const WARNINGS_PER_SECOND = 0.1;
 
-/** The external auth filter: sends each request's headers to a mesh service, and admits the request only on 2xx. */
+/** Sends each request's headers to a mesh service, and admits the request only on 2xx. */
 export const open: FilterFactory<"externalAuth"> = (use, context) => {
   const { spec, service: own, rule } = use;
   const { path = "/", port, allowedHeaders = [], allowedResponseHeaders = [] } = spec;

@@ -24,7 +24,6 @@ const FILES: { readonly [Field in FilterField]: () => Promise<{ open: FilterFact
 /** The filters that also run for rejected requests, so that browsers can read the error and logs can trace it. */
 const FOR_ALL: readonly FilterField[] = ["requestId", "networks", "cors"];
 
-/** Runs requests through the filters of their rules. */
 export class FilterChain {
   readonly #context: FilterRuntime;
   readonly #loaded = new Map<FilterField, FilterFactory<FilterField>>();

@@ -24,7 +24,6 @@ export type CallResult = CallResponse | string;
 
 export type SignatureFault = "malformed" | "unknown-key" | "bad-signature";
 
-/** The keys of a JSON Web Key Set. */
 export interface VerifyingKeys {
   /** Checks the signature only. @returns the payload */
   verify(token: string): Promise<Readonly<Record<string, unknown>> | SignatureFault>;
@@ -52,6 +51,5 @@ export interface TokenTools {
 export interface FilterDependencies {
   /** @param done is called once. @returns `undefined` for an invalid request, after calling `done` with the error */
   exchangeFor(call: FilterHttpRequest, done: (result: CallResult) => void): Exchange | undefined;
-  /** Loads the token tools on demand. */
   tokenTools(): Promise<TokenTools>;
 }

@@ -46,7 +46,6 @@ export class FilterContext {
   readonly trustedProxies: TrustedProxies;
   /** The headers that the request's rules add to the response. */
   readonly ruleHeaders: HeaderList;
-  /** The message changes that the filters have made so far. */
   changes: MessageChanges | undefined;
   /** The claims of the request's verified token. */
   claims: Claims | undefined;
@@ -71,7 +70,7 @@ export class FilterContext {
   }
 }
 
-/** Builds a 401 or 403 response. @param why completes the sentence "the rule NAME …" */
+/** @param why completes the sentence "the rule NAME …" */
 export function denial(
   { rule, owner }: FilterUse,
   status: 401 | 403,

@@ -2,7 +2,6 @@ import { withDefaults } from "../../routing/core/message-changes.ts";
 import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
 import type { FilterFactory } from "./filter.ts";
 
-/** The fixed response filter: answers the request without calling a service. */
 export const open: FilterFactory<"response"> = ({ spec, rule }) => {
   const { status = 200, body = "", contentType = "text/plain; charset=utf-8" } = spec;
   const type =

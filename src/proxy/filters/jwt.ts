@@ -34,7 +34,6 @@ const FAULTS: Readonly<Record<SignatureFault, string>> = {
   "bad-signature": "has a wrong signature",
 };
 
-/** Checks the tokens of one issuer. */
 interface Verifier {
   readonly issuer: string;
   /** The claims of a token that this issuer's keys have verified before. */

@@ -2,7 +2,7 @@ import { GRPC_RESOURCE_EXHAUSTED } from "../core/grpc-status.ts";
 import type { OwnResponse } from "../exchange.ts";
 import type { FilterFactory } from "./filter.ts";
 
-/** The body size filter: rejects an oversized declared length at once, and a streamed body when it exceeds the limit. */
+/** Rejects an oversized declared length at once, and a streamed body when it exceeds the limit. */
 export const open: FilterFactory<"maxBody"> = ({ spec: maxBytes, rule }) => {
   const refusal: OwnResponse = {
     status: 413,

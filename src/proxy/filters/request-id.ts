@@ -7,7 +7,7 @@ const REMOVED: ReadonlySet<string> = new Set([HEADER]);
 /** Covers the ids of the common load balancers, and nothing that would need escaping in a log. */
 const PLAIN_ID = /^[\w.:/+=@-]{1,128}$/;
 
-/** The request id filter: adds an id to request and response. Only a trusted proxy's id is kept, to prevent spoofing. */
+/** Adds an id to request and response. Only a trusted proxy's id is kept, to prevent spoofing. */
 export const open: FilterFactory<"requestId"> =
   (_, { newId }) =>
   (filterContext) => {

@@ -12,7 +12,6 @@ const OPTIONS = {
 /** The maximum number of keys to try for a token that has no key id. */
 const MAX_CANDIDATES = 8;
 
-/** See `TokenTools.parseVerifyingKeys`. */
 export function parseVerifyingKeys(text: string): VerifyingKeys | undefined {
   let keys: ReturnType<typeof createLocalJWKSet>;
   try {

@@ -21,7 +21,6 @@ const FRAMING = /^(?:content-length|transfer-encoding)$/i;
 const ROUTING =
   /^(?:host|connection|te|upgrade|authorization|proxy-.*|cookie|x-forwarded-.*|x[-_]weir[-_].*)$/i;
 
-/** Whether a field must not be a trailer. */
 export function isForbiddenTrailer(name: string, isRequest: boolean): boolean {
   return FRAMING.test(name) || (isRequest && ROUTING.test(name));
 }
@@ -48,7 +47,7 @@ export class ChunkScanner {
   trailers = "";
   /** Why the body is invalid; `""` while it is valid. */
   fault = "";
-  /** The number of content bytes so far, excluding the chunk framing. */
+  /** Excludes the chunk framing. */
   contentBytes = 0;
   #part: Part = "size";
   /** The chunk size while its digits are parsed; afterwards, the chunk's remaining bytes. */

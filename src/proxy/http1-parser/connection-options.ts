@@ -2,7 +2,7 @@ import type { HeaderChanges } from "../../routing/core/message-changes.ts";
 import { PUBLIC_HEADER } from "../core/public-request.ts";
 import { HeadFields, withoutSpaces } from "./head-fields.ts";
 
-/** Parsed Connection header. Source: RFC 9110, 7.6.1. */
+/** Source: RFC 9110, 7.6.1. */
 export interface ConnectionOptions {
   readonly isClose: boolean;
   readonly isKeepAlive: boolean;
@@ -57,7 +57,7 @@ export function withoutFields(lines: string, names: ReadonlySet<string>): string
   return kept;
 }
 
-/** Applies a rule's header removals and additions. @param lines complete header lines */
+/** @param lines complete header lines */
 export function applyHeaderLineChanges(
   lines: string,
   { removed, lines: added }: HeaderChanges,
@@ -96,7 +96,6 @@ export function fieldValue(text: string, wanted: string): string {
   return value;
 }
 
-/** Appends a value to a comma-separated list. */
 export function appendToCommaList(list: string, value: string): string {
   if (list === "") return value;
   return value === "" ? list : `${list}, ${value}`;

@@ -18,12 +18,10 @@ const CR = 13;
 const SPACE = 32;
 const COLON = 58;
 
-/** Whether a character is allowed in a method or in a field's name. */
 export function isNameCode(code: number): boolean {
   return ((CLASSES[code] ?? 0) & NAME) !== 0;
 }
 
-/** Whether a character is allowed in a field's value. */
 export function isValueCode(code: number): boolean {
   return ((CLASSES[code] ?? 0) & VALUE) !== 0;
 }
@@ -45,7 +43,6 @@ export function canBeginHead(bytes: Uint8Array, from: number): boolean {
  * Uses positions instead of strings, because most fields are only copied.
  */
 export class HeadFields {
-  /** Start of the current field's line. */
   lineStart = 0;
   nameEnd = 0;
   /** Start and end of the value, without the surrounding spaces. */
@@ -96,7 +93,7 @@ export class HeadFields {
     return (spaces === 0 || isOneSpace) && this.valueEnd + 2 === this.lineEnd;
   }
 
-  /** Whether the current field has this name. @param name in lower case */
+  /** @param name in lower case */
   is(name: string): boolean {
     if (this.nameEnd - this.lineStart !== name.length) return false;
     for (let at = 0; at < name.length; at++) {

@@ -12,7 +12,6 @@ import { type KnownName, knownName } from "./known-names.ts";
 import { readLatin1 } from "./latin1.ts";
 import type { Refusal } from "./refusal.ts";
 
-/** Why a request's head is invalid. */
 export interface HeadFault {
   readonly status: number;
   /** The rest of a sentence that begins with "Bad request: ". */
@@ -89,7 +88,6 @@ export class RequestHead {
   readonly target: string;
   /** True for HTTP/1.0: no chunked bodies, and the connection closes unless the client asks for keep-alive. */
   readonly isOld: boolean;
-  /** The original text, to look up other fields. */
   readonly text: string;
   host = "";
   /** Whether `lines` contain Host. */
@@ -164,12 +162,10 @@ export class RequestHead {
     return this.isChunked || this.contentLength > 0;
   }
 
-  /** Whether the client keeps its connection open for another request. */
   get keepsConnection(): boolean {
     return this.isOld ? this.options.isKeepAlive : !this.options.isClose;
   }
 
-  /** Returns a new BodyFraming that finds the end of this request's body. */
   bodyFraming(): BodyFraming {
     if (this.isChunked) return new BodyFraming("chunked", 0, true);
     return this.hasBody ? new BodyFraming("length", this.contentLength) : NO_BODY;

@@ -56,7 +56,6 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   #phase: Phase = "connecting";
   #connection: RequestCarrier | undefined;
   #isReused = false;
-  /** When waiting for a connection began. */
   #waitsSinceMs = 0;
   #openedBefore = 0;
 
@@ -151,7 +150,6 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     }
   }
 
-  /** The client has sent more of its body. */
   uploaded(): void {
     const { upload, client } = this.#context;
     if (this.#phase === "relaying") client.timer.start(this.#limits.idleTimeoutMs);
@@ -179,7 +177,6 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     else this.#end("client-gone", 0, "the client closed the connection");
   }
 
-  /** The timeout of the current phase has passed. */
   timePassed(): void {
     const { upload, client } = this.#context;
     switch (this.#phase) {
@@ -232,7 +229,6 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     if (report !== undefined) this.#listener.reported(report);
   }
 
-  /** Advances the attempt according to the response's state. */
   #follow(): void {
     const { state, fault } = this.response;
     const { upload, head, client } = this.#context;

@@ -51,7 +51,6 @@ const HTTP2_PREFACE_HEAD = "PRI * HTTP/2.0\r\n\r\n";
 
 const NOTHING = Buffer.alloc(0);
 
-/** What a client's connection waits for. */
 type Phase = "idle" | "head" | "answer" | "closing";
 
 /** A client's HTTP/1.1 connection. Reads requests one at a time, each after the response to the previous one. */
@@ -137,7 +136,6 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     return this.#isLast ? CLOSE_LINES : KEEP_LINES;
   }
 
-  /** Sends an error response from the agent itself. */
   refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void {
     const dated = addDateIfPublic(refusal, this.#context.trusts !== undefined);
     this.write("", refusalBytes(dated, this.connectionLines(isLast), isHead));
@@ -320,7 +318,6 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     return socket;
   }
 
-  /** Rejects an invalid request or an unauthenticated client, and closes the connection. */
   #refuseConnection(refusal: Refusal): void {
     this.#context.handler.rejected?.({
       ...refusal,

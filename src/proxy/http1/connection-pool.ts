@@ -16,7 +16,6 @@ import { StreamOpenThrottle } from "../mux/stream-pace.ts";
 import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
 import { ResponseHeads } from "./response-head.ts";
 
-/** A request that waits for a connection to an endpoint. */
 export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
   connected(connection: Carrier): void;
   connectFailed(error: Error): void;
@@ -24,14 +23,11 @@ export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
   foundNoRoom(): void;
 }
 
-/** Provides connections to one endpoint for HTTP/1.1 requests. */
 export interface RequestPool extends WaitedPool {
   readonly heads: ResponseHeads;
   /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
   take(waiter: ConnectionWaiter, limits: AttemptLimits): RequestCarrier | undefined;
-  /** Removes a waiter that no longer needs a connection. */
   forget(waiter: ConnectionWaiter): void;
-  /** Returns a reusable connection to the pool. */
   release(connection: RequestCarrier, keepAliveSeconds?: number): void;
 }
 
@@ -110,7 +106,6 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     return this.#all.size === 0 && this.#waiting.size === 0 && this.#shared.size === 0;
   }
 
-  /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
   take(
     waiter: ConnectionWaiter<EndpointConnection>,
     limits: AttemptLimits,
@@ -128,12 +123,10 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     return undefined;
   }
 
-  /** Removes a waiter that no longer needs a connection. */
   forget(waiter: ConnectionWaiter<EndpointConnection>): void {
     this.#waiting.delete(waiter);
   }
 
-  /** Returns a reusable connection to the pool. */
   release(connection: EndpointConnection, keepAliveSeconds = MAX_IDLE_SWEEPS + 1): void {
     connection.user = undefined;
     // The connection may have been paused for a slow client.
@@ -150,7 +143,6 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     else connection.destroy();
   }
 
-  /** Closes idle connections at once, and busy ones after their request. */
   retire(): void {
     this.#isRetired = true;
     for (const connection of this.#idle.splice(0)) connection.destroy();
@@ -165,7 +157,6 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     for (const connection of this.#idle.splice(0)) connection.destroy();
   }
 
-  /** Closes connections that were idle for too long. */
   sweep(): void {
     if (this.#distrustSweeps > 0) this.#distrustSweeps--;
     // Requests of another process may be waiting for the permits that long-lived streams hold.
@@ -178,7 +169,6 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     }
   }
 
-  /** Closes all connections at once. */
   destroy(): void {
     clearTimeout(this.#streamCheck);
     for (const connection of [...this.#all, ...this.#shared.keys()]) connection.destroy();

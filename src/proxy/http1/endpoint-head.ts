@@ -46,7 +46,6 @@ export function endpointHead(
 
 const TRACEPARENT_LINE = /\r\ntraceparent:[^\r]*/i;
 
-/** Sets the `traceparent` header in an endpoint's request head, replacing the client's if present. */
 export function withTraceparent(head: string, traceparent: string): string {
   const line = `\r\ntraceparent: ${traceparent}`;
   if (TRACEPARENT_LINE.test(head)) return head.replace(TRACEPARENT_LINE, line);

@@ -3,14 +3,12 @@ import type { Refusal } from "../http1-parser/refusal.ts";
 import type { LazyTimer } from "../relay/lazy-timer.ts";
 import type { AnswerSink } from "./response-relay.ts";
 
-/** The view of a client's connection that an exchange needs. */
 export interface ExchangeClient extends AnswerSink {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
   /** The scheme that the client used to connect to this proxy. */
   readonly scheme: "http" | "https";
   readonly caller?: Caller | undefined;
-  /** Timer of the current exchange. */
   readonly timer: LazyTimer;
   /** How long a client may leave the end of a response unread. */
   idleTimeoutMs: number;
@@ -19,7 +17,6 @@ export interface ExchangeClient extends AnswerSink {
   readonly isReused: boolean;
   /** Whether the client has not yet read what was sent. */
   readonly isBlocked: boolean;
-  /** Sends an error response from the agent itself. */
   refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void;
   /** The exchange is complete, and the connection can be reused. */
   answered(): void;

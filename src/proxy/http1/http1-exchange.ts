@@ -36,7 +36,6 @@ const HALF_CLOSE_GRACE_MS = 1_000;
 
 const NOT_SENT_FIELD = `connection: ${NOT_SENT}\r\n`;
 
-/** A client's request and its response, with all attempts. */
 export class Http1Exchange implements Exchange, AttemptContext {
   readonly traffic = "http";
   readonly method: string;

@@ -2,7 +2,6 @@ import type { ServedReport } from "../../balancing/core/load-report.ts";
 import { orcaReport, REPORT_HEADER } from "../../balancing/core/orca-report.ts";
 import type { RelayedRequest } from "./response-relay.ts";
 
-/** Formats the header line in which an instance's own agent reports the instance's load. */
 export function loadReportHeaderLine(report: ServedReport): string {
   return `${REPORT_HEADER}: ${orcaReport(report)}\r\n`;
 }

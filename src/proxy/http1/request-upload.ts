@@ -21,17 +21,14 @@ export class RequestUpload {
     this.#framing = head.bodyFraming();
   }
 
-  /** Whether the client has sent the complete body. */
   get isComplete(): boolean {
     return this.#framing.isDone;
   }
 
-  /** Whether the client has sent any part of the body. */
   get isBegun(): boolean {
     return this.pace.bytes > 0;
   }
 
-  /** Whether the body is being sent to an endpoint connection. */
   get isSending(): boolean {
     return this.#connection !== undefined;
   }

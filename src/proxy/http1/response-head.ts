@@ -39,7 +39,6 @@ export class ResponseHead {
   bodyKind: BodyKind = "none";
   /** Length of a body of the kind `length`; otherwise 0. */
   bodyBytes = 0;
-  /** Whether the endpoint accepts another request on the connection. */
   keepsConnection = false;
   /** The timeout in the endpoint's Keep-Alive header; `undefined` without one. */
   keepAliveSeconds: number | undefined;
@@ -75,7 +74,6 @@ export class ResponseHead {
     if (this.fault === "") this.#frame(text.startsWith("HTTP/1.0"));
   }
 
-  /** Creates the state that tracks the body, one for each response. */
   newBody(): BodyFraming {
     return this.bodyKind === "none" ? NO_BODY : new BodyFraming(this.bodyKind, this.bodyBytes);
   }

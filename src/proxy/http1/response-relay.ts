@@ -25,7 +25,6 @@ function beginsLikeHttp2(bytes: Buffer, at: number): boolean {
  */
 const MAX_HELD_BYTES = 16 * 1024;
 
-/** Receives the bytes of a response, encoded for the client. */
 export interface AnswerSink {
   /** Returns the connection header lines for the client. @param isLast the connection must close afterwards. */
   connectionLines(isLast: boolean): string;
@@ -74,7 +73,7 @@ const UNSEEN: ReadonlySet<RelayState> = new Set([
 /** Forwards one response from an endpoint to the client as it arrives. */
 export class ResponseRelay {
   state: RelayState = "awaited";
-  /** Status of the response; 0 before its head has arrived. */
+  /** 0 before the response's head has arrived. */
   status = 0;
   bytesRelayed = 0;
   fault = "";
@@ -90,7 +89,6 @@ export class ResponseRelay {
   isRequestOpen = false;
   /** Whether the client recognises the end of the response only by the end of the connection. */
   isUndelimited = false;
-  /** A rule's changes to the response's headers. */
   changes: HeaderChanges | undefined;
   /** The attempt's listener, which may decide to drop the response. */
   listener: AttemptListener | undefined;
@@ -143,7 +141,6 @@ export class ResponseRelay {
     this.state = "complete";
   }
 
-  /** Sends the held part of a short response to the client. */
   flush(): void {
     const body = this.#pending;
     this.#pending = undefined;
@@ -226,7 +223,6 @@ export class ResponseRelay {
     this.#relayBody(this.#headText(head), input, at);
   }
 
-  /** Holds a short body back until it is complete. */
   #hold(input: Buffer): void {
     const head = this.#head;
     if (head === undefined || input.length < head.bodyBytes) {
@@ -254,7 +250,7 @@ export class ResponseRelay {
     return this.changes === undefined ? head.completedBy(ending) : this.#changed(lines) + ending;
   }
 
-  /** Applies the rule's header changes. @param lines the status line, which is never changed, and the fields */
+  /** @param lines the status line, which is never changed, and the fields */
   #changed(lines: string): string {
     if (this.changes === undefined) return lines;
     const changed = applyHeaderLineChanges(lines, this.changes);

@@ -3,7 +3,6 @@ import type { AttemptLimits, AttemptListener, RequestCopy, RoutedPath } from "..
 import { LazyTimer } from "../relay/lazy-timer.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 
-/** The methods of an HTTP/1.1 exchange that its client calls. */
 interface DrivenExchange extends RequestCopy {
   take(bytes: Buffer, from: number): number;
   timePassed(): void;

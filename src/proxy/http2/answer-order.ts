@@ -18,7 +18,7 @@ export class ResponseOrderValidator {
     return this.hasHead && this.#bodyLeft === 0;
   }
 
-  /** Validates a header block. @param method the request's method. @returns the problem, or `""` if valid. */
+  /** @param method the request's method. @returns the problem, or `""` if valid. */
   headers(block: ResponseBlock, isEnd: boolean, method: string): string {
     const { status, fault } = block;
     if (fault !== "") return fault;
@@ -34,7 +34,7 @@ export class ResponseOrderValidator {
     return isEnd && isBodyLengthMismatch(this.#bodyLeft, true) ? WRONG_BODY : "";
   }
 
-  /** Validates a DATA frame. @returns the problem, or `""` if valid. */
+  /** @returns the problem, or `""` if valid. */
   data(byteCount: number, isEnd: boolean): string {
     if (!this.hasHead) return "its body comes before its head";
     this.#bodyLeft -= byteCount;

@@ -40,7 +40,6 @@ const room = Buffer.allocUnsafeSlow(MAX_HEADER_BYTES);
  */
 export class BlockBuilder {
   length = 0;
-  /** Whether the block exceeds the limit. */
   isOverfull = false;
   #source: Buffer = room;
   #runStart = -1;
@@ -57,7 +56,6 @@ export class BlockBuilder {
     return this.length + (this.#runStart === -1 ? 0 : reader.fieldStart - this.#runStart);
   }
 
-  /** Copies the reader's current field. */
   keep(reader: HeaderReader): void {
     if (!reader.isPortable) {
       this.drop(reader);
@@ -65,7 +63,6 @@ export class BlockBuilder {
     } else if (this.#runStart === -1) this.#runStart = reader.fieldStart;
   }
 
-  /** Omits the reader's current field. */
   drop(reader: HeaderReader): void {
     this.#endRun(reader.fieldStart);
   }
@@ -75,7 +72,6 @@ export class BlockBuilder {
     this.#endRun(reader.fieldEnd);
   }
 
-  /** Appends encoded fields. */
   add(bytes: Buffer, from = 0, to = bytes.length): void {
     if (this.length + to - from > MAX_HEADER_BYTES) {
       this.isOverfull = true;

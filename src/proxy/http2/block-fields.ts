@@ -20,7 +20,7 @@ export function headerListBytes(block: Buffer): number {
   return bytes;
 }
 
-/** Applies a rule's header changes to a header block that does not use the HPACK dynamic table. */
+/** The block must not use the HPACK dynamic table. */
 export function applyHeaderBlockChanges(
   block: Buffer,
   { removed, added, leading }: HeaderChanges,
@@ -45,7 +45,7 @@ export function applyHeaderBlockChanges(
 
 const changeReader = new HeaderReader();
 
-/** Replaces the value of all fields named `name` in a header block that does not use the HPACK dynamic table. */
+/** Replaces all fields named `name`. The block must not use the HPACK dynamic table. */
 export function replaceHeaderBlockValue(block: Buffer, name: string, value: string): Buffer {
   const parts: Buffer[] = [];
   let runStart = 0;

@@ -9,7 +9,6 @@ import type { AttemptLimits } from "../exchange.ts";
 import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
 import { type Http2ConnectionOwner, Http2EndpointConnection } from "./endpoint-connection.ts";
 
-/** A request that waits for a connection with room for a stream. */
 export interface StreamWaiter extends Waiter {
   connected(connection: Http2EndpointConnection): void;
   connectFailed(error: Error): void;
@@ -65,7 +64,6 @@ export class Http2Pool
     return this.#limits === undefined || this.#open.size < this.#limits.maxConnectionsPerEndpoint;
   }
 
-  /** Whether no further connection may be opened. */
   isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
     const isLimited =
       this.#limit.isActive || (this.#permits.isLacking && this.#all.size === this.#open.size);
@@ -83,7 +81,6 @@ export class Http2Pool
     return undefined;
   }
 
-  /** Removes a waiter that no longer needs a connection. */
   forget(waiter: StreamWaiter): void {
     this.#waiting.delete(waiter);
   }

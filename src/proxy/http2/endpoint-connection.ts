@@ -20,7 +20,6 @@ import { ResponseBlock } from "./response-block.ts";
 import { StreamTable } from "./stream-table.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
-/** Receives the response to one request. */
 export interface Http2ResponseReceiver extends StreamUser {
   /** The flow-control budget of the client that sent the request. */
   readonly budget: WindowBudget;
@@ -30,9 +29,7 @@ export interface Http2ResponseReceiver extends StreamUser {
   answered(block: ResponseBlock, isEnd: boolean): void;
 }
 
-/** The pool that an HTTP/2 connection belongs to. */
 export interface Http2ConnectionOwner {
-  /** Whether the pool may open another connection. */
   readonly canGrow: boolean;
   /** The endpoint's settings have arrived, so streams can be opened. */
   ready(connection: Http2EndpointConnection): void;
@@ -82,7 +79,6 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #restSweeps = 0;
   #sentBytesAtSweep = 0;
   readonly #owner: Http2ConnectionOwner;
-  /** Cancels the timeout for the endpoint's first SETTINGS frame. */
   readonly #cancelReadyTimeout: () => void;
   #isReady = false;
   readonly #users = new StreamTable<Http2ResponseReceiver>();
@@ -107,7 +103,6 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     this.greet([[ENABLE_PUSH, 0]]);
   }
 
-  /** Whether another stream can be opened now. */
   get hasRoom(): boolean {
     const isStrained = this.#restSweeps > 0 || this.output.unreadBytes > MAX_QUEUED_BYTES;
     if (isStrained && this.#owner.canGrow) return false;
@@ -131,7 +126,6 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     return bytes <= limit ? "" : `it accepts ${limit} bytes of headers, and these have ${bytes}`;
   }
 
-  /** Opens a stream with a request's head. */
   openRequestStream(block: Buffer, isEnd: boolean, user: Http2ResponseReceiver): Http2Stream {
     const stream = new Http2Stream(this.#nextId, this, this.streamWindow, user.budget);
     stream.user = user;
