@@ -25,7 +25,7 @@ export function findRecord(registry: Registry, lease: LeaseKey, isSynced: boolea
   );
 }
 
-/** Creates the error that replaces "not found" while this replica may lack records. */
+/** Replaces "not found" while this replica may lack records. */
 export function notSynced(name: string): MeshError {
   return new MeshError(
     "NOT_SYNCED",

@@ -82,7 +82,6 @@ export class JournaledRegistry {
     if (record?.isOwn === true) this.records.setHealth(record, health);
   }
 
-  /** Notifies observers that a batch of changes has ended. */
   publish(): void {
     this.#time.end();
     for (const observer of this.#observers) observer.publish?.();

@@ -32,7 +32,6 @@ export interface LeaseReaperOptions {
  * it.
  */
 export class LeaseReaper {
-  /** The number of expired registrations, by reason. */
   readonly expired = new Tally<ExpiryReason>(EXPIRY_REASONS);
   readonly #options: LeaseReaperOptions;
   #last: RoundTime;

@@ -10,7 +10,6 @@ export interface PageRequest {
   readonly token: string;
 }
 
-/** A page request for the whole list. */
 export const EVERYTHING: PageRequest = { size: Number.MAX_SAFE_INTEGER, token: "" };
 
 /**

@@ -2,14 +2,12 @@ import { MeshError, type MeshErrorCode } from "../shared/core/mesh-error.ts";
 import { Tally } from "../shared/core/tally.ts";
 import type { RegisterResult } from "./core/admission.ts";
 
-/** For requests that arrive while this replica shuts down. */
 export function drainingError(): MeshError {
   return new MeshError("DRAINING", "this replica is shutting down; use another one, or try again", {
     retryAfterMs: 1_000,
   });
 }
 
-/** The caller's error for a refused registration. */
 export function refusalError(result: Exclude<RegisterResult, { kind: "registered" }>): MeshError {
   if (result.kind === "superseded") return new MeshError("SUPERSEDED", result.message);
   if (result.kind === "ended") return new MeshError("EVICTED", result.message);
@@ -25,7 +23,6 @@ export function refusalError(result: Exclude<RegisterResult, { kind: "registered
   });
 }
 
-/** Counts refused registrations by error code. */
 export function newRefusalTally(): Tally<MeshErrorCode> {
   return new Tally([
     ...(["INVALID_ARGUMENT", "PERMISSION_DENIED", "SUPERSEDED", "EVICTED"] as const),

@@ -20,7 +20,6 @@ export interface LeaseOwners {
   ): Promise<readonly LeaseOutcome[] | undefined>;
 }
 
-/** A lease in a renewal batch that this replica does not own. */
 interface ForeignLease {
   /** The lease's index in the batch. */
   readonly at: number;
@@ -84,7 +83,6 @@ export class Renewals {
     return outcomes;
   }
 
-  /** Takes ownership of a record whose owner is unreachable. */
   #takeOver(record: InstanceRecord): void {
     const group = this.#registry.newGroup(record.instance.leaseMs);
     this.#registry.records.adopt(record, group, this.#clock.nowMs());

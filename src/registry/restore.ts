@@ -27,7 +27,7 @@ export function nextEpoch(loaded: LoadedState, wallMs: number): number {
   return now > last ? now : last + 1 + (now % EPOCH_SPREAD_MS);
 }
 
-/** Returns the longest restored lease duration. The replica does not settle before that time has passed. */
+/** The replica does not settle before the longest restored lease has passed. */
 export function longestLeaseMs(loaded: LoadedState): number {
   return loaded.records.reduce((longest, { instance }) => Math.max(longest, instance.leaseMs), 0);
 }

@@ -51,7 +51,6 @@ export function processFromDrainEntry(entry: DrainEntry, firstHlc: number): Proc
   return { registrationId, firstHlc, attachment: undefined, decision, end: undefined };
 }
 
-/** Returns the tombstones of all ended registrations, in their on-disk form. */
 export function savedEnds({ tombstones, services }: Registry): SavedTombstone[] {
   const ends: SavedTombstone[] = [];
   const save = (serviceKey: ServiceKey, id: InstanceId, state: InstanceState) => {

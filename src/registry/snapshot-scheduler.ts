@@ -16,7 +16,6 @@ export function pauseAfterWriteMs(tookMs: number, instanceCount: number): number
   return 20 * Math.min(tookMs, instanceCount / 100);
 }
 
-/** Writes snapshots for a warm restart, and reports failures. */
 export class SnapshotScheduler {
   readonly #clock: Clock;
   readonly #log: Log;
@@ -49,7 +48,7 @@ export class SnapshotScheduler {
     return this.#failure;
   }
 
-  /** Writes a snapshot. Never rejects: a failure is reported, and the replica continues from memory. */
+  /** Never rejects: a failure is reported, and the replica continues from memory. */
   async write(): Promise<void> {
     if (this.#store.keepsNothing) return;
     const { changeCount } = this.#registry;

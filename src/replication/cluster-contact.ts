@@ -93,7 +93,7 @@ export class ClusterContact implements Contact {
     return changedAtMs < this.#sharedUntilMs || this.#share() || changedAtMs < this.#sharedUntilMs;
   }
 
-  /** Updates the contact state. Call it every second, after the membership's tick. */
+  /** Call every second, after the membership's tick. */
   tick(): void {
     const { clock, members, isSynced } = this.#options;
     const { membership } = members;

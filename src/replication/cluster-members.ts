@@ -14,7 +14,6 @@ const SILENT_AFTER_MS = 3_000;
 /** A replica that has been dead for this long is assumed to have no clients: no partition goes unnoticed that long. */
 const GIVEN_UP_AFTER_MS = 600_000;
 
-/** Callbacks for membership changes. */
 export interface MemberEvents {
   /** Called when a settled replica joins. @param liveCount the number of live replicas, including both */
   ready(liveCount: number, heartbeat: Heartbeat): void;
@@ -26,7 +25,6 @@ export interface MemberEvents {
   renewed(): void;
 }
 
-/** Tracks the other replicas' states and client addresses, and notifies listeners of changes. */
 export class ClusterMembers {
   readonly membership: Membership;
   readonly #clock: Clock;
@@ -42,7 +40,7 @@ export class ClusterMembers {
     this.#log = log;
   }
 
-  /** Adds a listener. Must be called before the first heartbeat. */
+  /** Must be called before the first heartbeat. */
   listen(listener: MemberEvents): void {
     this.#listeners.push(listener);
   }
@@ -86,7 +84,6 @@ export class ClusterMembers {
     return this.list().every((one) => one.state === "left" || !isSilent(one) || isLongSilent(one));
   }
 
-  /** Whether any other replica is reachable. */
   get hearsAny(): boolean {
     return !this.membership.isIsolated && this.list().some(({ state }) => state === "alive");
   }

@@ -57,19 +57,16 @@ export const CLUSTER = message<wire.ListMembersResponse>()({
   redundancy: optional(REDUNDANCY),
 });
 
-/** The state of one replica, as seen by the responding replica. */
 export type ClusterMember = ValueOf<typeof MEMBER>;
 
-/** A replica's connection to NATS. */
 export type BusSummary = ValueOf<typeof BUS>;
 
 /** Whether a cluster would survive the loss of any one machine. */
 export type Redundancy = ValueOf<typeof REDUNDANCY>;
 
-/** The cluster's state. The responding replica is first in `members`. */
+/** The responding replica is first in `members`. */
 export type ClusterSummary = ValueOf<typeof CLUSTER>;
 
-/** The response of a server without a cluster. */
 export const STANDALONE_CLUSTER_SUMMARY: ClusterSummary = {
   name: "",
   members: [],

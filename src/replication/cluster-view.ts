@@ -14,7 +14,7 @@ export interface ClusterView
   readonly orphans: OrphanCounts;
 }
 
-/** A cluster member with its pull counts for metrics, which are `undefined` for the local replica. */
+/** The pull counts are `undefined` for the local replica. */
 export type ReplicatedMember = ClusterMember & { readonly pulls: PullCounts | undefined };
 
 export interface OrphanCounts {

@@ -15,28 +15,24 @@ import type { Peer } from "./peer.ts";
 import type { Replicator } from "./replicator.ts";
 
 interface ClusterParts {
-  /** The cluster's name. */
   readonly name: string;
   readonly bus: Bus;
   /** This replica's advertised address, or `""` if none is configured. */
   readonly address: string;
   readonly softwareVersion: string;
   readonly replicator: Pick<Replicator, "own" | "peers" | "garbageCount" | "incoming">;
-  /** Returns how many of the locally known instances the given replica owns. */
   readonly ownedCount: (replicaId: string) => number;
   readonly members: () => readonly MemberView[];
-  /** Returns the flags that this replica's heartbeats report. */
   readonly flags: () => MemberFlags;
   readonly isSynced: () => boolean;
   readonly identity: () => ReplicaIdentity;
-  /** Returns the orphan counts, or `undefined` if orphan handling is disabled. */
+  /** Returns `undefined` if orphan handling is disabled. */
   readonly orphans: () => OrphanCounts | undefined;
   readonly releases: Pick<MixedReleases, "waiting" | "strays">;
   /** Omitted if the cluster elects no leader. */
   readonly leadership?: Pick<Leadership, "leader">;
 }
 
-/** The cluster status as shown to operators. */
 export class ClusterViews implements ClusterView {
   readonly name: string;
   readonly #parts: ClusterParts;

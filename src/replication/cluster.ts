@@ -52,7 +52,6 @@ const WAIT_FOR_CLOCKS_MS = 60_000;
 /** How long to listen for another process with this replica's id: three heartbeats. */
 const TWIN_HEARD_WITHIN_MS = 3 * HEARTBEAT_MS;
 
-/** The dependencies with which a replica reaches its peers. */
 export interface ClusterOptions {
   readonly bus: Bus;
   readonly codec: ReplicationCodec;
@@ -64,13 +63,12 @@ export interface ClusterOptions {
   readonly random: Random;
   /** Probes a dead replica's instances. Without a prober, they stay until their clients reconnect. */
   readonly prober?: Prober<TcpProbeTarget>;
-  /** The leader election. Omitted if the cluster elects no leader. */
+  /** Omitted if the cluster elects no leader. */
   readonly leadership?: Leadership;
-  /** Whether a replica was revoked. Startup does not wait for revoked replicas. */
+  /** Startup does not wait for revoked replicas. */
   readonly isRevoked?: ((replicaId: string) => boolean) | undefined;
 }
 
-/** The parts of the program that the cluster uses. */
 export interface ClusterContext {
   readonly members: ClusterMembers;
   readonly registry: JournaledRegistry;
@@ -89,7 +87,6 @@ export interface ClusterContext {
   readonly loaded: Pick<LoadedState, "header" | "peerCopies">;
 }
 
-/** The callbacks that the cluster layer invokes on the rest of the replica. */
 export interface ClusterCallbacks extends CallHandlers {
   /** Asks a fraction (0..1) of the streams to move to other replicas. */
   rebalance(share: number, reason?: string, moveTo?: string): void;
@@ -112,7 +109,6 @@ export class Cluster {
   readonly releases: MixedReleases;
   readonly contact: ClusterContact;
   readonly missing: MissingReplicas;
-  /** The cluster status for operators. */
   readonly view: ClusterViews;
   readonly #options: ClusterOptions;
   readonly #context: ClusterContext;

@@ -21,7 +21,6 @@ type FutureDatedEntry = StateEntry & {
 
 const NOTHING = { isNews: false, isOutdated: false };
 
-/** Merges instance states from other replicas into the registry. */
 export class IncomingStates {
   readonly #registry: Registry;
   readonly #clock: Clock;
@@ -36,7 +35,6 @@ export class IncomingStates {
     this.#clock = clock;
   }
 
-  /** The number of instances held back because their registration time is in the future. */
   get earlyCount(): number {
     return this.#early.size;
   }
@@ -67,7 +65,7 @@ export class IncomingStates {
     return NOTHING;
   }
 
-  /** Applies the held-back entries that are due. Called each second. */
+  /** Called each second. */
   retry(): void {
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
     for (const [key, entry] of this.#early) {

@@ -6,7 +6,6 @@ import type { ServiceKey } from "../../shared/core/names.ts";
  * Source: Netflix Eureka's self-preservation, here also per service.
  */
 export interface PreservationLimits {
-  /** Length of the window in which silent expiries are counted. */
   readonly windowMs: number;
   /** Share of all instances that may expire within a window. */
   readonly fleetShare: number;
@@ -46,20 +45,18 @@ export interface ScopeCount {
   readonly overdue: number;
 }
 
-/** Decides whether silent instances may expire. */
 export class SelfPreservation {
   readonly #limits: PreservationLimits;
   readonly #expiries: { atMs: number; service: ServiceKey }[] = [];
   readonly #frozen = new Map<string, FrozenScope>();
   #lastThawMs = 0;
-  /** The number of times that any scope has frozen since startup. */
   freezeCount = 0;
 
   constructor(limits: PreservationLimits = DEFAULT_PRESERVATION) {
     this.#limits = limits;
   }
 
-  /** Updates the frozen scopes; called before the expiries of a round. */
+  /** Called before the expiries of a round. */
   review(fleet: ScopeCount, services: ReadonlyMap<ServiceKey, ScopeCount>, nowMs: number): void {
     this.#forgetOld(nowMs);
     for (const scope of [...this.#frozen.keys()]) {

@@ -19,7 +19,6 @@ export class TableDigest {
     if (newest !== undefined) this.#toggle(bucketOf(service, id), id, newest);
   }
 
-  /** Updates the digest when an instance's newest process changes state. */
   replace(service: ServiceKey, id: InstanceId, former: ProcessState, later: ProcessState): void {
     const bucket = bucketOf(service, id);
     this.#toggle(bucket, id, former);
@@ -32,7 +31,6 @@ export class TableDigest {
     this.sums[2 * bucket + 1] = (this.sums[2 * bucket + 1] ?? 0) ^ hash.low;
   }
 
-  /** Whether a bucket's checksum differs from that in another replica's sums. */
   differs(bucket: number, theirs: Int32Array): boolean {
     const { sums } = this;
     return (
@@ -41,7 +39,7 @@ export class TableDigest {
   }
 }
 
-/** Returns an instance's bucket, which is the same on every replica. */
+/** The result is the same on every replica. */
 export function bucketOf(service: ServiceKey, id: InstanceId): number {
   return mix32(hash32(service) ^ hash32(id)) & (BUCKET_COUNT - 1);
 }
@@ -64,7 +62,6 @@ function addVersion(id: InstanceId, newest: ProcessState): void {
   hash.finish();
 }
 
-/** Hashes a safe integer as two 32-bit halves. */
 function addWhole(value: number): void {
   hash.number(Math.floor(value / 2 ** 32));
   hash.number(value >>> 0);

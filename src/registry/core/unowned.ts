@@ -49,7 +49,6 @@ export class UnownedRecords {
     this.#unanswered.delete(record);
   }
 
-  /** Records a probe that got no response, for example because the machine is powered off. */
   unanswered(record: InstanceRecord, nowMs: number): void {
     this.#refused.delete(record);
     const firstMs = this.#unanswered.get(record)?.firstMs ?? nowMs;
@@ -79,7 +78,6 @@ export class UnownedRecords {
   }
 }
 
-/** Creates a new lease for a registration whose client has resumed renewing. */
 export function newLease(
   wheel: LeaseWheel<InstanceRecord>,
   record: InstanceRecord,

@@ -94,7 +94,7 @@ export class Journal {
     await this.#endSegment();
   }
 
-  /** Writes the queued entries in batches. Never rejects: a write failure rejects the entries of its batch. */
+  /** Never rejects: a write failure rejects the entries of its batch. */
   async #flush(): Promise<void> {
     while (this.#waiting.length > 0) {
       const batch = this.#waiting;

@@ -1,6 +1,6 @@
 import type { RegistryStore } from "./registry-store.ts";
 
-/** Stores nothing. A server without a state directory starts empty, and its clients register again. */
+/** A server without a state directory starts empty, and its clients register again. */
 export const noRegistryStore: RegistryStore = {
   keepsNothing: true,
   load: () => ({ header: undefined, records: [], journal: [], problems: [] }),

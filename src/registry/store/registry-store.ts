@@ -42,7 +42,6 @@ export interface SavedTombstone {
   readonly firstRegisteredHlc?: number;
 }
 
-/** The state of the replica that wrote a snapshot. */
 export interface SnapshotHeader {
   readonly epoch: number;
   readonly replicaId: string;
@@ -91,7 +90,6 @@ export interface PeerCopyStore {
   write(messages: Iterable<Uint8Array>, savedAtWallMs: number): Promise<void>;
 }
 
-/** A replica's persistent state. */
 export interface RegistryStore {
   /** Absent if the store persists nothing. */
   readonly peerCopies?: PeerCopyStore;

@@ -13,7 +13,6 @@ interface LeaseToken {
  * Tokens are opaque to clients, so the format may change with the version byte.
  */
 const VERSION = 1;
-/** Bytes before the registration id. */
 const HEAD_BYTES = 9;
 
 /** @param firstRegisteredHlc a safe integer. */

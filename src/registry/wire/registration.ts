@@ -16,7 +16,6 @@ export interface RegistrationBatch {
   readonly registrations: readonly Uint8Array[];
 }
 
-/** The protobuf field tags of a RegisterBatch. */
 const REQUEST_ID = 0x08;
 const REGISTRATION = 0x12;
 
@@ -38,7 +37,7 @@ export function splitBatch(bytes: Uint8Array): RegistrationBatch {
   return { requestId, registrations };
 }
 
-/** Reads one registration of a batch. @throws MeshError INVALID_ARGUMENT that names `path` or fields below it */
+/** @throws MeshError INVALID_ARGUMENT that names `path` or fields below it */
 export function readRegistration(bytes: Uint8Array, path: string): RegisterInput {
   let message: Registration;
   try {
@@ -64,7 +63,6 @@ export function registrationFromWire(message: Registration, prefix: string): Reg
   return { instance, defaults, firstRegisteredHlc: token.firstRegisteredHlc };
 }
 
-/** The response to an accepted registration. */
 export function registeredToWire(
   { instance, firstRegisteredHlc }: InstanceRecord,
   warnings: RegistrationWarning[] = [],

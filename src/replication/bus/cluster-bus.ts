@@ -30,9 +30,8 @@ export interface ClusterBusSettings {
   readonly policyCopies?: 1 | 3 | undefined;
 }
 
-/** Where a cluster stores its resources. */
 export interface SharedBucket extends NatsDialOptions {
-  /** The bucket's name. Weir clusters that share NATS use separate buckets. */
+  /** Weir clusters that share NATS use separate buckets. */
   readonly bucket: string;
   /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: 1 | 3;
@@ -40,7 +39,6 @@ export interface SharedBucket extends NatsDialOptions {
   readonly leaseTrouble?: () => PolicyTrouble | undefined;
 }
 
-/** A replica's connections to NATS. */
 export interface ClusterBus {
   readonly bus: Bus;
   readonly subjects: ClusterSubjects;
@@ -50,7 +48,6 @@ export interface ClusterBus {
   readonly leaseCell: LeaseCell;
 }
 
-/** The names of a cluster's buckets. */
 export function bucketsOf(cluster: string): { readonly policies: string; readonly leader: string } {
   return { policies: `weir-${cluster}-policies`, leader: `weir-${cluster}-leader` };
 }

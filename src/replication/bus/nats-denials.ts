@@ -13,7 +13,6 @@ const MAX_DENIED = 64;
 
 interface Denial extends DeniedSubject {
   readonly backoff: Backoff;
-  /** Time of the next attempt. */
   retryAtMs: number;
 }
 
@@ -54,7 +53,6 @@ export class NatsDenials {
     return this.#denials.has(`${operation} ${subject}`);
   }
 
-  /** True while publishing to the subject is denied and the next retry is not yet due. */
   isRefused(subject: string): boolean {
     if (this.#denials.size === 0) return false;
     const denial = this.#denials.get(`publish ${subject}`);
@@ -82,7 +80,6 @@ export class NatsDenials {
       );
   }
 
-  /** Forgets the denials of a closed connection. */
   clear(): void {
     this.#denials.clear();
   }

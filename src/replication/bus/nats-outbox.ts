@@ -16,7 +16,6 @@ const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 /** The interval of the pings that measure the round trip time, even without traffic. */
 const MEASURE_EVERY_MS = 5_000;
 
-/** Why a message was not sent. */
 export type Refusal = Exclude<BusRequestFailure, "no-responders" | "timeout">;
 
 /**

@@ -48,7 +48,6 @@ export class NatsSubscriptions {
     };
   }
 
-  /** True for a pattern with a listener. */
   has(pattern: string): boolean {
     return [...this.#entries].some((entry) => entry.pattern === pattern);
   }
@@ -64,7 +63,6 @@ export class NatsSubscriptions {
     if (at !== -1) this.#live.splice(at, 1);
   }
 
-  /** Removes all listeners. */
   close(): void {
     for (const entry of this.#entries) entry.cancelRetry?.();
     this.#entries.clear();

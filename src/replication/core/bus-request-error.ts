@@ -12,7 +12,6 @@ export type BusRequestFailure =
   | "denied"
   | "overload";
 
-/** A request over the bus got no reply. */
 export class BusRequestError extends Error {
   override readonly name = "BusRequestError";
   readonly reason: BusRequestFailure;

@@ -12,14 +12,12 @@ export const MAX_LEASES_PER_CALL = 500;
 /** A call from one replica to another. The replica that received the client's request has already authorized it. */
 export interface Call {
   readonly type: "call";
-  /** The calling replica. */
   readonly origin: Origin;
   readonly ask: ReplicaCallRequest;
 }
 
 export interface CallReply {
   readonly type: "call-reply";
-  /** The answering replica. */
   readonly origin: Origin;
   readonly answer: ReplicaCallAnswer;
 }

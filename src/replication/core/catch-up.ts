@@ -28,7 +28,6 @@ export class CatchUp {
     return this.#session !== undefined;
   }
 
-  /** Whether the last pull failed. */
   get isFailing(): boolean {
     return this.#backoff.failures > 0;
   }

@@ -58,7 +58,6 @@ export class ChangeLog {
   }
 }
 
-/** Splits entries into batches that respect the limits. */
 export function splitIntoBatches(
   entries: Iterable<StateEntry>,
   limits: BatchLimits,

@@ -5,12 +5,10 @@ import type { MemberView } from "./member.ts";
 /** How long a replica must be offline to count as retired. Until then it may return with its old release. */
 export const RETIRED_AFTER_MS = 600_000;
 
-/** A feature that is disabled until all replicas support it. */
 export interface WaitingFeature {
   readonly capability: string;
   /** The replicas that lack the capability; empty if this replica cannot determine them. */
   readonly replicaIds: readonly string[];
-  /** Tells operators which feature is waiting, and why. */
   readonly message: string;
 }
 

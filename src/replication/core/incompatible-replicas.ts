@@ -37,7 +37,6 @@ export class IncompatibleReplicas {
   }
 }
 
-/** Returns the warning for operators about an incompatible replica. */
 export function describeIncompatibleReplica({
   replicaId,
   protocolVersion,

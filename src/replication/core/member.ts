@@ -3,7 +3,6 @@ import { isLive, type ReplicaState } from "../../shared/core/replica-state.ts";
 import type { StreamCounts } from "../../shared/streams/core/stream-shares.ts";
 import type { Heartbeat, MemberFlags, ReceivedPosition } from "./messages.ts";
 
-/** Another replica's state, for operators. */
 export interface MemberView {
   readonly origin: Origin;
   readonly state: ReplicaState;
@@ -23,7 +22,6 @@ export interface MemberView {
   readonly mostClockOffsetMs?: number;
 }
 
-/** Another replica of the cluster, and its last heartbeat. */
 export class Member {
   state: ReplicaState = "alive";
   #heartbeat: Heartbeat;
@@ -60,7 +58,7 @@ export class Member {
     );
   }
 
-  /** Measures the round-trip time from the heartbeat's echo. Call this after `recordHeartbeat`. */
+  /** Call after `recordHeartbeat`. */
   measureRoundTrip(heartbeat: Heartbeat, { replicaId, epoch }: Origin, nowMs: number): void {
     if (heartbeat !== this.#heartbeat) return;
     const own = heartbeat.received.find(

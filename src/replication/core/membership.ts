@@ -10,7 +10,6 @@ import { OwnHealth } from "./own-health.ts";
 export const SUSPECT_AFTER_MS = 5_000;
 /** The same as an instance's default lease. */
 export const DEAD_AFTER_MS = 15_000;
-/** How often `tick` is called. */
 export const MEMBERSHIP_TICK_MS = 1_000;
 
 /** A longer gap between two ticks means that this process was paused. */
@@ -22,7 +21,6 @@ const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
  */
 const MAX_ISOLATION_MS = 5 * 60_000;
 
-/** Replicas that have been silent for this long are dropped from the member list. */
 export const FORGET_AFTER_MS = 24 * 3_600_000;
 
 /** Another process with our id counts as running until four of its heartbeats are missing. */
@@ -108,7 +106,6 @@ export class Membership {
     return [...this.#members.values()].map((member) => member.view(nowMs));
   }
 
-  /** Records that this replica has moved to a higher epoch. */
   setOwnEpoch(epoch: number): void {
     this.#self = { ...this.#self, epoch };
   }
@@ -150,7 +147,7 @@ export class Membership {
     return [{ kind: "joined", member: origin }];
   }
 
-  /** Handles a peer's leave message. The peer's clients have already moved to other replicas. */
+  /** The peer's clients have already moved to other replicas. */
   handleLeave({ origin }: ReplicaControlMessage): MembershipChange[] {
     const member = this.#members.get(origin.replicaId);
     if (member?.leave(origin.epoch) !== true) return [];

@@ -20,12 +20,10 @@ export class OwnHealth {
     return 1 + this.#score;
   }
 
-  /** Raises the score if the event loop lagged by more than `LATE_MS`. */
   recordLag(lagMs: number): void {
     if (lagMs > LATE_MS) this.#worse();
   }
 
-  /** Raises the score after the bus connection was lost and restored. */
   reconnected(): void {
     this.#worse();
   }

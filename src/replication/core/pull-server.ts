@@ -8,10 +8,8 @@ export const DEFAULT_CHUNK_BYTES = 262_144;
 
 /** Each peer opens at most one session here, so this limit is enough for a large cluster. */
 export const MAX_PULL_SESSIONS = 32;
-/** A session that is idle for this long is considered abandoned. */
 const SESSION_IDLE_MS = 30_000;
 
-/** The state from which this replica answers pull requests. */
 export interface PullSource {
   readonly origin: Origin;
   /** Returns the requested entries, or `undefined` if the requested changes have been discarded. */

@@ -22,7 +22,6 @@ interface Asked {
   readonly attempts: number;
 }
 
-/** The client side of one pull: requests chunks and collects them. */
 export class PullSession {
   readonly #request: PullRequest;
   readonly #chunks: (PullChunk | undefined)[] = [];
@@ -87,7 +86,6 @@ export class PullSession {
     return this.#first?.known ?? [];
   }
 
-  /** The entries of all chunks, in order. */
   entries(): StateEntry[] {
     return this.#chunks.flatMap((chunk) => chunk?.entries ?? []);
   }

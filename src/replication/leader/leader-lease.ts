@@ -38,7 +38,6 @@ interface Seen {
 export class LeaderLease implements Leadership {
   readonly #options: LeaderLeaseOptions;
   readonly #ttlMs: number;
-  /** The holder of the lease when it was last read. */
   #leader = "";
   #readAtMs = Number.NEGATIVE_INFINITY;
   /** When requests to the lease store began to fail, or `undefined` while they succeed. */
