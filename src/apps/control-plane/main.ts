@@ -50,7 +50,6 @@ export interface RunningServer {
   readonly grpcAddress: string;
   readonly adminAddress: string;
   readonly compatListeners: CompatListenerAddresses;
-  /** Whether the listeners use TLS. */
   readonly isTls: boolean;
   readonly isInitialised: boolean;
   /**
@@ -66,10 +65,7 @@ export interface RunningServer {
   stop(): Promise<void>;
 }
 
-/**
- * Runs a control plane until it is stopped.
- * @throws MeshError when it cannot listen or use its state directory.
- */
+/** @throws MeshError when it cannot listen or use its state directory */
 export function runServer(
   given: ServerConfig,
   softwareVersion: string,
@@ -114,7 +110,7 @@ function clusterOf({
   return { ...opened, policies, unreadable, bus: secureBus(opened.bus) };
 }
 
-/** Returns a rate-limited logger for rejected bus messages, because any bus client can send a flood. */
+/** The logger is rate-limited, because any bus client can send a flood. */
 function refusalLog(log: Log): (problem: { kind: string; message: string }) => void {
   const logged = new RepeatedMessages();
   return ({ kind, message }) => {
@@ -204,7 +200,7 @@ function startPlane(
   return { plane, host, admission, calls, dnsAnswers, peers };
 }
 
-/** Keeps the gRPC health status equal to the replica's readiness. @returns a function that stops the updates */
+/** @returns a function that stops the updates */
 function publishHealth(whyNotReady: () => string[], health: HealthRegistry): () => void {
   const recheck = (): void => health.set(whyNotReady().length === 0);
   recheck();

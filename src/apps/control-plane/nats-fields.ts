@@ -16,7 +16,6 @@ const natsUrl = z
   })
   .transform((text) => (text.includes("://") ? text : `nats://${text}`));
 
-/** The settings for NATS, through which a replica reaches its peers. */
 export const natsShape = {
   nats: setting(
     words.pipe(z.array(natsUrl)).optional(),
@@ -60,7 +59,6 @@ const natsSchema = z.strictObject(natsShape);
 
 export type NatsSettingFields = z.infer<typeof natsSchema>;
 
-/** Settings that require `nats`. */
 const NEED_NATS = [
   "natsCreds",
   "natsNkey",
@@ -75,7 +73,6 @@ const NEED_NATS = [
 
 const IDENTITIES = ["natsCreds", "natsNkey", "natsPasswordFile", "natsTokenFile"] as const;
 
-/** Validates the constraints between NATS settings. */
 export function natsViolations(settings: NatsSettingFields): SettingViolation[] {
   const found: SettingViolation[] = [];
   const report = (name: string, description: string) => found.push({ path: [name], description });

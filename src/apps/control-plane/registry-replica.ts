@@ -82,7 +82,7 @@ export class RegistryReplica {
     return this.#options.drains.until(question, deadlineMs, signal);
   }
 
-  /** Cancels a drain. @returns the revision of the operator's decision. @throws MeshError */
+  /** @returns the revision of the operator's decision. @throws MeshError */
   async undrain(lease: LeaseKey): Promise<number> {
     return (await this.#options.operatorDrains.set(lease, false)).operatorRevision;
   }

@@ -7,7 +7,6 @@ import { identityService } from "./io/api/identity-server.ts";
 import { AUTHORITY, authorityStore, missingCapabilityFinder } from "./resource-authority-store.ts";
 import type { IdentityContext, StartedIdentity } from "./start-identity.ts";
 
-/** The parts of a replica that the CA needs. */
 export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unjoined">> {
   readonly resources: Resources;
   readonly admin: AdminViews;
@@ -17,7 +16,7 @@ export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unj
   readonly fenced?: (reason: string) => void;
 }
 
-/** The CA feature. It starts from local files, because the listeners and NATS need it, then follows the resource store. */
+/** The CA starts from local files, because the listeners and NATS need it, then follows the resource store. */
 export const identity = {
   kinds: [AUTHORITY],
   // Simulations skip this step, and should not load its adapters.

@@ -1,6 +1,5 @@
 import type { Principal, Verb } from "../../../shared/listener/authorizer.ts";
 
-/** The authorisation checks that the identity service needs from the control plane. */
 export interface IdentityGuard {
   /** @param action a description for the audit log @throws MeshError PERMISSION_DENIED */
   allowAll(caller: Principal, verb: Verb, namespace?: string, action?: string): void;

@@ -23,7 +23,6 @@ export const AUTHORITY: ResourceKind = {
 
 const NAME = serviceKey("default", "mesh");
 
-/** The key of the only Authority resource. */
 export const AUTHORITY_KEY = resourceKey(AUTHORITY_KIND, NAME);
 
 /** Lists the replicas that lack a capability. Returns `undefined` if all replicas are known to have it. */

@@ -11,7 +11,6 @@ const roleRule = z.string().regex(ROLE_RULE, {
     `${input} is not NAMESPACE/ACCOUNT=ROLE, with operator, reader, replica or controller`,
 });
 
-/** The replica's settings for joining with Kubernetes service accounts. */
 export const kubernetesShape = {
   kubernetesAccounts: setting(
     flag.default(false),

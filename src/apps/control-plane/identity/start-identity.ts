@@ -51,7 +51,6 @@ export interface StartedIdentity {
   readonly secureBus: (bus: Bus) => Bus;
 }
 
-/** The dependencies for starting the CA. */
 export interface IdentityContext {
   readonly config: ServerConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -78,7 +77,7 @@ export async function startIdentity(context: IdentityContext): Promise<StartedId
   };
 }
 
-/** Opens a replica's CA, joining first if needed. @returns `undefined` if no CA is configured @throws MeshError */
+/** Joins first if needed. @returns `undefined` if no CA is configured @throws MeshError */
 async function openClusterCa(
   config: ServerConfig,
   env: Readonly<Record<string, string | undefined>>,

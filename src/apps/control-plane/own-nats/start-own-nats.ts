@@ -28,11 +28,9 @@ import { contentOfFile } from "./io/stream-copy.ts";
 export interface OwnNatsPlan {
   readonly stateDir: string;
   readonly program: string;
-  /** The address that the settings request, if any. */
   readonly configured: string | undefined;
 }
 
-/** What the earlier start-up steps provide. */
 export interface OwnNatsContext {
   readonly config: ServerConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -79,7 +77,7 @@ async function joiningAddress({ join: token = "", listen }: ServerConfig): Promi
   return joinHostPort(host, splitHostPort(listen).port);
 }
 
-/** Starts this replica's NATS server and the checks of its peers. @throws MeshError */
+/** @throws MeshError */
 export async function startOwnNats({
   config,
   ownNatsPlan: plan,

@@ -4,7 +4,6 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { IdMap } from "../../../shared/core/id-map.ts";
 import { Pace, SharedRuns } from "./pace.ts";
 
-/** An endpoint, and its service. */
 export interface ServiceEndpointEntry {
   readonly view: ServiceView;
   readonly endpoint: Endpoint;
@@ -34,13 +33,12 @@ export class EndpointIndex {
     this.#termsOf = termsOf;
   }
 
-  /** Returns the terms of all endpoints. */
   async terms(catalog: Catalog): Promise<string[]> {
     if (this.#version < catalog.version) await this.#updates.run(catalog);
     return [...this.#byTerm.keys()];
   }
 
-  /** Returns the endpoints with this term, ordered by service and id. */
+  /** Ordered by service and id. */
   async find(catalog: Catalog, term: string): Promise<ServiceEndpointEntry[]> {
     if (this.#version < catalog.version) await this.#updates.run(catalog);
     const found = this.#byTerm.get(term) ?? new Set();
@@ -102,7 +100,7 @@ export class EndpointIndex {
   }
 }
 
-/** Yields all endpoints of these services, reading each service lazily. */
+/** Reads each service lazily. */
 export function* iterateServiceEndpoints(
   views: Iterable<ServiceView>,
 ): Generator<ServiceEndpointEntry> {

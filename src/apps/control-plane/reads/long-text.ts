@@ -40,7 +40,7 @@ export class LongText {
   }
 }
 
-/** Serialises a JSON array without blocking the event loop. @param membersOf returns any number of elements per item */
+/** Does not block the event loop. @param membersOf returns any number of elements per item */
 export function jsonList<Item>(
   items: Iterable<Item>,
   membersOf: (item: Item) => readonly unknown[],
@@ -54,10 +54,7 @@ export function jsonList<Item>(
   );
 }
 
-/**
- * Serialises a JSON object without blocking the event loop. @param pairsOf returns an item's entries; keys must be
- * unique
- */
+/** Does not block the event loop. @param pairsOf returns an item's entries; keys must be unique */
 export function jsonObject<Item>(
   items: Iterable<Item>,
   pairsOf: (item: Item) => readonly (readonly [string, unknown])[],

@@ -1,4 +1,3 @@
-/** A stream's configuration and state, as reported by its leader. */
 export interface StreamFacts {
   readonly description: string;
   /** Milliseconds since 1970. */

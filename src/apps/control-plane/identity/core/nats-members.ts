@@ -18,7 +18,6 @@ const PIN = /^[0-9a-f]{64}$/;
 
 export type NatsReplica = Replica & { readonly nats: NatsMember };
 
-/** The description of its NATS server that a joining replica sends. */
 export type NatsMemberRequest = Omit<NatsMember, "name">;
 
 export function natsAddress(address: string, kind: keyof typeof PORT_OFFSETS): string {
@@ -43,7 +42,6 @@ export function whyNotAdvertised(address: string): string {
     : whyNoNatsMemberAddress(address);
 }
 
-/** The replicas whose NATS servers belong to the cluster. */
 export function natsReplicas({ replicas }: Authority): NatsReplica[] {
   return replicas.filter((one): one is NatsReplica => Boolean(one.nats?.name));
 }
@@ -74,10 +72,7 @@ export function withNatsMember(
   return { ...next, nats: { ...nats, names } };
 }
 
-/**
- * Validates a join before its token is used. @param requested `undefined` if the replica uses `--nats` @throws
- * MeshError INVALID_ARGUMENT
- */
+/** Runs before the token is used. @param requested `undefined` with `--nats` @throws MeshError INVALID_ARGUMENT */
 export function checkNatsMember(
   authority: Authority,
   { replicaId, publicKey }: Pick<Replica, "replicaId" | "publicKey">,

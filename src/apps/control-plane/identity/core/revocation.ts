@@ -72,7 +72,7 @@ function tokenIdOf(holder: string): string {
   return holder.split(".")[0] ?? "";
 }
 
-/** Applies a revocation. @param isAll also invalidates the related tokens and their holders @throws MeshError */
+/** @param isAll also invalidates the related tokens and their holders @throws MeshError */
 export function withRevocation(
   authority: Authority,
   { names, issued, tokens }: Revocation,

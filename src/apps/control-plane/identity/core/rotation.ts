@@ -50,10 +50,7 @@ function withWait(authority: Authority, waitsUntilMs: number): Authority {
   return { ...authority, roots };
 }
 
-/**
- * Activates a new root. @param isCompromised distrusts all earlier roots at once @throws MeshError during another
- * rotation
- */
+/** @param isCompromised distrusts all earlier roots at once @throws MeshError during another rotation */
 export function withRoot(
   authority: Authority,
   root: Root,

@@ -92,12 +92,10 @@ export function withToken(authority: Authority, token: Token, nowMs: number): Au
   return { ...authority, tokens };
 }
 
-/** Whether a join token has no uses left. */
 export function isUsedUp({ isBearer, used, uses }: Token): boolean {
   return !isBearer && used >= uses;
 }
 
-/** The SPIFFE IDs that a token or a certificate stands for. */
 export function spiffeIdsOfGrant(
   trustDomain: string,
   { role, names }: Pick<Token, "role" | "names">,

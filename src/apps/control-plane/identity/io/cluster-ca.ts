@@ -56,7 +56,6 @@ export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
   readonly restoreMark?: RestoreMark | undefined;
 }
 
-/** The CA at one replica: assembles its components and runs its background tasks. */
 export class ClusterCa {
   readonly shared: SharedAuthority;
   readonly members: Members;
@@ -121,7 +120,7 @@ export class ClusterCa {
     };
   }
 
-  /** The CA's current problem, or `""` if there is none. */
+  /** `""` if there is none. */
   get problem(): string {
     return this.shared.problem || this.#failures.certificate;
   }

@@ -15,7 +15,6 @@ import type { KubernetesSettings } from "../settings.ts";
 const PIN_PATIENCE_MS = 300_000;
 const PIN_RETRY_MS = 500;
 
-/** The Kubernetes operations that a replica's CA uses. */
 export interface ReplicaKubernetes {
   readonly accounts: Accounts;
   /** Waits for the CA's pin. @returns the pin, or `undefined` if this replica must create the CA @throws MeshError */

@@ -2,14 +2,13 @@ import { isRevoked } from "../../../../shared/core/trust.ts";
 import type { Authority } from "../../identity/core/authority.ts";
 import { removedNatsServerNames } from "../../identity/core/nats-members.ts";
 
-/** What a replica knows about a caller that its CA state does not list. */
 export interface UnlistedCallerInfo {
   readonly recoveredAtMs: number;
   /** The caller was removed. Otherwise, the responding replica may only have missed the caller's join. */
   readonly wasRemoved: boolean;
 }
 
-/** Describes an unlisted caller. A revocation expires after about a month, but the names of former NATS members are kept. */
+/** A revocation expires after about a month, but the names of former NATS members are kept. */
 export function describeUnlistedCaller(
   authority: Authority,
   caller: { readonly holder: string; readonly memberName: string },

@@ -20,7 +20,6 @@ export interface ServerPlan {
   readonly advertise: string;
   /** Whether replicas connect to this server as clients. */
   readonly isPublic: boolean;
-  /** The addresses of all replicas. */
   readonly peers: readonly string[];
   readonly pins: readonly string[];
   readonly password: string;

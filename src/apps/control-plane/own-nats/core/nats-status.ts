@@ -3,7 +3,6 @@ import type { NatsStatus, OwnFault } from "./peer-report.ts";
 import { PHASES, type Phase } from "./phases.ts";
 import { isDiskFull, type ServerHealth } from "./server-health.ts";
 
-/** What the supervisor knows about its NATS servers. */
 export interface SupervisorFacts {
   readonly replicaId: string;
   readonly address: string;
@@ -16,7 +15,6 @@ export interface SupervisorFacts {
   readonly recordFailure: string | undefined;
 }
 
-/** Summarises the supervisor's state for peers and operators. */
 export function natsStatusOf(facts: SupervisorFacts): NatsStatus {
   const { address, phase, health } = facts;
   const { single, cluster } = PHASES[phase];

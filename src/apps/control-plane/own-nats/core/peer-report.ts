@@ -1,4 +1,3 @@
-/** A problem that a replica reports about itself. */
 export interface OwnFault {
   readonly description: string;
   readonly fix: string;
@@ -14,10 +13,8 @@ export interface PortFailure {
   readonly isPortOpen?: boolean | undefined;
 }
 
-/** A TCP connection to a peer could not be opened. */
 export class ConnectError extends Error {}
 
-/** The status of a replica's own NATS server. */
 export interface NatsStatus {
   /** The addresses on which the server should accept connections from peers. */
   readonly openPorts: readonly string[];

@@ -24,7 +24,6 @@ export const PHASES = {
   excluded: { single: "off", cluster: "off", task: "none" },
 } as const satisfies Record<string, PhasePlan>;
 
-/** A state of the supervisor. */
 export type Phase = keyof typeof PHASES;
 
 /** The facts that determine the phase. The phase itself is never stored, so a restart resumes from the same facts. */
@@ -42,7 +41,6 @@ export interface Observation {
   readonly ownsMember: boolean;
 }
 
-/** Decides the supervisor's phase. */
 export function phaseOf(observed: Observation): Phase {
   if (observed.isExcluded) return "excluded";
   if (observed.isFounder && !observed.hasMoved) return founderPhase(observed);

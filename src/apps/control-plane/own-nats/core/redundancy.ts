@@ -24,7 +24,6 @@ export interface RedundancyInputs extends ReplicaFacts {
   readonly problem: string;
 }
 
-/** How many machines the cluster can lose, and what limits that number. */
 export interface RedundancyAssessment {
   readonly survivesLoss: boolean;
   readonly reason: string;
@@ -121,7 +120,6 @@ function idsOf(natsMembers: readonly NatsReplica[]): string {
   return natsMembers.map(({ replicaId }) => replicaId).join(", ");
 }
 
-/** The state of one server's copy of a stream. */
 export interface StreamCopy {
   readonly name: string;
   readonly messages: number;

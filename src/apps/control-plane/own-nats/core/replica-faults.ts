@@ -3,7 +3,6 @@ import { splitHostPort } from "../../../../shared/core/host-port.ts";
 import type { NatsReplica } from "../../identity/core/nats-members.ts";
 import type { OwnFault, PeerReport, PortFailure } from "./peer-report.ts";
 
-/** What this replica knows about each replica of the cluster, including itself. */
 export interface ReplicaFacts {
   readonly natsMembers: readonly NatsReplica[];
   /** The replicas whose heartbeats arrive over NATS. */
@@ -14,7 +13,6 @@ export interface ReplicaFacts {
   readonly hasMoved: boolean;
 }
 
-/** A verified fault, with its repair. */
 export interface ReplicaFault extends OwnFault {
   readonly replicaId: string;
 }
@@ -24,7 +22,7 @@ const MAX_CLOCK_DIFFERENCE_MS = 600_000;
 
 type ObservedFailure = PortFailure & { readonly from: string };
 
-/** Lists the faults. A replica's own explanation replaces the symptoms that its peers observe. */
+/** A replica's own explanation replaces the symptoms that its peers observe. */
 export function faultsOf(facts: ReplicaFacts, hasQuorum: boolean): ReplicaFault[] {
   const { natsMembers, reports, aliveIds } = facts;
   const failures = natsMembers.flatMap(({ replicaId: from, holder }) =>

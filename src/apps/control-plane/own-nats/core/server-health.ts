@@ -1,4 +1,3 @@
-/** The result of one request to the health API of a NATS server. */
 export interface HealthCheck {
   readonly hasResponded: boolean;
   /** NATS' reasons, or the reason why NATS did not respond. The list is empty for a healthy server. */
@@ -30,17 +29,13 @@ const PERMANENT_ERROR =
 const LOCAL_STREAM_ERROR =
   /assignment error|stream not found|node missing|node skew|monitor goroutine not running/;
 
-/**
- * The free space needed to replace a store. With less, a full disk is the likely cause, and a second store would not
- * fit.
- */
+/** With less free space, a full disk is the likely cause of the failure, and a second store would not fit. */
 const REPLACEMENT_FREE_BYTES = 512 * 1024 * 1024;
 
 const MAX_BACKOFF_FACTOR = 8;
 const STABLE_AFTER_CHECKS = 60;
 const DAMAGED_AFTER_RESTARTS = 3;
 
-/** The recent health of one NATS server. */
 export interface ServerHealth {
   readonly status: keyof typeof RESTART_AFTER_CHECKS;
   readonly reason: string;
@@ -50,10 +45,8 @@ export interface ServerHealth {
   readonly restarts: number;
 }
 
-/** The health of a server that has not been checked. */
 export const UNCHECKED: ServerHealth = { status: "waiting", reason: "", checks: 0, restarts: 0 };
 
-/** Applies the result of a check. */
 export function afterCheck(
   health: ServerHealth,
   check: HealthCheck,
@@ -81,12 +74,11 @@ function statusOf(
   return hasQuorum ? "lagging" : "waiting";
 }
 
-/** Whether the supervisor should restart the server. The delay doubles after each restart that did not help. */
+/** The delay doubles after each restart that did not help. */
 export function needsRestart({ status, checks, restarts }: ServerHealth): boolean {
   return checks >= RESTART_AFTER_CHECKS[status] * Math.min(2 ** restarts, MAX_BACKOFF_FACTOR);
 }
 
-/** Records a restart. */
 export function afterRestart({ restarts }: ServerHealth): ServerHealth {
   return { ...UNCHECKED, restarts: restarts + 1 };
 }

@@ -15,7 +15,6 @@ import type { Signer } from "../../identity/signer.ts";
  */
 const VALIDITY = { notBeforeMs: Date.UTC(1971, 0), notAfterMs: Date.UTC(2200, 0) };
 
-/** The credentials with which a replica and its NATS server authenticate. */
 export interface Credentials {
   readonly cert: string;
   readonly key: string;
@@ -24,7 +23,7 @@ export interface Credentials {
   readonly password: string;
 }
 
-/** Creates the NATS credentials. Each replica signs its own copy of the CA certificate, with the same name and key. */
+/** Each replica signs its own copy of the CA certificate, with the same name and key. */
 export async function credentialsOf(
   { authority: { trustDomain }, secrets }: OpenAuthority,
   replicaKey: string,

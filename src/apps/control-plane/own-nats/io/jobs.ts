@@ -34,12 +34,10 @@ export class Jobs<Job extends string> {
     );
   }
 
-  /** Returns the error of the job's last run, if that run failed. */
   failureOf(job: Job): string | undefined {
     return this.#failures.get(job)?.message;
   }
 
-  /** Resolves when the job's current run has ended. */
   async finished(job: Job): Promise<void> {
     await this.#running.get(job);
   }

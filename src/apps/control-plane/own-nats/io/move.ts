@@ -8,7 +8,6 @@ import type { DesiredNatsServers, NatsMemberServers } from "./nats-member-server
 import { groupOf, metaGroup, streamGroup } from "./peer-groups.ts";
 import { ANSWER_WITHIN_MS, ResourceStream, type StreamContent } from "./stream-copy.ts";
 
-/** The context for migration and maintenance steps on this replica's NATS servers. */
 export interface NatsStepContext {
   readonly servers: NatsMemberServers;
   readonly wanted: DesiredNatsServers;
@@ -17,7 +16,6 @@ export interface NatsStepContext {
   readonly log: Log;
 }
 
-/** Connects to JetStream on one of this replica's NATS servers. */
 export async function jetStreamAt(
   { servers, wanted, cluster }: NatsStepContext,
   kind: "single" | "cluster",

@@ -55,7 +55,6 @@ export interface NatsMemberOptions {
   readonly log: Log;
 }
 
-/** The desired state of the NATS servers: which run, whether they are public, and which keys they accept. */
 export interface DesiredNatsServers extends Pick<ServerPlan, "peers" | "pins"> {
   readonly single: Exposure;
   readonly cluster: Exposure;
@@ -113,7 +112,6 @@ export class NatsMemberServers {
     return rm(join(this.#folder, "single"), { recursive: true, force: true });
   }
 
-  /** Removes the stores of this replica's earlier NATS members. */
   async clearEarlierNatsMembers(): Promise<void> {
     const { folder } = this.#options;
     for (const name of readdirSync(folder).filter((one) => one.startsWith("weir-")))

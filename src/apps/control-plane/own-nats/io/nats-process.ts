@@ -34,7 +34,6 @@ const PROBED = /TLS (route )?handshake error: (EOF|.*connection reset by peer|.*
 
 const PORTS_POLL_MS = 25;
 
-/** The settings of a server, as text. */
 export interface NatsConfig {
   /** The settings that need a restart to change. */
   readonly fixed: string;
@@ -200,7 +199,6 @@ function announcedAddress(portsFolder: string): string | undefined {
   }
 }
 
-/** Returns the free space on the disk of a directory. */
 export async function freeBytesIn(folder: string): Promise<number> {
   const { bavail, bsize } = await statfs(folder);
   return bavail * bsize;

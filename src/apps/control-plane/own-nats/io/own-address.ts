@@ -15,13 +15,11 @@ const MISSING_GRACE_MS = 10_000;
 
 type Network = Pick<LocalNetwork, "has" | "routeTo">;
 
-/** The settings and dependencies of `OwnAddress`. */
 export interface OwnAddressOptions {
   readonly replicaId: string;
   readonly stateDir: string;
   /** The address that the settings request. Without it, the replica follows its machine to a new address. */
   readonly configured: string | undefined;
-  /** The address in the CA state. */
   readonly stored: () => string;
   readonly peers: () => readonly string[];
   /** Asks the peers to connect to this process at the address. Rejects with the reason if no peer succeeds. */
@@ -119,7 +117,6 @@ export class OwnAddress {
   }
 }
 
-/** Remembers whether the advertised address belongs to one of the machine's interfaces. */
 export function noteAddress(stateDir: string, isLocal: boolean): void {
   const path = join(stateDir, IS_LOCAL);
   if (!isLocal) rmSync(path, { force: true });

@@ -34,7 +34,6 @@ import type { StreamContent } from "./stream-copy.ts";
 
 const TICK_MS = 1_000;
 
-/** The age after which a survey of the NATS servers is considered stale. */
 const SURVEY_LIFE_MS = 2_500;
 
 /** How long a revoked replica's key stays accepted, so that the replica can receive its revocation and exit. */
@@ -71,7 +70,6 @@ export class OwnNatsServer {
   #interrupted: Promise<void> | undefined;
   #survey: Survey | undefined;
 
-  /** @param credentials the credentials for the replica's current key and address */
   constructor(options: OwnNatsOptions, credentials: Credentials) {
     this.#options = options;
     this.#jobs = new Jobs("this replica's NATS server", options);

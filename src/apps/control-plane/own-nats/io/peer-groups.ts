@@ -21,7 +21,6 @@ const peer = z.object({
   peer: z.string().optional(),
 });
 
-/** The schema of a Raft group as reported by its leader. */
 const led = z.object({ leader: z.string().min(1), replicas: z.array(peer).default([]) });
 
 const jsz = z.object({ data: z.object({ meta_cluster: led }) });

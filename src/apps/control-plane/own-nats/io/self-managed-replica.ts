@@ -23,14 +23,11 @@ const CHECK_EVERY_MS = 2_000;
 /** Each check costs a TLS handshake, so a healthy cluster is checked less often. */
 const HEALTHY_CHECK_EVERY_MS = 10_000;
 
-/** The settings and dependencies of `startSelfManaged`. */
 export interface SelfManagedOptions extends Omit<OwnNatsOptions, "address" | "isExcluded"> {
   readonly stateDir: string;
-  /** The address that the settings request, if any. */
   readonly configured: string | undefined;
 }
 
-/** What the rest of a replica needs from a self-managed cluster. */
 export interface SelfManagedReplica {
   readonly access: OwnNatsServer["access"];
   /** The advertised address, which can change while the replica runs. */

@@ -16,7 +16,6 @@ const UNFINISHED = "Weir copy in progress";
 /** The key of the filler messages that stand in for removed revisions. Real resource keys have two or three parts. */
 const GAP_KEY = "gap";
 
-/** The maximum number of filler messages in flight. */
 const GAP_BATCH = 200;
 
 /** The JetStream request timeout. It allows for each write to be synced to disk on two servers. */
@@ -39,7 +38,7 @@ export interface StreamContent {
   /** The number of revisions kept per resource, or `undefined` for the default. */
   readonly depth?: number;
   readonly lastRevision: number;
-  /** The messages, ordered by revision. */
+  /** Ordered by revision. */
   readonly entries: readonly Entry[];
 }
 
@@ -74,7 +73,6 @@ export class ResourceStream {
     this.#name = bucketStreamName(options.bucket);
   }
 
-  /** Whether the stream exists and is not an unfinished copy. */
   async isFinished(): Promise<boolean> {
     try {
       return (await this.#manager.streams.info(this.#name)).config.description !== UNFINISHED;

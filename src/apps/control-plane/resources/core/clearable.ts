@@ -7,10 +7,8 @@ export const KEEP_HISTORY_MS = 30 * 24 * 60 * 60 * 1_000;
 export const MAX_CLEARED_AT_ONCE = 200;
 
 /**
- * Finds resources that were deleted long enough ago for their history to be cleared.
- * @param latest the newest revision of each resource.
- * @param wallMs now, in milliseconds since 1970.
- * @returns the deleting revisions, oldest first.
+ * @param latest the newest revision of each resource
+ * @returns the deletions that are old enough for their history to be cleared, oldest first
  */
 export function findClearable(latest: readonly Revision[], wallMs: number): Revision[] {
   return latest

@@ -11,7 +11,6 @@ export interface CarryingVersions {
   readonly capability: string | undefined;
 }
 
-/** Returns the agents of a service that have not applied the change yet. */
 export function pendingDelivery(
   agents: readonly ServiceAgent[],
   versions: CarryingVersions,

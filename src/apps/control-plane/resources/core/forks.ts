@@ -2,7 +2,6 @@ import { changeCountOf, isUndone, totalGuardChanges } from "./guards.ts";
 import type { ResourceHistory } from "./resource-history.ts";
 import { describeResourceKey, type NewRevision, type Revision } from "./revision.ts";
 
-/** A shared store's identity and its latest revision number. */
 export interface StorePosition {
   readonly identity: number;
   readonly lastRevision: number;
@@ -13,7 +12,6 @@ export interface KnownStoreState extends StorePosition {
   readonly latest: readonly Revision[];
 }
 
-/** The state that a replica read from the shared store. */
 export interface FetchedStoreState extends StorePosition {
   /** An operator's repair assigned this identity, so replicas that know an earlier identity adopt the content. */
   readonly isRepaired: boolean;

@@ -15,7 +15,7 @@ const REVISION_BYTES = 200;
 export class ResourceHistory {
   /** The number of existing resources, and the total size of their specs. */
   readonly usage = { count: 0, bytes: 0 };
-  /** The revisions of each resource, newest first. */
+  /** Newest first. */
   readonly #histories = new Map<ResourceKey, readonly Revision[]>();
   /** Superseded revisions, in the order in which they were superseded. */
   readonly #replaced = new Set<Revision>();
@@ -31,12 +31,12 @@ export class ResourceHistory {
     return this.#lastRevision;
   }
 
-  /** The highest leader term seen so far; 0 for none. */
+  /** 0 for none. */
   get highestTerm(): number {
     return this.#terms.highest;
   }
 
-  /** Returns the current revision; `undefined` if the resource does not exist or was deleted. */
+  /** `undefined` if the resource does not exist or was deleted. */
   get(key: ResourceKey): Revision | undefined {
     const newest = this.newest(key);
     return newest?.spec === undefined ? undefined : newest;

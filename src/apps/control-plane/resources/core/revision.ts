@@ -35,10 +35,7 @@ export const MAX_REVISIONS = 20;
 /** The only kind that release 0.1 stores. */
 export const POLICY_KIND = "Policy";
 
-/**
- * Assigns a revision number and an etag. The etag includes the store's identity, because a new store counts from 1
- * again.
- */
+/** The etag includes the store's identity, because a new store counts from 1 again. */
 export function assignRevision(
   change: NewRevision,
   revision: number,
@@ -53,7 +50,7 @@ export function isPlainPolicy({ key, spec }: Pick<NewRevision, "key" | "spec">):
   return spec === undefined || Object.keys(JSON.parse(spec) as object).join() === "balancing";
 }
 
-/** Formats a key for messages, for example `the Policy of shop/orders`. */
+/** For example, `the Policy of shop/orders`. */
 export function describeResourceKey(key: ResourceKey): string {
   return `the ${splitResourceKey(key).kind} of ${serviceOfResource(key)}`;
 }

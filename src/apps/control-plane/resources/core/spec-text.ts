@@ -9,7 +9,6 @@ export function canonicalJson(spec: unknown): string {
   });
 }
 
-/** How deeply the arrays and objects of a JSON text nest. */
 export function depthOf(json: string): number {
   let depth = 0;
   let deepest = 0;

@@ -1,4 +1,3 @@
-/** A stream message's revision and storage size. */
 export interface StoredMessageSize {
   readonly revision: number;
   readonly bytes: number;
@@ -37,7 +36,6 @@ export class StreamUsage {
     this.#set(key, []);
   }
 
-  /** Returns the usage that the stream would have with another history depth. */
   atDepth(depth: number): StreamUsage {
     const usage = new StreamUsage(depth);
     for (const [key, messages] of this.#keys) usage.#set(key, messages.slice(0, depth));
@@ -56,7 +54,6 @@ export class StreamUsage {
     );
   }
 
-  /** The revisions that a lower depth would remove. */
   revisionsBeyondDepth(depth: number): number[] {
     return [...this.#keys.values()].flatMap((all) => all.slice(depth).map((one) => one.revision));
   }

@@ -2,7 +2,7 @@
 export class TermGate {
   #highest = 0;
 
-  /** The highest term seen so far; 0 for none. */
+  /** 0 for none. */
   get highest(): number {
     return this.#highest;
   }

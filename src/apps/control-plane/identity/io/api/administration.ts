@@ -37,7 +37,7 @@ export interface RevocationRequest {
   readonly validateOnly: boolean;
 }
 
-/** Creates a token record and its secret. The record stores only a hash. @throws MeshError INVALID_ARGUMENT */
+/** The token record stores only a hash of the secret. @throws MeshError INVALID_ARGUMENT */
 export function mintToken(
   params: TokenOptions,
   maker: Pick<Token, "createdBy" | "makers">,
@@ -48,7 +48,7 @@ export function mintToken(
   return { token: newToken(params, made, nowMs), secret };
 }
 
-/** The CA operations for operators: tokens, revocation, rotation and security mode. Methods throw MeshError. */
+/** Methods throw MeshError. */
 export class Administration {
   readonly #options: AdministrationOptions;
 

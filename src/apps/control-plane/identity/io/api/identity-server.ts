@@ -24,7 +24,6 @@ export interface IdentityServerOptions {
 const NOT_INITIALISED =
   "this replica has no certificate authority; run `weir init --state-dir FOLDER` for one replica and restart it, and start the others with --join";
 
-/** Creates the gRPC handlers of `weir.v1.IdentityService`. */
 export function identityService(options: IdentityServerOptions): GrpcService {
   const ca = (): ClusterCa => {
     if (options.ca === undefined) throw new MeshError("INVALID_ARGUMENT", NOT_INITIALISED);
@@ -62,7 +61,7 @@ function operatorHandlers(
   ca: () => ClusterCa,
   { guard, log }: IdentityServerOptions,
 ): Pick<IdentityServiceServer, OperatorMethod> {
-  /** Checks that the caller may administer the CA. @param action a description for the audit log */
+  /** @param action a description for the audit log */
   const allowed = ({ principal }: CallContext, action: string): Administration => {
     const { administration } = ca();
     guard.allowAll(principal, "identity", "", shortened(action, 300));

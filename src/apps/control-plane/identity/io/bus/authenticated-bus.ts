@@ -13,7 +13,6 @@ const [MAC_AT, SENDER_AT, COUNTER_AT, TIME_AT, PAYLOAD_AT] = [2, 18, 26, 32, 38]
 /** Older messages are rejected as replays. The limit matches the clock skew that certificates allow. */
 const MAX_AGE_MS = 600_000;
 
-/** The maximum number of sender processes whose message counters a subscription tracks. */
 const MAX_SENDERS = 256;
 
 export interface BusKeys {

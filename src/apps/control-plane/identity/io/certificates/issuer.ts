@@ -26,7 +26,6 @@ const MEMBER_NAME = "member.weir";
 /** The OID 2.5.29.30 in DER. Source: RFC 5280, 4.2.1.10. */
 const NAME_CONSTRAINTS = Buffer.from("0603551d1e", "hex");
 
-/** Whether any trusted user-supplied CA chain has name constraints. */
 export function hasNameConstraints(authority: Authority): boolean {
   return trustedRoots(authority)
     .flatMap(({ isOwn, chain, anchor }) =>

@@ -40,7 +40,7 @@ export interface NewAuthorityOptions extends RootOptions {
   readonly replicaKey: string;
 }
 
-/** Creates the CA state and secrets of a new cluster. @throws MeshError INVALID_ARGUMENT for an unusable CA */
+/** @throws MeshError INVALID_ARGUMENT for an unusable CA */
 export async function createAuthority(params: NewAuthorityOptions): Promise<OpenAuthority> {
   const { trustDomain, mode, leafLifeMs } = params;
   const { root, key } = await newRoot(trustDomain, params);

@@ -28,7 +28,7 @@ export interface RotationContext {
   readonly nextKey: () => Promise<string>;
 }
 
-/** Applies one step of `weir ca rotate`. @throws MeshError INVALID_ARGUMENT */
+/** @throws MeshError INVALID_ARGUMENT */
 export async function applyRotationStep(
   open: OpenAuthority,
   { step, own, leafLifeMs }: Rotation,
@@ -63,7 +63,6 @@ export function checkLeafLife(ms: number = LEAF_LIFE.defaultMs): void {
     throw wrong("certificate_ttl", "must be 5 s..30 days");
 }
 
-/** Returns the notes to show the operator after a rotation step. */
 export function rotationNotes(step: string, authority: Authority, nowMs: number): string[] {
   const at = (ms = 0): string => new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
   const [former, active] = [trustedRoots(authority)[0], activeRoot(authority)];

@@ -51,7 +51,7 @@ const MAX_RENEWALS_A_MINUTE = 60;
 /** How long to wait for a token that another replica has just created. */
 const TOKEN_DELAY_MS = 500;
 
-/** The size limit of a presented chain: enough for a leaf and three RSA CAs. */
+/** Enough for a leaf and three RSA CAs. */
 const MAX_CHAIN_CHARACTERS = 32 * 1024;
 
 /** Source: HOST_NAME_MAX of Linux. */
@@ -66,7 +66,6 @@ export interface IssuedCertificates {
 
 type Grant = Pick<Token, "role" | "names"> & { readonly holder: string };
 
-/** Issues a leaf for each identity of a grant. */
 export async function certify(
   issuer: Issuer,
   open: OpenAuthority,

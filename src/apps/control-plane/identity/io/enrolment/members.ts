@@ -20,7 +20,7 @@ import {
 } from "../../core/authority.ts";
 import { spiffeIdsOfGrant, validToken } from "../../core/tokens.ts";
 
-/** The size of the issuer cache. Each replica creates one issuer a day. */
+/** Each replica creates one issuer a day. */
 const MAX_KNOWN_ISSUERS = 1_000;
 
 const NOT_ISSUED = `this cluster did not issue that certificate; ${HOW_TO_JOIN_HINT}`;
@@ -32,7 +32,6 @@ export interface IssuedLeaf extends PeerIdentity {
   readonly pin: string;
 }
 
-/** Recognises the credentials that this cluster issued. */
 export class Members {
   readonly #authority: () => Authority;
   readonly #clock: Clock;
@@ -45,7 +44,7 @@ export class Members {
     this.#clock = clock;
   }
 
-  /** The members' trust data. Returns the same object until the data changes. */
+  /** Returns the same object until the data changes. */
   get trust(): MemberTrust {
     const of = this.#authority();
     if (this.#trust?.of === of) return this.#trust.trust;

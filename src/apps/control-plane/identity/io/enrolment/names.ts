@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import { ACCOUNT_HOLDER } from "../../../../../identity/core/token-text.ts";
 import { digestOf } from "../../../../../identity/tls/keys.ts";
 
-/** Returns the holder id for a key that joins with a token. */
 export function holderOf(tokenId: string, publicKey: string): string {
   return `${tokenId}.${hexDigestOf(publicKey, 8)}`;
 }

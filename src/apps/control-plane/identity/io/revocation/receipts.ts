@@ -5,7 +5,7 @@ import type { OpenAuthority } from "../state/sealed-secrets.ts";
 
 const PURPOSE = "refusals";
 
-/** The size limit of a receipt: twice the size of full lists of revocations and deleted tokens. */
+/** Twice the size of full lists of revocations and deleted tokens. */
 const MAX_CHARACTERS = 160 * 1024;
 
 /** Returns the signed revocation list that members keep: the root's signature, a space, and JSON. */
@@ -14,7 +14,7 @@ export function receiptOf({ authority, secrets }: OpenAuthority): string {
   return `${signText(secrets.rootKey, PURPOSE, body)} ${body}`;
 }
 
-/** Parses a receipt. @returns `undefined` unless it is signed by a root that has not been withdrawn */
+/** @returns `undefined` unless the receipt is signed by a root that has not been withdrawn */
 export function parseVerifiedReceipt(receipt: string, { roots }: Authority): Refusals | undefined {
   const at = receipt.indexOf(" ");
   if (at < 0 || receipt.length > MAX_CHARACTERS) return undefined;

@@ -71,7 +71,7 @@ export class LocalAuthority {
     this.#stateDir = stateDir;
   }
 
-  /** Returns the CA state and secrets, or `undefined` before `initialise`. */
+  /** Returns `undefined` before `initialise`. */
   read(): OpenAuthority | undefined {
     const files = readReplicaFiles(this.#stateDir);
     const secrets = files && secretsFor(files.state.authority, files.key);

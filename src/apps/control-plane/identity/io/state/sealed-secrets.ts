@@ -23,7 +23,7 @@ export interface OpenAuthority {
   readonly secrets: Secrets;
 }
 
-/** Encrypts the secrets. @param publicKey the key of the replica that may decrypt them */
+/** @param publicKey the key of the replica that may decrypt the secrets */
 export function seal(secrets: Secrets, publicKey: string): string {
   return sealText(JSON.stringify(secrets), publicKey);
 }

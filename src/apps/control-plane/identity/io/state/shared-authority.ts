@@ -87,7 +87,6 @@ export class SharedAuthority {
     return this.#open;
   }
 
-  /** This replica's private key. */
   get key(): string {
     return this.#keys.own;
   }
@@ -160,7 +159,6 @@ export class SharedAuthority {
     if (supersedes(lineageOf(state.authority), lineageOf(authority))) this.#take(state);
   }
 
-  /** Whether an entry of `replicas` is this replica's. */
   isOwn({ publicKey }: Replica): boolean {
     return publicKey === publicKeyOf(this.#keys.own);
   }
@@ -170,7 +168,7 @@ export class SharedAuthority {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Follows the CA state in the store. @returns a function that stops following */
+  /** @returns a function that stops following */
   follow(store: AuthorityStore): () => void {
     this.#store = store;
     this.#read();

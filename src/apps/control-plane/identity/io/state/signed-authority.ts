@@ -85,10 +85,7 @@ export interface StoredMember {
   readonly others: readonly string[];
 }
 
-/**
- * Reads a replica's NATS membership from its state directory.
- * @returns `undefined` if the cluster does not run its own NATS, or the CA file is missing or damaged
- */
+/** Returns `undefined` if the cluster does not run its own NATS, or the CA file is missing or damaged. */
 export function ownNatsMemberIn(stateDir: string): StoredMember | undefined {
   let authority: Authority;
   try {
@@ -111,10 +108,7 @@ export function ownNatsMemberIn(stateDir: string): StoredMember | undefined {
   };
 }
 
-/**
- * Reads the replica's CA files. @returns `undefined` if uninitialised @throws MeshError if damaged, to avoid an
- * unprotected start
- */
+/** @returns `undefined` if uninitialised @throws MeshError if the files are damaged, to avoid an unprotected start */
 export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
   const path = join(stateDir, FILE);
   const file = readChecksummed(path, AUTHORITY_FILE);

@@ -12,7 +12,6 @@ const MAX_REASON_CHARACTERS = 200;
 /** The placeholder report for a peer on an earlier release, which only proves that its gRPC port is reachable. */
 const NO_REPORT: PeerReport = { openPorts: [], natsReason: "", unreachable: [] };
 
-/** The dependencies of `PeerChecks`. */
 export interface PeerChecksOptions {
   readonly peers: () => readonly NatsReplica[];
   readonly protocol: Pick<PeerProtocol, "check" | "isReplica">;
@@ -38,7 +37,7 @@ export class PeerChecks {
     this.#options = options;
   }
 
-  /** The reports of the peers that responded, by certificate holder. */
+  /** Keyed by certificate holder. Peers that did not respond are omitted. */
   get reports(): Map<string, PeerReport> {
     return new Map(
       [...this.#results].flatMap(([holder, { report }]) => (report ? [[holder, report]] : [])),
@@ -62,7 +61,7 @@ export class PeerChecks {
     });
   }
 
-  /** Checks all peers once. Calls must not overlap. */
+  /** Calls must not overlap. */
   async checkAll(): Promise<void> {
     const checks = this.#options
       .peers()

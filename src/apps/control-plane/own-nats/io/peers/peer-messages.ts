@@ -73,13 +73,12 @@ const response = z.object({
 /** The replica that signed a message. Only the public key is proved by the signature. */
 export type Sender = z.infer<typeof sender>;
 
-/** The body of `CheckPeerRequest`. Fields that are added later must be optional. */
+/** Fields that are added later must be optional. */
 export type PeerRequest = z.infer<typeof request>;
 
-/** The body of `CheckPeerResponse`. Fields that are added later must be optional. */
+/** Fields that are added later must be optional. */
 export type PeerResponse = z.infer<typeof response>;
 
-/** A message as it travels over gRPC. */
 export interface SignedMessage {
   readonly body: string;
   readonly signature: string;
@@ -114,8 +113,6 @@ function codecOf<Message extends { sender: Sender }>(
   };
 }
 
-/** Signs and verifies requests. */
 export const REQUEST: Codec<PeerRequest> = codecOf("peer request", request);
 
-/** Signs and verifies responses. */
 export const RESPONSE: Codec<PeerResponse> = codecOf("peer response", response);

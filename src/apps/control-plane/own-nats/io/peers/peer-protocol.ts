@@ -34,7 +34,6 @@ export type PeerTransport = (
   timeoutMs: number,
 ) => Promise<SignedMessage | undefined>;
 
-/** The dependencies of `PeerProtocol`. */
 export interface PeerProtocolOptions {
   readonly replicaId: string;
   readonly shared: SharedAuthority;
@@ -59,12 +58,11 @@ export class PeerProtocol {
     return state === undefined ? response : this.#call(address, { verifyAddress, state });
   }
 
-  /** Whether the sender has the key of a current replica. */
   isReplica({ holder, publicKey }: Sender): boolean {
     return this.#keyOf(holder) === publicKey;
   }
 
-  /** Handles a request. @throws MeshError UNAUTHENTICATED */
+  /** @throws MeshError UNAUTHENTICATED */
   async respond(signed: SignedMessage, report: () => PeerReport): Promise<SignedMessage> {
     const { shared } = this.#options;
     const request = REQUEST.open(signed);

@@ -4,7 +4,7 @@ import { unary } from "../../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../../shared/grpc/server/server.ts";
 import type { SignedMessage } from "./peer-messages.ts";
 
-/** Creates the gRPC handlers of `weir.v1.PeerService`. @param respond `undefined` unless the replica runs its own NATS */
+/** @param respond `undefined` unless the replica runs its own NATS */
 export function peerService(
   respond: ((request: SignedMessage) => Promise<SignedMessage>) | undefined,
 ): GrpcService {
