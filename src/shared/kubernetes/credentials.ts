@@ -15,7 +15,6 @@ const UNATTENDED_TIMEOUT_MS = 120_000;
 /** How much of the end of a plugin's stderr is kept for the error message. */
 const MAX_SAID_CHARACTERS = 1_000;
 
-/** The credential that a client presents to the API server. */
 export interface Credential {
   readonly token?: string | undefined;
   /** The client certificate, as PEM. */
@@ -26,7 +25,6 @@ export interface Credential {
 /** Returns the credential for a request. @param refused the credential that the server has just rejected */
 export type CredentialSource = (refused?: Credential) => Credential | Promise<Credential>;
 
-/** An API server's address, TLS settings and client credentials. */
 export interface ClusterAccess {
   readonly server: string;
   /** The CA certificates as PEM; `undefined` for the system's CAs. */

@@ -49,7 +49,6 @@ const kubeconfigSchema = z.object({
   users: entries,
 });
 
-/** Which cluster to use. */
 export interface ClusterChoice {
   /** Default: `KUBECONFIG`, then the pod's own cluster, then `~/.kube/config`. */
   readonly kubeconfig?: string | undefined;

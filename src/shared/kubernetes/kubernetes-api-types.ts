@@ -1,6 +1,6 @@
 import type { KubernetesKind, KubernetesObject, ObjectName } from "./core/object.ts";
 
-/** Selects Kubernetes objects of one kind. By default, selects all objects in all namespaces. */
+/** By default, selects all objects in all namespaces. */
 export interface ObjectFilter {
   readonly namespace?: string | undefined;
   readonly labelSelector?: string | undefined;
@@ -39,7 +39,6 @@ export interface FollowedObjects<Kept> {
  * Bodies get their `apiVersion` and `kind` from the first argument.
  */
 export interface KubernetesApi {
-  /** The URL of the API server. */
   readonly server: string;
   /** @returns `undefined` when it does not exist. */
   get<T>(kind: KubernetesKind, name: ObjectName): Promise<T | undefined>;
@@ -60,11 +59,10 @@ export interface KubernetesApi {
   ): Promise<T>;
   /** Deletes an object, and succeeds if it does not exist. With `uid`, another object of the same name is left alone. */
   remove(kind: KubernetesKind, name: ObjectName & { readonly uid?: string }): Promise<void>;
-  /** Lists and watches objects until the result's `stop` is called. */
   follow<Given extends KubernetesObject, Kept>(
     kind: KubernetesKind,
     options: FollowOptions<Given, Kept>,
   ): FollowedObjects<Kept>;
-  /** Closes the client's connections. Stop all `follow` results first. */
+  /** Stop all `follow` results first. */
   close(): void;
 }

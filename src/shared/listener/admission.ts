@@ -97,7 +97,6 @@ export class Admission {
     return performance.now() - this.#streamBacklogAtMs < REPORTED_MS;
   }
 
-  /** The state of the proxy's queues by kind of work. */
   get stats(): Record<string, AdmissionStats> {
     return {
       connection: this.connections.stats,
@@ -107,10 +106,7 @@ export class Admission {
     };
   }
 
-  /**
-   * Returns `preferred` only during a connection flood, so that open connections get priority but a short burst is not
-   * slowed.
-   */
+  /** Returns `preferred` only during a flood, so that open connections get priority but a short burst is not slowed. */
   duringFlood(preferred: AdmissionQueue): AdmissionQueue | undefined {
     return this.#flooded.size > 0 ? preferred : undefined;
   }
@@ -169,10 +165,7 @@ export function admitConnection(queue: AdmissionQueue, socket: Socket, open: () 
   });
 }
 
-/**
- * Destroys the socket if its client has closed. Reads Node's internal state, because `end` waits for buffered bytes to
- * be consumed.
- */
+/** Reads Node's internal state to see a client's close, because `end` waits until buffered bytes are consumed. */
 function closeIfAbandoned(socket: Socket): boolean {
   if (Reflect.get(socket, "_readableState")?.ended === true) socket.destroy();
   return socket.destroyed;

@@ -16,7 +16,6 @@ const ENDED_A_TURN = 100;
 /** The pause between batches of revoked grants, which spreads the clients' reconnects over seconds. */
 const PAUSE_MS = 20;
 
-/** A caller's authenticated identity. */
 export interface Identity {
   readonly name: string;
   /** `undefined` on a port without tokens. */

@@ -12,7 +12,6 @@ export const CAN_SHARE_PORTS = process.platform === "linux";
 /** The length of the kernel's accept queue. 4,096 is the kernel's default maximum. */
 const BACKLOG = 4_096;
 
-/** Accept options for a port that expects bursts of connections. */
 interface CrowdOptions {
   /**
    * The number of sockets that share the port, where the system allows it. Node accepts only one connection per socket
@@ -47,7 +46,6 @@ interface BoundPort {
   readonly holders: Holder[];
 }
 
-/** One listener's handle on a port, which other listeners may share. */
 export interface HeldPort extends HostPort {
   /** Stops passing connections to this listener. */
   release(): void;
@@ -149,7 +147,6 @@ async function withFurtherSockets(
   return sockets;
 }
 
-/** Whether a listener of this process is bound to an address that overlaps `address`. */
 export function isHeldByThisProcess(address: string): boolean {
   return [...PORTS.values()].some(({ bound }) =>
     overlaps(joinHostPort(bound.host, bound.port), address),

@@ -14,7 +14,6 @@ export const BEARER_CHALLENGE = 'Bearer realm="weir"';
 /** For `Proxy-Authenticate`. Clients send the user and password of `http_proxy` as Basic. */
 export const PROXY_CHALLENGE = 'Bearer realm="weir", Basic realm="weir"';
 
-/** The other end of a connection. */
 export interface Peer {
   /** `address:port`. */
   readonly address: string;
@@ -27,7 +26,7 @@ export interface Peer {
   readonly isExposed?: boolean;
 }
 
-/** Describes a socket's peer. Call it once per connection, because reading a certificate is slow. */
+/** Call once per connection, because reading a certificate is slow. */
 export function peerOf(socket: Socket | TLSSocket, security: ListenerSecurity = {}): Peer {
   if (security.mesh !== undefined) return meshPeerOf(socket, security.mesh, security);
   const certificate =

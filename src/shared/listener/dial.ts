@@ -43,7 +43,7 @@ function lookupOther(host: string, port: number): LookupFunction {
     });
 }
 
-/** Opens a connection. @param address `host:port`, or the path of a Unix socket */
+/** @param address `host:port`, or the path of a Unix socket */
 export function dial(address: string): Socket {
   if (address.includes("/")) return connect(dialOptions({ kind: "unix", value: address }, 0));
   const { host, port } = splitHostPort(address);

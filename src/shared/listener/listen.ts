@@ -202,7 +202,6 @@ function mixedServer(
   });
 }
 
-/** @param cause Node's error */
 export function listenError(address: string, options: ListenOptions, cause: unknown): MeshError {
   const { name, flag, takeOver, errorCode = "LISTEN_FAILED" } = options;
   const orShare = takeOver === undefined ? "" : ", or take the port over with --take-over";

@@ -1,6 +1,6 @@
 import type { MeshErrorCode } from "../core/mesh-error.ts";
 
-/** How to bind a port. Without an option, a port that is in use is an error. */
+/** Without an option, a port that is in use is an error. */
 export interface BindOptions {
   /** Shares the port with the process that holds it. `undefined` where `--take-over` cannot help, so that no error suggests it. */
   readonly takeOver?: boolean | undefined;

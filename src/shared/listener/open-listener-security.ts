@@ -15,7 +15,6 @@ export interface ListenerSecuritySettings {
   readonly token?: string | undefined;
 }
 
-/** Certificates and tokens of a program's ports. */
 export interface OpenListenerSecurity extends ListenerSecurity {
   /** Reloads all files. @throws MeshError if a file is invalid; its last valid content stays in use. */
   reload(): void;

@@ -34,19 +34,18 @@ export const MESH_SERVER_TLS = {
   secureOptions: constants.SSL_OP_NO_TICKET,
 } as const;
 
-/** Returns the TLS options that do not change when a port's certificates are reloaded. */
+/** The TLS options that do not change when a port's certificates are reloaded. */
 export function handshakeOptions(certificates: ServerCertificates) {
   const requestCert = certificates.current().clientCa !== undefined;
   return { requestCert, rejectUnauthorized: requestCert, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
 }
 
-/** Returns the TLS context options for a port's current certificate. */
 export function serverContext(certificates: ServerCertificates) {
   const { cert, key, clientCa } = certificates.current();
   return { cert, key, ecdhCurve: SERVER_GROUPS, ...(clientCa !== undefined && { ca: clientCa }) };
 }
 
-/** Returns a client's TLS options: its CA, certificate and key. Without a CA, the system's CAs apply. */
+/** Without a CA, the system's CAs apply. */
 export function clientContext({ ca, cert, key }: Partial<ClientCertificate> = {}) {
   return { ...(ca && { ca }), ...(cert && key && { cert, key }) };
 }

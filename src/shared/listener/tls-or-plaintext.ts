@@ -2,7 +2,6 @@ import type { Socket } from "node:net";
 import { peerTimeout } from "../core/peer-timeout.ts";
 import { systemClock } from "../timing/system-clock.ts";
 
-/** How a port that accepts both TLS and plaintext distinguishes them. */
 export interface TlsOrPlaintext {
   /**
    * For server-first protocols: a client that is silent for this long is treated as plaintext. Called for each

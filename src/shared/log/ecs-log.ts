@@ -10,10 +10,7 @@ const NS_PER_MS = 1_000_000;
 /** The leading flags of requests that got a complete response. RX means that the request was retried. */
 const WAS_ANSWERED: ReadonlySet<string> = new Set(["", "RX"]);
 
-/**
- * Creates a JSON logger with Elastic Common Schema fields, and Weir's own fields under `weir`.
- * @param name the program's name.
- */
+/** Writes Elastic Common Schema fields, and Weir's own fields under `weir`. @param name the program's name */
 export function ecsLog(level: string, name: string, target: DestinationStream): Log {
   const format = ecsFormat({ serviceName: name, apmIntegration: false });
   const log = pino({ level, ...format }, target);

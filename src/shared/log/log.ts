@@ -9,7 +9,6 @@ export interface Log {
   request?(fields: RequestFields, message: string): void;
 }
 
-/** A line of the access log. */
 export interface RequestFields {
   readonly method: string;
   /** The host as the client sent it, including any port. */

@@ -12,7 +12,6 @@ const CONTROL = /\p{Cc}+/gu;
 export interface TextLogOptions {
   /** The lowest level that is written. A value other than the four levels writes nothing, as pino's `silent`. */
   readonly level: string;
-  /** The program's name. */
   readonly name: string;
   readonly hasColours: boolean;
   readonly now: () => Date;
@@ -34,7 +33,6 @@ export function textLog({ level, name, hasColours, now, write }: TextLogOptions)
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
 }
 
-/** Formats fields as ` key=value ...`, omitting empty values and secrets. */
 function detailsOf(fields: object): string {
   const pairs = Object.entries(fields).filter(
     ([key, value]) => !isSecret(key) && value !== undefined && value !== "",

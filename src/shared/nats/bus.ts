@@ -34,10 +34,7 @@ export interface Bus {
    */
   request(subject: string, payload: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 
-  /**
-   * Calls `listener` on each change. Errors that it throws are caught and counted.
-   * @returns a function that unsubscribes
-   */
+  /** Errors that `listener` throws are caught and counted. @returns a function that unsubscribes */
   onState(listener: (change: BusChange) => void): () => void;
 
   /** Flushes pending messages and disconnects, within three seconds. No listener is called afterwards. */
@@ -81,14 +78,13 @@ export type BusProblemKind =
   | "overload"
   | "protocol";
 
-/** A human-readable description of a bus problem. Never contains a secret. */
+/** Never contains a secret. */
 export interface BusProblem {
   readonly kind: BusProblemKind;
   /** What happened, why, and what an operator should do. */
   readonly message: string;
 }
 
-/** A subject that the server forbids. */
 export interface DeniedSubject {
   readonly operation: "publish" | "subscribe";
   readonly subject: string;

@@ -7,7 +7,7 @@ import { TimedOutError } from "./within-time.ts";
 /** Why policies in JetStream cannot be changed. */
 export interface PolicyTrouble {
   readonly kind: PolicyProblemKind;
-  /** A description of the problem, its cause and the fix. */
+  /** The problem, its cause and the fix. */
   readonly message: string;
 }
 
@@ -48,7 +48,7 @@ function storageFull(description: string): PolicyTrouble {
   };
 }
 
-/** Explains a failure of JetStream over a working connection. */
+/** For a failure of JetStream over a working connection. */
 export function policyTrouble(error: unknown): PolicyTrouble {
   if (error instanceof TimedOutError) return NO_QUORUM;
   if (!(error instanceof NatsError)) return { kind: "other", message: String(error) };
@@ -120,7 +120,6 @@ function forbidden(operation: "publish" | "subscribe", subject: string): PolicyT
   return { kind: "forbidden", message: `NATS forbids ${action}: ${fix}` };
 }
 
-/** Converts a bus problem to a trouble of the kind `disconnected`. */
 export function disconnectedTrouble({ message }: Pick<BusProblem, "message">): PolicyTrouble {
   return { kind: "disconnected", message };
 }

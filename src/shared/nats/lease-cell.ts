@@ -134,7 +134,6 @@ async function openBucket(
   return { client, manager, create };
 }
 
-/** Creates the bucket of a lease when it is missing. */
 export async function ensureLeaseBucket(
   connection: NatsConnection,
   manager: JetStreamManager,

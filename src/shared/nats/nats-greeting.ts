@@ -15,12 +15,10 @@ const MAX_GREETING_BYTES = 64 * 1024;
 /** The wait for a plaintext greeting before also trying TLS first. A slow server only costs an extra connection. */
 const TLS_FIRST_AFTER_MS = 250;
 
-/** The peer's response did not come from a NATS server. */
 export class NotNatsError extends Error {
   override readonly name = "NotNatsError";
 }
 
-/** The address that responded, and the TLS settings of its server. */
 export interface Greeting {
   /** The host's IP address that responded. */
   readonly address: string;

@@ -20,7 +20,7 @@ const HEALTHY_AFTER_MS = 10_000;
 /** Limits the wait for `drain`, which never finishes while the link is down. */
 const DRAIN_LIMIT_MS = 3_000;
 
-/** Callbacks for changes of the connection. Only `ready` may fail. */
+/** Only `ready` may fail. */
 export interface NatsLinkEvents {
   /** Prepares a new connection before it replaces the former one. Rejects when it cannot be used. */
   ready(connection: NatsConnection, server: NatsServer): Promise<void>;
@@ -30,7 +30,6 @@ export interface NatsLinkEvents {
   replaced(connection: NatsConnection): void;
   /** An attempt failed, or the server announced that it is shutting down. */
   problem(problem: BusProblem): void;
-  /** The server forbids a subject. */
   denied(operation: "publish" | "subscribe", subject: string): void;
 }
 
@@ -191,7 +190,6 @@ async function follow(
   for await (const status of connection.status()) onStatus(status);
 }
 
-/** Closes an unused connection without waiting for the result. */
 function abandon(connection: NatsConnection): void {
   connection.close().catch(() => undefined);
 }

@@ -10,7 +10,6 @@ const UNKNOWN_CA: readonly [BusProblemKind, string] = [
   "the CA of the server's certificate is unknown: configure it",
 ];
 
-/** Kind and explanation for error codes of Node and of the client of `nats`. */
 const MEANINGS: Readonly<Record<string, readonly [BusProblemKind, string]>> = {
   [ErrorCode.AuthorizationViolation]: [
     "auth",
@@ -75,7 +74,6 @@ function meaningOf(error: unknown): readonly [BusProblemKind, string] {
   return cause instanceof Error ? meaningOf(cause) : ["unreachable", error.message];
 }
 
-/** Explains an OpenSSL error as far as its text allows. */
 function tlsFailure({ message }: Error): string {
   const alert = /alert ([a-z ]+)/.exec(message)?.[1];
   if (alert === undefined) return `TLS failed (${message.trim()})`;
@@ -84,12 +82,10 @@ function tlsFailure({ message }: Error): string {
     : `TLS failed on the server's side (${alert}): see its log`;
 }
 
-/** `publishing to X` or `subscribing to X`, for messages about a forbidden subject. */
 export function forbiddenAction(operation: "publish" | "subscribe", subject: string): string {
   return `${operation === "publish" ? "publishing" : "subscribing"} to ${subject}`;
 }
 
-/** How to permit a subject that the server forbids. */
 export function permissionFix(operation: "publish" | "subscribe", subject: string): string {
   const tokens = subject.split(".");
   const wide = tokens.length > 2 ? `${tokens.slice(0, 2).join(".")}.>` : subject;

@@ -26,7 +26,6 @@ export interface LiveServers {
   readonly replicas: 1 | 3;
 }
 
-/** A parsed NATS server URL. */
 export interface NatsServer {
   /** The URL without secrets. */
   readonly url: string;
@@ -40,11 +39,7 @@ export interface NatsServer {
   readonly token: string | undefined;
 }
 
-/**
- * Parses the URLs, and checks that at most one kind of credentials is configured.
- *
- * @throws MeshError INVALID_ARGUMENT; its message never contains a URL's secret
- */
+/** Allows at most one kind of credentials. @throws MeshError INVALID_ARGUMENT, which never quotes a URL's secret */
 export function parseServers(settings: NatsSettings): readonly NatsServer[] {
   const { servers, credsFile, nkeyFile, user, passwordFile, tokenFile } = settings;
   if (servers.length === 0) throw invalid("no NATS server is named: give at least one URL");
@@ -67,7 +62,7 @@ export function parseServers(settings: NatsSettings): readonly NatsServer[] {
   return parsed;
 }
 
-/** Returns the `servers` option for a NatsLink. @throws MeshError as `parseServers` does */
+/** @throws MeshError as `parseServers` does */
 export function serversToDial(
   settings: NatsSettings,
 ): readonly NatsServer[] | (() => readonly NatsServer[]) {

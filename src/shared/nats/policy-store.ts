@@ -25,7 +25,6 @@ export interface PolicyStoreState {
   readonly kind: "memory" | "file" | "nats";
   /** A file path or bucket name; `""` for memory. */
   readonly where: string;
-  /** Whether writes can currently succeed. */
   readonly isWritable: boolean;
   /** The current problem and what an operator should do; `""` when there is none. */
   readonly problem: string;

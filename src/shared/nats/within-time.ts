@@ -1,7 +1,6 @@
 import { peerTimeout } from "../core/peer-timeout.ts";
 import type { Clock } from "../timing/clock.ts";
 
-/** An operation took longer than its limit. */
 export class TimedOutError extends Error {
   override readonly name = "TimedOutError";
 }

@@ -1,13 +1,12 @@
 import { fileShortage } from "../process/open-files.ts";
 import { portShortage } from "./port-shortage.ts";
 
-/** Formats a connection error and its code as one line. */
 export function errorText(error: unknown): string {
   const { code, message } = errorParts(error);
   return code === "" ? message : `${message} (${code})`;
 }
 
-/** Extracts an error's message and its Node error code. The code is `""` if there is none. */
+/** The code is `""` if the error has none. */
 export function errorParts(error: unknown): { readonly code: string; readonly message: string } {
   if (!(error instanceof Error)) return { code: "", message: String(error) };
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
@@ -17,7 +16,6 @@ export function errorParts(error: unknown): { readonly code: string; readonly me
   return { code, message: message === "" ? error.name : message };
 }
 
-/** Classifies a connect error as a local socket shortage or a failure of the peer. */
 export function classifyConnectError(error: unknown): "connect-failed" | "no-socket" {
   return socketShortage(error) === undefined ? "connect-failed" : "no-socket";
 }

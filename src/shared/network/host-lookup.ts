@@ -32,7 +32,6 @@ interface Name {
   failure: NodeJS.ErrnoException | undefined;
 }
 
-/** The resolver and the clock, which tests replace. */
 export interface HostLookupOptions {
   readonly resolve: (host: string) => Promise<readonly LookupAddress[]>;
   readonly nowMs: () => number;

@@ -1,4 +1,3 @@
-/** The network route from this machine to a host. */
 export interface Route {
   /** The IP address from which this machine would connect. */
   readonly source: string;
@@ -6,7 +5,6 @@ export interface Route {
   readonly isLocal: boolean;
 }
 
-/** The addresses of this machine. */
 export interface LocalNetwork {
   /** An id shared by exactly the processes that share a loopback interface: up to 16 hex digits, or `""` if unknown. */
   readonly machine: string;
@@ -16,9 +14,6 @@ export interface LocalNetwork {
   firstAddress?(): string | undefined;
   /** The IP addresses on which programs listen at a TCP port. Empty or missing where that is unknown. */
   listeningAt?(port: number): Promise<readonly string[]>;
-  /**
-   * The route to `host:port`. Nothing is sent there.
-   * @throws Error when the host has no address, or no route leads to it.
-   */
+  /** Sends nothing to `destination`, a `host:port`. @throws Error when the host has no address or no route */
   routeTo(destination: string): Promise<Route>;
 }

@@ -10,7 +10,6 @@ import { interfaceAddresses } from "./interface-addresses.ts";
 import { listeningAddresses } from "./listening-addresses.ts";
 import type { LocalNetwork } from "./local-network-types.ts";
 
-/** The LocalNetwork that queries the operating system. */
 export const systemNetwork: LocalNetwork = {
   machine: machineId(),
   has: hasAddress,
@@ -39,10 +38,7 @@ function hasAddress(ip: string): boolean {
   return interfaceAddresses().some(({ address }) => address === ip);
 }
 
-/**
- * Identifies this loopback interface by Linux's boot id and network namespace. Host names are neither unique nor
- * constant.
- */
+/** Identifies the loopback interface by boot id and network namespace. Host names are neither unique nor constant. */
 function machineId(): string {
   try {
     const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8");

@@ -1,13 +1,11 @@
 import type { AttemptTarget } from "../core/attempt-target.ts";
 import type { StatusRange } from "../core/status-ranges.ts";
 
-/** The Host or `:authority` of a probe, for servers that check it. */
 interface NamedTarget {
   /** The same authority as in requests through the mesh. Defaults to host and port. */
   readonly authority?: string;
 }
 
-/** An HTTP health probe that requests `path`. */
 export interface HttpProbeTarget extends NamedTarget {
   readonly kind: "http";
   readonly host: string;
@@ -29,7 +27,6 @@ export interface HttpProbeTarget extends NamedTarget {
   };
 }
 
-/** A health probe that passes if the port accepts a TCP connection. */
 export interface TcpProbeTarget {
   readonly kind: "tcp";
   readonly host: string;
@@ -51,9 +48,7 @@ export type ProbeTarget = HttpProbeTarget | TcpProbeTarget | GrpcProbeTarget;
 
 export interface ProbeResult {
   readonly ok: boolean;
-  /** A human-readable description of the response or the failure. */
   readonly detail: string;
-  /** The status of an HTTP probe's response. */
   readonly status?: number;
   readonly location?: string | undefined;
   /** The connection was refused: unlike a timeout, this proves that no process listens there. */

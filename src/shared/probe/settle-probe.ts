@@ -3,7 +3,6 @@ import { socketShortage } from "../network/error-text.ts";
 import { systemClock } from "../timing/system-clock.ts";
 import type { ProbeResult } from "./prober.ts";
 
-/** Callbacks that end a running probe. */
 export interface ProbeCallbacks {
   /** Ends the probe; later calls change nothing. */
   readonly settle: (ok: boolean, detail: string, more?: Omit<ProbeResult, "ok" | "detail">) => void;
@@ -11,11 +10,7 @@ export interface ProbeCallbacks {
   readonly fail: (error: unknown) => void;
 }
 
-/**
- * Runs a probe until it settles, times out or is aborted.
- *
- * @param start begins the probe and returns a function that closes its connection, called once at the end.
- */
+/** @param start begins the probe, and returns a function that closes its connection, called once at the end */
 export function settleProbe(
   timeoutMs: number,
   signal: AbortSignal,

@@ -3,7 +3,6 @@ import { dialOptions } from "../listener/dial.ts";
 import type { Prober, TcpProbeTarget } from "./prober.ts";
 import { settleProbe } from "./settle-probe.ts";
 
-/** Opens a connection and closes it at once. */
 export const tcpProber: Prober<TcpProbeTarget> = {
   probe(target, timeoutMs, signal) {
     return settleProbe(timeoutMs, signal, ({ settle, fail }) => {

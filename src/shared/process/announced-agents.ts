@@ -29,10 +29,7 @@ export function announceAgent(admin: string): () => void {
   return () => void server.close();
 }
 
-/**
- * Lists announced admin addresses. Any process can announce, so only local ones count. @param isOwn whether an IP is
- * local
- */
+/** Any process can announce an address, so only local addresses count. @param isOwn whether an IP is local */
 export async function announcedAgents(isOwn: (ip: string) => boolean): Promise<string[]> {
   const table = await readFile("/proc/net/unix", "latin1").catch(() => "");
   const addresses = Array.from(table.matchAll(ANNOUNCEMENT), ([, address = ""]) => address);

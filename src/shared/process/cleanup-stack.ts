@@ -12,7 +12,6 @@ export class CleanupStack {
     this.signal = signal;
   }
 
-  /** Registers the cleanup of something that is already open. */
   defer(cleanup: () => unknown): void {
     this.#cleanups.push(cleanup);
   }

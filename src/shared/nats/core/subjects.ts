@@ -44,17 +44,14 @@ const PATTERN = /^([A-Za-z0-9_-]+|\*)(\.([A-Za-z0-9_-]+|\*))*(\.>)?$/;
 /** Longer than every subject here, and far below the 4,096 bytes of a NATS control line. */
 const MAX_LENGTH = 512;
 
-/** True for a valid subject to publish to. */
 export function isSubject(text: string): boolean {
   return text.length <= MAX_LENGTH && SUBJECT.test(text);
 }
 
-/** True for a valid pattern to subscribe to. */
 export function isSubjectPattern(text: string): boolean {
   return text.length <= MAX_LENGTH && PATTERN.test(text);
 }
 
-/** True when `subject` matches `pattern`. */
 export function matchesSubject(pattern: string, subject: string): boolean {
   if (pattern === subject) return true;
   const wanted = pattern.split(".");
@@ -74,9 +71,7 @@ export function originToken(origin: string): string {
   return hash64(origin).toString(32).padStart(13, "0");
 }
 
-/** The subjects of one cluster. */
 export class ClusterSubjects {
-  /** The configured name. */
   readonly cluster: string;
   readonly #prefix: string;
   /** Prefix of reply subjects; inside the cluster's subjects, so that one permission covers everything. */
@@ -103,7 +98,6 @@ export class ClusterSubjects {
     return `${this.#prefix}.${kind}.${originToken(origin)}`;
   }
 
-  /** The pattern for all origins. */
   all(kind: SubjectKind): string {
     return `${this.#prefix}.${kind}.*`;
   }
