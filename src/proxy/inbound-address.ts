@@ -16,7 +16,6 @@ import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 /** The `inbound` value that lets callers connect directly to the application, even if the process has joined the mesh. */
 export const NO_INBOUND = "none";
 
-/** A local instance, and the inbound listener that receives its requests. */
 export interface InboundInstance extends LocalInstance {
   /**
    * The listen address, like `10.0.0.7:18081`. Port 0: the OS chooses. `auto`: the agent chooses. `undefined`: no

@@ -54,7 +54,6 @@ export class InboundPorts {
     return { ...this.#local, instance: { ...instance, ports } };
   }
 
-  /** Points the listeners at the host on which the application was located. */
   setProgramHost({ programHost = LOOPBACK }: LocalInstance): void {
     if (this.listeners.length === 0) return;
     this.#security?.watchPorts({ ...this.#local, programHost });

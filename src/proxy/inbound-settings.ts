@@ -15,7 +15,6 @@ export const inboundField = z
       `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
   });
 
-/** The address from which an inbound listener connects to its application. */
 export const sourceAddressField = z
   .string()
   .refine((text) => isIP(text) !== 0 && !/^[0.:]+$/.test(text), {

@@ -15,10 +15,8 @@ import type { InstanceSettings } from "./settings-schema.ts";
 
 type ProbeSettings = NonNullable<InstanceSettings["probe"]>;
 
-/** The default probe settings. A probe that takes more than 1 s fails. */
 const DEFAULT_PROBE = { interval: 2_000, timeout: 1_000, rise: 2, fall: 3 } as const;
 
-/** Parses the `instances` of a configuration, and collects all validation errors. */
 export function localInstances(
   settings: readonly InstanceSettings[],
   namespace: string,

@@ -27,7 +27,6 @@ export class FloodGuard {
     return this.#left >= 0;
   }
 
-  /** Counts a finished request or response. */
   earn(): void {
     this.#left = Math.min(BURST, this.#left + EARNED_BY_REQUEST);
   }

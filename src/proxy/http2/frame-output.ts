@@ -43,7 +43,6 @@ export class FrameOutput {
     this.#socket = socket;
   }
 
-  /** Number of bytes that the peer has not read yet. */
   get unreadBytes(): number {
     return this.#socket.writableLength;
   }

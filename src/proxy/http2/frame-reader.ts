@@ -32,7 +32,7 @@ const spares: Buffer[] = [];
 
 const MAX_SPARES = 64;
 
-/** Receives the frames of one peer. May throw a ConnectionFault. */
+/** The methods may throw a ConnectionFault. */
 export interface FrameUser {
   /** @param padding number of bytes that count only for flow control. */
   data(id: number, bytes: Buffer, from: number, to: number, padding: number, isEnd: boolean): void;
@@ -44,10 +44,8 @@ export interface FrameUser {
 /** Splits the bytes of a connection into frames, joins header blocks and removes padding. */
 export class FrameReader {
   readonly #user: FrameUser;
-  /** An incomplete frame. */
   #partial: Buffer | undefined;
   #partialLength = 0;
-  /** The spare buffer that `#partial` is part of. */
   #spare: Buffer | undefined;
   /** A header block that continues in the next frame. */
   #block: Buffer | undefined;

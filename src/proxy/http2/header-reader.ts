@@ -32,7 +32,6 @@ const codedNames = new Map<string, FieldName>();
  * copied.
  */
 export class HeaderReader {
-  /** Name of the current field. */
   name: FieldName = NO_NAME;
   /** Position of the current field in the block, after a change of the table's size. */
   fieldStart = 0;
@@ -87,7 +86,7 @@ export class HeaderReader {
     return false;
   }
 
-  /** Value of the current field, one character per byte. */
+  /** One character per byte. */
   get value(): string {
     this.#value ??= this.#text(this.#valueStart, this.fieldEnd, this.#isCoded);
     return this.#value;

@@ -6,7 +6,6 @@ const DEFAULT_TABLE_BYTES = 4_096;
 /** Overhead that counts for each entry. Source: RFC 7541, 4.1. */
 const ENTRY_BYTES = 32;
 
-/** A field that later blocks can refer to by its index. */
 export interface TableEntry {
   readonly name: FieldName;
   readonly value: string;
@@ -14,7 +13,6 @@ export interface TableEntry {
 
 /** The dynamic table of one direction of a connection. Source: RFC 7541, 2.3.2. */
 export class HeaderTable {
-  /** Number of changes so far. */
   changeCount = 0;
   /** The latest entry comes last. */
   #entries: TableEntry[] = [];

@@ -43,7 +43,6 @@ type Phase = "connecting" | "asked" | "relaying" | "over";
 
 /** One attempt to get a response over HTTP/2 from one endpoint. */
 export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseReceiver {
-  /** A rule's changes to the response's headers. */
   changes: HeaderChanges | undefined;
   readonly #exchange: StreamExchange;
   readonly #pool: Http2Pool;
@@ -196,10 +195,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     if (isEnd) this.#finish();
   }
 
-  /**
-   * Whether a rule retries this response's status. A gRPC status is in the head only if the call fails before any
-   * message.
-   */
+  /** A gRPC status is in the head only if the call fails before any message. */
   #isDropped({ status, grpcStatus, refusedBy }: ResponseBlock): boolean {
     if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
     const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
@@ -270,7 +266,6 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     else this.#end("body-too-large", 0, "it exceeds maxBody");
   }
 
-  /** The timeout of the current phase has passed. */
   overdue(): void {
     switch (this.#phase) {
       case "connecting":
@@ -295,10 +290,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     if (this.#stream?.isHolding === false) stream.dueTick = ticker.after(this.#timeoutMs);
   }
 
-  /**
-   * Handles the response timeout. It is extended during an upload, except for gRPC, whose deadline covers the whole
-   * call.
-   */
+  /** The response timeout is extended during an upload, except for gRPC, whose deadline covers the whole call. */
   #headOverdue(): void {
     const { traffic, isUploaded, pace, stream } = this.#exchange;
     const isHolding = this.#stream?.isHolding === true;

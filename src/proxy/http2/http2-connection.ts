@@ -45,7 +45,6 @@ const STREAMS_A_COST = 50;
 
 const NOTHING = Buffer.alloc(0);
 
-/** The common part of connections to clients and endpoints: frames, flow control, and settings. */
 export abstract class Http2Connection implements FrameUser, StreamCarrier {
   abstract readonly answers: boolean;
   readonly output: FrameOutput;
@@ -73,13 +72,11 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   /** Handles a GOAWAY: the peer will not process streams above `lastId`. @param reason its error code and message. */
   protected abstract peerLeaves(lastId: number, reason: string): void;
 
-  /** Ends the connection because of a protocol error of the peer. */
   protected abstract breakOff(fault: ConnectionFault): void;
 
-  /** The peer has sent a ping, or answered one. */
   protected pinged(_isAnswer: boolean): void {}
 
-  /** Applies one of the peer's settings. Unknown settings are ignored. */
+  /** Unknown settings are ignored. */
   protected setting(_setting: number, _value: number): void {}
 
   /** Called after a SETTINGS frame was applied. */
@@ -100,7 +97,6 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     this.streams.delete(stream.id);
   }
 
-  /** Data sent on all streams so far. */
   protected get sentBytes(): number {
     return this.#grantedBytes - this.sendWindow;
   }
@@ -141,7 +137,6 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     this.output.frame(GOAWAY, 0, 0, payload, 0, payload.length);
   }
 
-  /** Resets one stream because of the peer's error. Other streams are unaffected. */
   protected failStream(stream: Http2Stream, code: number, detail: string): void {
     const { user } = stream;
     stream.reset(code);
@@ -292,10 +287,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   }
 }
 
-/**
- * Returns the connection error for an undecodable header block. It is fatal, because later blocks may refer to the
- * block.
- */
+/** The error is fatal, because later blocks may refer to the undecodable block. */
 export function undecodableBlockFault({ fault }: HeaderReader): ConnectionFault {
   return new ConnectionFault(COMPRESSION_ERROR, `a header block cannot be read: ${fault}`);
 }

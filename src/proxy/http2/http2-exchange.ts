@@ -30,14 +30,11 @@ import type { RequestBlock } from "./request-block.ts";
 import type { StreamAttempt, StreamClient, StreamExchange } from "./stream-attempt.ts";
 import { grpcCodeOf, grpcStatusTrailers, refuseStream } from "./stream-refusal.ts";
 
-/**
- * Longest body that is kept for a retry. Most messages are smaller, and 10,000 of them still fit in memory.
- */
+/** The longest body that is kept for a retry. Most messages are smaller, and 10,000 of them still fit in memory. */
 const MAX_REPLAYED_BYTES = 64 * 1024;
 
 const NOTHING = Buffer.alloc(0);
 
-/** A request on a client's HTTP/2 stream, with all attempts. */
 export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   readonly traffic: Traffic;
   readonly timeoutMs?: number;
@@ -230,7 +227,6 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     else this.stream.reset(code);
   }
 
-  /** Whether the client has sent the complete body. */
   get isUploaded(): boolean {
     return this.stream.hasPeerEnded;
   }
@@ -309,7 +305,6 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.#attempt?.credit(byteCount);
   }
 
-  /** The timeout that the attempt has set has passed. */
   overdue(): void {
     this.#attempt?.overdue();
   }

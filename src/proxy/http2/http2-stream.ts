@@ -14,11 +14,9 @@ import { type Http2LinkStats, ReceiveWindow } from "./receive-window.ts";
 import { ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
-/** Receives the events of a stream. */
 export interface StreamUser {
   /** @param bytes are borrowed: copy what you keep. */
   data(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
-  /** The peer has reset the stream. */
   reset(code: number): void;
   /** The stream or its connection is lost. @param isRefused the peer has not processed the stream. */
   lost(detail: string, isRefused: boolean): void;
@@ -28,7 +26,6 @@ export interface StreamUser {
   overdue(): void;
 }
 
-/** The view of a connection that its streams need. */
 export interface StreamCarrier {
   readonly output: FrameOutput;
   readonly link: Http2LinkStats;
@@ -42,7 +39,6 @@ export interface StreamCarrier {
   readonly answers: boolean;
   /** Removes a stream that both sides have ended, or that was reset. */
   forget(stream: Http2Stream): void;
-  /** This side has reset a stream. */
   resetSent(id: number): void;
   /** Called when a stream carries data. Not called per frame, because a peer could multiply frames with tiny windows. */
   carried(): void;
@@ -59,7 +55,6 @@ export class Http2Stream {
   user: StreamUser | undefined;
   /** The peer's flow-control window for this stream. */
   sendWindow: number;
-  /** Whether the peer has ended its side of the stream. */
   hasPeerEnded = false;
   /** Whether the stream is closed in both directions. */
   isClosed = false;
@@ -82,7 +77,7 @@ export class Http2Stream {
   #last: Buffer | undefined;
   #hasEnded = false;
 
-  /** @param budget the window budget of the client whose request the stream carries. */
+  /** @param budget the budget of the client whose request the stream carries. */
   constructor(id: number, carrier: StreamCarrier, sendWindow: number, budget: WindowBudget) {
     this.id = id;
     this.#carrier = carrier;
@@ -139,7 +134,6 @@ export class Http2Stream {
     if (isEnd) this.#ended();
   }
 
-  /** Sends waiting data as far as flow control allows. */
   flush(): void {
     const carrier = this.#carrier;
     const held = this.#held;
@@ -165,14 +159,13 @@ export class Http2Stream {
     this.#ended();
   }
 
-  /** The stream's timeout has passed. */
   overdue(): void {
     if (this.#last === undefined) this.user?.overdue();
     // All data is queued, so only the peer's reading is overdue.
     else this.reset(CANCEL);
   }
 
-  /** Counts received data. @returns `false` if the peer has exceeded its window. */
+  /** @returns `false` if the peer has exceeded its window. */
   countReceivedData(byteCount: number): boolean {
     return this.#window.take(byteCount);
   }

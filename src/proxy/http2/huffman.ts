@@ -21,7 +21,6 @@ const IS_WRONG = 1 << 9;
 const IS_CONTROL = 1 << 10;
 const CHARACTER_SHIFT = 11;
 
-/** A node in the tree of code words: an inner node with two children, or a character. */
 interface Node {
   readonly state: number;
   readonly children: (Node | number | undefined)[];

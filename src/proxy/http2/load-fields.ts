@@ -10,7 +10,6 @@ import { literalField } from "./block-builder.ts";
 import type { RequestBlock } from "./request-block.ts";
 import type { ResponseBlock } from "./response-block.ts";
 
-/** Decodes the load report that `ResponseBlock` has extracted from a response's head or trailers. */
 export function loadReportInBlock({
   loadReport,
   grpcReport,
@@ -62,7 +61,7 @@ function merged(own: Parameters<typeof encodeOrcaReport>[0], ofProgram: string):
   );
 }
 
-/** Appends a field to a header block, unless `value` is empty. */
+/** Does nothing if `value` is empty. */
 export function appendHeaderBlockField(bytes: Buffer, name: string, value: string): Buffer {
   return value === "" ? bytes : Buffer.concat([bytes, literalField(name, value)]);
 }

@@ -16,7 +16,6 @@ const INITIAL_WINDOW_DECAY = 7 / 8;
 /** A stream is timed from this size on, so that small messages do not read the clock. */
 const SMALL_BYTES = 8 * 1024;
 
-/** The round trip time and initial window that the streams of one connection share. */
 export class Http2LinkStats {
   /** The round trip time; 0 until it is measured. */
   roundTripMs = 0;
@@ -63,7 +62,7 @@ export class ReceiveWindow {
     return increment;
   }
 
-  /** Counts received data. @returns `false` if the peer has exceeded its window. */
+  /** @returns `false` if the peer has exceeded its window. */
   take(byteCount: number): boolean {
     const wasSmall = this.#receivedBytes < SMALL_BYTES;
     this.#receivedBytes += byteCount;

@@ -19,7 +19,6 @@ export class CachingRequestBlockReader {
     this.#origin = origin;
   }
 
-  /** Same as `RequestBlock.read`. */
   read(bytes: Buffer, from: number, to: number): RequestBlock | undefined {
     const reader = this.#reader;
     const before = reader.tableChangeCount;

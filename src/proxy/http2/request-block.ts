@@ -36,10 +36,9 @@ export class RequestBlock implements AdmittedHead {
   /** The path with its query. */
   target = "";
   isGrpc = false;
-  /** Whether the request has an Expect header. */
   hasExpectation = false;
   contentLength = UNKNOWN_LENGTH;
-  /** Timeout of a gRPC call; Infinity without a deadline. */
+  /** Infinity without a gRPC deadline. */
   timeoutMs = Number.POSITIVE_INFINITY;
   /** The format in which the client requests a load report; `""` if it requests none. */
   reportFormat = "";

@@ -12,7 +12,7 @@ const STATUS = /^(?!101)[1-9][0-9]{2}$/;
 export class ResponseBlock {
   /** 0 in trailers. */
   status = 0;
-  /** Status code of a gRPC call; `undefined` if the block has none. */
+  /** `undefined` if the block has none. */
   grpcStatus: number | undefined;
   contentLength = UNKNOWN_LENGTH;
   /** The endpoint's load report, as text here and in gRPC's binary form in `grpcReport`; `""` if absent. Not in `bytes`. */
@@ -98,7 +98,6 @@ export class ResponseBlock {
   }
 }
 
-/** Encodes the header block of the agent's own responses. */
 export function responseBlock(fields: readonly (readonly [name: string, value: string])[]): Buffer {
   return Buffer.concat(fields.map(([name, value]) => literalField(name, value)));
 }

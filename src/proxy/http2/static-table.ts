@@ -65,7 +65,6 @@ via
 www-authenticate
 `;
 
-/** A predefined field, which blocks refer to by its index. */
 export interface StaticField {
   readonly name: FieldName;
   readonly value: string;

@@ -8,12 +8,10 @@ import type { ClientKeepalive } from "./liveness.ts";
 import type { RequestBlock } from "./request-block.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
-/** The view of a client's connection that its exchanges need. */
 export interface StreamClient {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
   readonly caller?: Caller | undefined;
-  /** Whether the client has connected to a public port of a gateway. */
   readonly isPublic: boolean;
   readonly admission: Admission;
   readonly budget: WindowBudget;
@@ -27,11 +25,9 @@ export interface StreamExchange {
   readonly host: string;
   readonly path: string;
   readonly client: StreamClient;
-  /** The client's stream. */
   readonly stream: Http2Stream;
   readonly request: RequestBlock;
   readonly added: AddedHeader | undefined;
-  /** The code that ended a gRPC call. */
   grpcStatus: number | undefined;
   isDelayed: boolean;
   hasLength: boolean;
@@ -39,7 +35,6 @@ export interface StreamExchange {
   /** Time since a gRPC call with a deadline arrived; 0 for all other requests. */
   readonly elapsedMs: number;
   readonly pace: UploadRateMonitor;
-  /** Whether the client has sent the complete body. */
   readonly isUploaded: boolean;
   /** Whether a body or trailers follow the head, or may still follow. */
   readonly hasBody: boolean;
@@ -62,13 +57,10 @@ export interface StreamAttempt {
   readonly isSending: boolean;
   /** The client has sent more of its body. @param bytes are borrowed: copy what you keep. */
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
-  /** The client has ended its body with trailers. */
   uploadTrailers(block: Buffer): void;
   /** The client has read this many bytes of the response. */
   credit(byteCount: number): void;
   clientLeft(detail: string): void;
-  /** The body has exceeded the limit of its rule. */
   bodyTooLarge(): void;
-  /** The timeout that the attempt has set has passed. */
   overdue(): void;
 }

@@ -33,7 +33,6 @@ export function grpcCodeOfReset(code: number): number {
   return code === INADEQUATE_SECURITY ? GRPC_PERMISSION_DENIED : GRPC_INTERNAL;
 }
 
-/** Trailers that end a gRPC call. */
 export function grpcStatusTrailers(code: number, message: string): Buffer {
   return responseBlock([
     ["grpc-status", String(code)],
@@ -67,7 +66,6 @@ let last:
   | (Encoded & { readonly refusal: Refusal; readonly grpcCode: number | undefined })
   | undefined;
 
-/** Sends a response from the agent itself. */
 export function refuseStream(
   stream: Http2Stream,
   asked: Asked,

@@ -1,4 +1,4 @@
-/** The initial number of slots. Must be a power of two. */
+/** Must be a power of two. */
 const FIRST_SLOTS = 8;
 
 /**

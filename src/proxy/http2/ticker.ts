@@ -1,7 +1,6 @@
 /** Resolution of timeouts. A timer per stream would cost more than the rest of the stream. */
 export const TICK_MS = 25;
 
-/** Receives ticks as long as it has timeouts. */
 export interface TickUser {
   /** @returns `false` to get no more ticks. */
   ticked(tick: number): boolean;
@@ -9,7 +8,6 @@ export interface TickUser {
 
 /** One timer for all streams of a process. Runs only while there are streams. */
 class Ticker {
-  /** Number of ticks so far. */
   now = 0;
   readonly #users = new Set<TickUser>();
   #timer: NodeJS.Timeout | undefined;

@@ -30,7 +30,6 @@ export class WindowBudget {
     return Math.min(own, this.#parent?.freeBytes ?? own);
   }
 
-  /** A window or a queue has changed its size. */
   resized(fromBytes: number, toBytes: number): void {
     if (fromBytes <= DEFAULT_WINDOW && toBytes <= DEFAULT_WINDOW) return;
     this.usedBytes += Math.max(toBytes, DEFAULT_WINDOW) - Math.max(fromBytes, DEFAULT_WINDOW);

@@ -15,7 +15,6 @@ function originsOf(trusted: (() => TrustedProxies) | undefined): RequestOrigins 
   };
 }
 
-/** The application behind an inbound listener, as the limiter sees it. */
 export interface LimitedProgram {
   readonly inFlight: number;
   send(exchange: Exchange, admitted: AdmittedRequest | undefined): void;

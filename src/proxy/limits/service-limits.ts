@@ -28,7 +28,6 @@ export interface Concurrency {
   readonly waitMs: number;
 }
 
-/** How the place that enforces a limit identifies a request's caller and address. */
 export interface RequestOrigins {
   readonly place: LimitPlace;
   /** Returns the calling service as `NAMESPACE/SERVICE`; `""` if it is unknown. */
@@ -42,7 +41,6 @@ interface Rate {
   readonly claim: string | undefined;
 }
 
-/** The `Limits` of one service at one agent. */
 export class ServiceLimits {
   readonly json: string;
   readonly rates: readonly Rate[];

@@ -5,7 +5,6 @@ import { MuxConnection } from "./mux-connection.ts";
 import { MuxStream } from "./mux-stream.ts";
 import type { StreamOpenThrottle } from "./stream-pace.ts";
 
-/** The client side of a multiplexed connection between two agents. */
 export class MuxClient extends MuxConnection implements ConnectionUser {
   readonly connection: EndpointConnection;
   #lastId = 0;
@@ -28,10 +27,7 @@ export class MuxClient extends MuxConnection implements ConnectionUser {
     );
   }
 
-  /**
-   * Opens a stream, which emits `connect` once the peer accepts it. A dead peer thus causes a connect timeout, as in
-   * TCP.
-   */
+  /** The stream emits `connect` once the peer accepts it. A dead peer thus causes a connect timeout, as in TCP. */
   open(): MuxStream {
     const stream = new MuxStream(++this.#lastId, this);
     this.streams.set(stream.id, stream);

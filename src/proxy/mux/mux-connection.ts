@@ -14,7 +14,6 @@ const SPARE_WINDOW_BYTES = 32 * 1024 * 1024;
 
 const NOTHING = Buffer.alloc(0);
 
-/** The base class for both sides of a multiplexed connection. Parses frames and dispatches them to streams. */
 export abstract class MuxConnection implements MuxStreamParent {
   readonly output: FrameOutput;
   readonly remoteAddress: string | undefined;

@@ -20,7 +20,6 @@ export interface MuxServerOptions {
   readonly drain: (stream: Socket) => void;
 }
 
-/** The server side of a multiplexed connection at an inbound port. */
 export class MuxServer extends MuxConnection implements ClientRelay {
   readonly #context: RelayContext;
   readonly #options: MuxServerOptions;

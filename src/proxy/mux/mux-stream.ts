@@ -19,7 +19,6 @@ const WINDOWS_TO_GROW = 2;
 
 const TEXT = Buffer.allocUnsafeSlow(MAX_PAYLOAD_BYTES);
 
-/** The interface of a multiplexed connection that its streams use. */
 export interface MuxStreamParent {
   readonly output: FrameOutput;
   readonly remoteAddress: string | undefined;

@@ -1,4 +1,3 @@
-/** A pool that opens connections to one endpoint. */
 export interface PermitHolder {
   /** Called when a permit becomes available. The pool should call `take` again if a request is still waiting. */
   permitted(): void;

@@ -10,12 +10,10 @@ import { OpenConnections } from "../tcp/open-connections.ts";
 import { StreamRequestPool } from "../translation/stream-request-pool.ts";
 import type { ConnectionPermits } from "./connection-permits.ts";
 
-/** Whether the port expects HTTP/2, which gRPC uses. */
 export function speaksHttp2({ protocol }: AttemptTarget): boolean {
   return protocol === "http2" || protocol === "grpc";
 }
 
-/** The agent's connections to endpoints, by protocol. */
 export class EndpointPools {
   readonly tls: PoolTls;
   readonly http1: PoolsByProcess<Http1Pool>;
@@ -63,7 +61,6 @@ export class EndpointPools {
     }
   }
 
-  /** Closes all connections at once. */
   destroy(): void {
     this.http1.destroy();
     this.http2.destroy();

@@ -38,7 +38,7 @@ export interface InboundListenerOptions extends BindOptions {
   readonly identity?: MeshIdentity | undefined;
 }
 
-/** Opens the inbound listener for one port of a local application. @throws MeshError */
+/** @throws MeshError */
 export async function openInbound(
   spec: InboundListenerSpec,
   { pools, admission, identity, ...bind }: InboundListenerOptions,
