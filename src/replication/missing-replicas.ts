@@ -27,9 +27,7 @@ export interface MissingReplicasOptions {
   readonly clock: Clock;
   readonly members: ClusterMembers;
   readonly selfId: string;
-  /** This replica's own address. */
   readonly address: string;
-  /** The peers that the previous run knew. */
   readonly formerPeers: readonly ReplicaAddress[];
   readonly prober: Prober<TcpProbeTarget> | undefined;
   readonly isRevoked?: ((replicaId: string) => boolean) | undefined;
@@ -49,7 +47,6 @@ export interface MissingReplica extends ReplicaAddress {
   readonly mayServe: boolean;
 }
 
-/** Tracks the replicas that are unreachable but may still be running. */
 export class MissingReplicas {
   readonly #options: MissingReplicasOptions;
   readonly #ports: ReplicaPorts;
@@ -121,7 +118,7 @@ export class MissingReplicas {
     ];
   }
 
-  /** Probes the ports of the silent replicas. Call it every second. */
+  /** Call every second. */
   probe(): void {
     const members = this.#members();
     // Skip addresses that a live replica has taken over.

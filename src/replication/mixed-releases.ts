@@ -14,7 +14,6 @@ export class MixedReleases {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #strays = new IncompatibleReplicas();
-  /** The last message of each feature that was logged as waiting. */
   readonly #logged = new Map<string, string>();
 
   constructor(facts: () => GateFacts, clock: Clock, log: Log) {

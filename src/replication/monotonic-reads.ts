@@ -2,7 +2,6 @@ import { type OriginPosition, RESOURCES_ORIGIN } from "../shared/core/version-ve
 import type { Clock } from "../shared/timing/clock.ts";
 import type { Replicator } from "./replicator.ts";
 
-/** The interval for rechecking waiting agents. */
 const POLL_MS = 20;
 
 export interface MonotonicReadsOptions {

@@ -45,9 +45,9 @@ export interface OrphanManagerOptions {
   readonly random: Random;
   readonly log: Log;
   readonly prober: Prober<TcpProbeTarget>;
-  /** Whether this replica is the designated adopter of a dead replica's instance `SERVICE/ID`. */
+  /** @param key the instance of a dead replica, as `SERVICE/ID` */
   readonly isAdopter: (key: string, formerId: string) => boolean;
-  /** Returns a replica's state, or `undefined` if no heartbeat from it has ever arrived. */
+  /** Returns `undefined` if no heartbeat from the replica has ever arrived. */
   readonly stateOf: (replicaId: string) => ReplicaState | undefined;
   /** Whether the given replica is known to be down, or all replicas are reachable again. */
   readonly hasNoClients: (replicaId: string) => boolean;

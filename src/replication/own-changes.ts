@@ -6,7 +6,6 @@ import type { Clock } from "../shared/timing/clock.ts";
 import { ChangeLog } from "./core/change-log.ts";
 import type { ChangeBatch, StateEntry } from "./core/messages.ts";
 
-/** Batches this replica's instance changes and sends them to the other replicas. */
 export class OwnChanges {
   #log: ChangeLog;
   readonly #registry: Registry;

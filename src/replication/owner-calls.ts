@@ -29,7 +29,6 @@ const PENDING_TIMEOUT_MS = 1_000;
 /** The number of agents to list if the full reply exceeds the bus's message size limit. */
 const FEW_AGENTS = 20;
 
-/** Handlers for calls of other replicas. */
 export interface CallHandlers {
   renew(leases: readonly LeaseKey[]): LeaseOutcome[];
   pending(question: PendingQuestion): PendingAnswer;

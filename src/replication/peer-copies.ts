@@ -82,7 +82,7 @@ export class PeerCopies {
     this.#merge(missing);
   }
 
-  /** Writes the copies if a write is due. Call it every second. */
+  /** Call every second. */
   tick(): void {
     const nowMs = this.#options.clock.nowMs();
     const isStale = this.#isChanged || nowMs - this.#writtenAtMs >= REWRITE_MS;

@@ -34,7 +34,6 @@ export interface PeerPullsOptions {
   readonly publish: () => void;
 }
 
-/** Fetches missing changes and records from peers. */
 export class PeerPulls {
   readonly #options: PeerPullsOptions;
 
@@ -42,7 +41,6 @@ export class PeerPulls {
     this.#options = options;
   }
 
-  /** Sends the pull requests that are due for a peer. */
   send(peer: Peer): void {
     const { bus, codec, subjects, clock } = this.#options;
     const subject = subjects.of("pull", peer.received.replicaId);

@@ -8,7 +8,6 @@ import { ReceivedChanges } from "./core/received-changes.ts";
 /** The wait for reordered messages before a pull. Jitter adds up to 100 %, so that replicas do not pull at once. */
 const GAP_WAIT_MS = 100;
 
-/** The silence after which a peer counts as unreachable. */
 const UNHEARD_AFTER_MS = 5_000;
 
 /** The interval between full comparisons with a peer, with ±50 % jitter so that replicas do not compare at once. */
@@ -17,7 +16,6 @@ const COMPARE_EVERY_MS = 60_000;
 /** Shortest pause between two comparisons with a peer: each reads all instances. */
 const COMPARE_AGAIN_MS = 5_000;
 
-/** The replication state of one other replica. */
 export class Peer {
   readonly received: ReceivedChanges;
   readonly catchUp: CatchUp;
@@ -63,7 +61,6 @@ export class Peer {
     return nowMs - this.heardAtMs < UNHEARD_AFTER_MS;
   }
 
-  /** True when no reported change is missing. */
   get isSynced(): boolean {
     return this.received.isLoaded && this.received.lag === 0;
   }

@@ -16,7 +16,7 @@ export interface Peers extends LeaseOwners {
   pending(replicaId: string, question: PendingQuestion): Promise<PendingAnswer | string>;
 }
 
-/** The `Peers` of a standalone replica, which owns all leases. */
+/** A standalone replica owns all leases. */
 export const NO_PEERS: Peers = {
   isSynced: true,
   isIsolated: false,

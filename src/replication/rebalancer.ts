@@ -42,7 +42,6 @@ export interface RebalancerOptions {
   readonly isServing: () => boolean;
 }
 
-/** The progress of rebalancing one kind of client. */
 interface RebalanceProgress {
   nextAtMs: number;
   rounds: number;

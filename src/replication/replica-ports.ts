@@ -19,12 +19,12 @@ export class ReplicaPorts {
     this.#prober = prober;
   }
 
-  /** Returns the state of a replica's port, or `undefined` if the last probe got no response. */
+  /** Returns `undefined` if the last probe got no response. */
   stateOf(replicaId: string): "open" | "closed" | undefined {
     return this.#states.get(replicaId);
   }
 
-  /** Probes the silent replicas. Called each second, because a replica may restart without reaching the bus. */
+  /** Called each second, because a replica may restart without reaching the bus. */
   probe(silent: readonly ReplicaAddress[]): void {
     const ids = new Set(silent.map(({ replicaId }) => replicaId));
     for (const id of this.#states.keys()) if (!ids.has(id)) this.#states.delete(id);

@@ -266,7 +266,6 @@ export class Replicator {
     return [...this.peers.values()].filter((peer) => peer.isHeard(nowMs));
   }
 
-  /** Schedules a check for due pulls at the given time. */
   #wake(dueMs: number): void {
     if (dueMs >= this.#wakesAtMs) return;
     this.#cancelWake();

@@ -1,7 +1,6 @@
 import type { IncompatibleReplica } from "../core/incompatible-replicas.ts";
 import type { ReplicationMessage } from "../core/messages.ts";
 
-/** Encodes and decodes the messages between replicas. */
 export interface ReplicationCodec {
   encode(message: ReplicationMessage): Uint8Array;
   /** Keeps no reference to `bytes`. @returns `undefined` for a corrupt message or a message from another cluster. */

@@ -31,7 +31,6 @@ const PROTOCOL_VERSION = 2;
  */
 export interface ReplicationProblem {
   readonly kind: "garbage" | "other-cluster" | "other-version" | "unknown-kind";
-  /** A description for logs. */
   readonly message: string;
 }
 
@@ -39,7 +38,6 @@ export type DecodedReplication =
   | { readonly isGood: true; readonly message: ReplicationMessage }
   | { readonly isGood: false; readonly problem: ReplicationProblem };
 
-/** Encodes and decodes the messages between the replicas of one cluster. */
 export class ReplicationWire {
   readonly #cluster: string;
   readonly #problem: (problem: ReplicationProblem) => void;

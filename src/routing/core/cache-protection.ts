@@ -16,7 +16,7 @@ export const CDN_HEADERS: ReadonlySet<string> = new Set(["cdn-cache-control", "s
 
 const SHARING_DIRECTIVE = /^\s*(?:public|s-maxage=.*)\s*$/i;
 
-/** Whether the header is one of the mesh's own cache protection constants, compared by identity. */
+/** Compares by identity with the mesh's own constants. */
 export function isCacheProtection(header: Header): boolean {
   return header === CACHE_CONTROL_PRIVATE || header === PRIVATE_COOKIE || header === VARY_ORIGIN;
 }

@@ -15,7 +15,6 @@ import {
 import { type Backend, chooseBackend, type Split, statusBackend } from "./split.ts";
 import { drawVisitorKey, visitorCookie } from "./visitor-key.ts";
 
-/** What a decision needs to know beyond the rules and the request. */
 export interface RoutingFacts<Request> extends ChoiceFacts<Request> {
   readonly random: Random;
   /** @returns `undefined` for a service without rules */

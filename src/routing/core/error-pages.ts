@@ -5,7 +5,6 @@ import type { RouteRequest } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import type { ErrorPageSpec, SpecReaders } from "./route-spec.ts";
 
-/** The content of one error response. */
 export interface ErrorPage {
   readonly contentType: string;
   readonly text: string;
@@ -18,12 +17,11 @@ export type ErrorPages = (
   reason: string,
 ) => ErrorPage | undefined;
 
-/** Replaces the placeholders in the body of an error page. */
 export function renderErrorPage(body: string, status: number, reason: string): string {
   return body.replaceAll("{{status}}", String(status)).replaceAll("{{reason}}", reason);
 }
 
-/** Prepares a Route's error pages. No placeholder contains text from the client, so none needs escaping. */
+/** No placeholder contains text from the client, so none needs escaping. */
 export function compileErrorPages(
   specs: readonly ErrorPageSpec[],
   service: ServiceKey,

@@ -1,6 +1,6 @@
 /** The fields of a rule that agents and gateways apply before they send a request. docs/tasks/gateway-rules.md describes them. */
 
-/** CORS settings, with the same fields as the Gateway API's CORS filter. */
+/** Has the same fields as the Gateway API's CORS filter. */
 export interface CorsSpec {
   readonly allowOrigins: readonly string[];
   readonly allowMethods?: readonly string[] | undefined;
@@ -12,9 +12,9 @@ export interface CorsSpec {
 }
 
 export interface NetworksSpec {
-  /** The allowed client networks. Default: all. */
+  /** Client networks. Default: all. */
   readonly allow?: readonly string[] | undefined;
-  /** The denied client networks. Takes precedence over `allow`. */
+  /** Takes precedence over `allow`. */
   readonly deny?: readonly string[] | undefined;
 }
 
@@ -29,13 +29,12 @@ export type ClaimRequirement =
       readonly allOf?: readonly ClaimValue[] | undefined;
     };
 
-/** An identity provider, and what its tokens must contain. */
 export interface IssuerSpec {
   readonly issuer: string;
   /** The token must name one of these audiences. */
   readonly audiences?: readonly string[] | undefined;
   readonly jwksUri: string;
-  /** The requirements, keyed by the claim's name or path. */
+  /** Keyed by the claim's name or path. */
   readonly requiredClaims?: Readonly<Record<string, ClaimRequirement>> | undefined;
   /** Maps request header names to the claims that are copied into them. */
   readonly claimHeaders?: Readonly<Record<string, string>> | undefined;

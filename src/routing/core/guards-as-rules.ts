@@ -20,7 +20,6 @@ interface Area {
   readonly isExact: boolean;
 }
 
-/** Returns a rule that matches the same requests and responds with 503. */
 export function unavailableRule({ name, matches }: RuleSpec): RuleSpec {
   return { name, matches, response: { status: 503 } };
 }

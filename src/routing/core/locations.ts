@@ -19,7 +19,6 @@ const NO_CALLER = (): string => "";
 /** Characters that only some servers treat as path separators. */
 const UNCERTAIN_SEPARATOR = /[;\\]|%2F|%5C/;
 
-/** Builds a test of whether a request matches any of the locations. */
 export function locationTest(
   locations: readonly LocationSpec[],
   service: ServiceKey,

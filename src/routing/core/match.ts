@@ -17,7 +17,6 @@ import {
  * service directly; every other request is routed by path prefix.
  */
 
-/** Routes requests whose path starts with a prefix to a service. */
 export interface PathRoute {
   /** Starts with a slash, and matches whole segments: `/orders` matches `/orders/7`, but not `/orders7`. */
   readonly pathPrefix: string;
@@ -27,7 +26,6 @@ export interface PathRoute {
   readonly stripPrefix: boolean;
 }
 
-/** The service of a request, and the path to forward. */
 export interface RouteMatch {
   readonly namespace: string;
   readonly service: string;
@@ -47,7 +45,6 @@ export interface RouteMatch {
 
 type CalledService = NamedService & Pick<RouteMatch, "destination">;
 
-/** The agent's routes, prepared for matching. */
 export interface RouteTable {
   /** Used for hosts without a namespace, such as `orders.weir`. */
   readonly namespace: string;
@@ -63,12 +60,10 @@ export interface RouteTable {
 /** Bounds the cache of hosts, because clients choose the keys. */
 const MAX_HOSTS = 1_000;
 
-/** The top-level domain of all service names. */
 export const MESH_DOMAIN = "weir";
 
 const SUFFIX = `.${MESH_DOMAIN}`;
 
-/** The wildcard in `RouteTable.names` that accepts any host. */
 export const ANY_HOST = "*";
 
 /**

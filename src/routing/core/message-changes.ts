@@ -6,7 +6,7 @@ import type { HeaderSpec, RedirectSpec, RewriteSpec } from "./route-spec.ts";
 /** Headers as name-value pairs, with lower-case names. */
 export type HeaderList = readonly (readonly [name: string, value: string])[];
 
-/** Changes of a message's headers. Names are in lower case. */
+/** Names are in lower case. */
 export interface HeaderChanges {
   readonly removed: ReadonlySet<string>;
   /** The headers to add after the removals. */

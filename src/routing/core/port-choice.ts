@@ -1,7 +1,6 @@
 import { PORTS_LABEL } from "../../shared/core/agent-labels.ts";
 import type { Instance, Port, Protocol } from "../../shared/core/instance.ts";
 
-/** The kind of traffic that a client sends to an instance. */
 export type Traffic = "http" | "grpc" | "tcp";
 
 /** The protocols that can carry each kind of traffic, the best first. */

@@ -14,7 +14,7 @@ export interface RouteRequest {
   header(name: string): string;
 }
 
-/** A part of a request. The names of headers are in lower case. */
+/** The names of headers are in lower case. */
 export interface Field {
   readonly source: "method" | "header" | "query" | "caller";
   readonly name: string;

@@ -52,7 +52,7 @@ export function connectTarget(target: string): RequestTarget | string {
   return { host: target, path: "", isForAnyHost: true };
 }
 
-/** Strips the query from a path, and also a fragment, which no client should send. */
+/** Also strips a fragment, which no client should send. */
 export function withoutQuery(path: string): string {
   const end = path.search(/[?#]/);
   return end === -1 ? path : path.slice(0, end);

@@ -113,7 +113,6 @@ export const ROUTE_FIELDS: Readonly<
   ...FILTERS,
 };
 
-/** Returns the rule's fields that this kind of client ignores completely. */
 export function ignoredFields(caller: Caller, spec: RuleSpec): string[] {
   const fields = Object.keys(ROUTE_FIELDS) as (keyof typeof ROUTE_FIELDS)[];
   return fields.filter(

@@ -104,7 +104,6 @@ export interface RuleSpec extends SplitSpec, FilterSpecs {
   readonly fault?: FaultSpec | undefined;
 }
 
-/** Selects requests by their URL alone. */
 export type LocationSpec = Pick<MatchSpec, "host" | "path">;
 
 /** Protects hosts or paths, whichever rule routes their requests. */
@@ -163,12 +162,12 @@ export interface SpecReaders {
   readonly durationMs: (text: string) => number;
 }
 
-/** Returns the rule's name, or a default such as `rule-1` for the first rule. */
+/** Defaults to `rule-1` for the first rule, and so on. */
 export function ruleName({ name }: RuleSpec, index: number): string {
   return name ?? `rule-${index + 1}`;
 }
 
-/** Returns the guard's name, or a default such as `guard-1` for the first guard. */
+/** Defaults to `guard-1` for the first guard, and so on. */
 export function guardName({ name }: GuardSpec, index: number): string {
   return name ?? `guard-${index + 1}`;
 }

@@ -19,7 +19,6 @@ export interface RoutedTarget {
   readonly isPublic?: boolean | undefined;
 }
 
-/** The match that applies to a request, and the path after the rule's rewrite. */
 export interface RuleChoice {
   readonly match: Match<Rule> | undefined;
   /** The rewritten path, including the query. */
@@ -32,7 +31,6 @@ export interface RuleChoice {
 
 const ANY_PATH = { pathKind: "prefix", path: "", pattern: undefined } as const;
 
-/** The information about the caller that is needed to choose a rule. */
 export interface ChoiceFacts<Request> {
   /** The calling service as `NAMESPACE/SERVICE`; `""` when it is not known. */
   readonly caller: () => string;

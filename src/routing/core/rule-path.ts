@@ -3,8 +3,6 @@ import type { Match } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import type { MatchSpec, RuleSpec } from "./route-spec.ts";
 
-/** Helpers with which rules match and rewrite paths. */
-
 /** Normalises a match's path for comparison with normalised requests. @returns the same object if nothing changes */
 export function normalMatch(match: MatchSpec): MatchSpec {
   const [kind, text] = Object.entries(match.path ?? {})[0] ?? [];
@@ -39,7 +37,6 @@ export function withSingleLeadingSlash(path: string): string {
 
 const GROUP = /\$([1-9])/g;
 
-/** Returns the capture group numbers that a rule's rewrite or redirect path refers to. */
 export function referencedGroupNumbers({ rewrite, redirect }: RuleSpec): number[] {
   const { path = "" } = redirect ?? rewrite ?? {};
   return Array.from(path.matchAll(GROUP), ([, number]) => Number(number));

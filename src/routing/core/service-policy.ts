@@ -16,7 +16,6 @@ export interface ServicePolicy extends PolicyOverrides {
   readonly service: string;
 }
 
-/** One stored change of a service's policy. */
 export interface PolicyRevision {
   readonly key: ServiceKey;
   /** `undefined` when this revision deleted the policy. */
@@ -35,7 +34,7 @@ export function policyKey({ namespace, service }: ServicePolicy): ServiceKey {
   return serviceKey(namespace, service);
 }
 
-/** Validates a policy. Returns `undefined` if it is valid. */
+/** Returns `undefined` if the policy is valid. */
 export function policyViolations(policy: ServicePolicy, path: string): Violations {
   const field = (name: string): string => (path === "" ? name : `${path}.${name}`);
   let found = checkName(undefined, field("namespace"), policy.namespace);

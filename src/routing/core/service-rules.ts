@@ -32,7 +32,6 @@ import { looseMatch, normalMatch } from "./rule-path.ts";
 import { type Backend, BackendBuilder, type Split, serviceNamed } from "./split.ts";
 import { visitorFieldOf } from "./visitor-key.ts";
 
-/** One filter of one rule. */
 export interface FilterUse<Field extends FilterField = FilterField> {
   readonly field: Field;
   readonly spec: NonNullable<FilterSpecs[Field]>;
@@ -64,7 +63,6 @@ export interface Rule {
   readonly isGuarded: boolean;
 }
 
-/** One of a Route's `guards`. */
 export interface Guard {
   readonly name: string;
   readonly spec: GuardSpec;

@@ -28,7 +28,6 @@ export interface Backend {
   readonly routeLabels?: Labels;
 }
 
-/** How requests are divided among backends. */
 export interface Split {
   /** The name of the first rule that uses this split. */
   readonly name: string;
@@ -51,13 +50,12 @@ export function serviceNamed(text: string | undefined, own: ServiceKey): Service
   return text.includes("/") ? (text as ServiceKey) : serviceKey(own.split("/")[0] ?? "", text);
 }
 
-/** Creates a backend for which the caller itself responds with `status`. */
 export function statusBackend(service: ServiceKey, status: number): Backend {
   const name = `status ${status}`;
   return { service, subset: NO_INSTANCE, status, name, weight: 1, origin: 0, seed: hash32(name) };
 }
 
-/** Compiles the backend specs of a service's Route and Rollout. Equal subsets share one object. */
+/** Equal subsets share one object. */
 export class BackendBuilder {
   readonly #own: ServiceKey;
   readonly #rollout: RolloutTraffic | undefined;

@@ -23,7 +23,6 @@ export interface RateSpec {
   readonly at?: LimitPlace | undefined;
 }
 
-/** Returns the name of the token claim by which a rate is keyed; `undefined` if it is not keyed by a claim. */
 export function claimOf({ per }: Pick<RateSpec, "per">): string | undefined {
   return per?.startsWith("claim:") === true ? per.slice("claim:".length) : undefined;
 }
@@ -57,7 +56,6 @@ export interface LimitShare extends LimitName {
   readonly share: number;
 }
 
-/** The rate limit shares that the control plane sends to one agent. */
 export interface LimitShares {
   readonly shares: readonly LimitShare[];
   /** The services that the agent serves, and must watch to get the limits of its inbound listeners. */

@@ -14,7 +14,6 @@ const LEAST_DEMAND = 0.01;
 /** Longer keys are replaced by their hash. */
 const MAX_KEY_LENGTH = 64;
 
-/** The rate limiter's state for one key. */
 export class Allowance {
   readonly bucket = new TokenBucket();
   /** This agent's share of a shared rate; 1 until the control plane assigns a share. */
@@ -24,7 +23,6 @@ export class Allowance {
   demand = 0;
 }
 
-/** Enforces one rate limit in one agent. */
 export class RateLimiter {
   readonly spec: RateSpec;
   refusedCount = 0;
