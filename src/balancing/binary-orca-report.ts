@@ -5,7 +5,7 @@ import { OrcaMetrics, utilizationAt } from "./core/orca-report.ts";
 /** The trailer by which gRPC servers report their load. Source: gRFC A51. */
 export const GRPC_LOAD_REPORT_TRAILER = "endpoint-load-metrics-bin";
 
-/** Encodes a binary ORCA report, which has the same metrics as the text format but without rounding. */
+/** The binary format has the same metrics as the text format, but without rounding. */
 export function encodeOrcaReport(report: ServedReport): Uint8Array {
   const { inFlight, idleMs, errorRate } = report;
   return OrcaLoadReport.encode({

@@ -40,11 +40,10 @@ export type RegistrationResult =
       readonly message: string;
     };
 
-/** A server notice about one instance of the session. */
 export interface AttachNotice {
   readonly lease: LeaseName;
   readonly kind: "superseded" | "reattach" | "evicted";
-  /** A human-readable explanation, such as which registration holds the id. */
+  /** For example, which registration holds the id. */
   readonly detail: string;
 }
 

@@ -6,7 +6,6 @@ import type { Clock } from "../shared/timing/clock.ts";
 import type { AttachSource } from "./attach-source.ts";
 import type { WatchSource } from "./watch-source.ts";
 
-/** What a program needs to keep streams to the control plane open. */
 export interface StreamDependencies {
   readonly softwareVersion: string;
   readonly clock: Clock;
@@ -25,7 +24,6 @@ export interface StreamDependencies {
   readonly nameResolver?: NameResolver;
 }
 
-/** Adds unary calls to the stream dependencies. */
 export interface ClientDependencies extends StreamDependencies {
   /** Creates an API client that connects on its first call. @param address `host:port` of one replica */
   readonly openApi: (address: string) => ControlPlaneApi;

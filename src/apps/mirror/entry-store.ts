@@ -1,6 +1,5 @@
 import type { StoredEntries } from "./core/mirrored-service.ts";
 
-/** A mirrored folder of an external registry. */
 export interface StoreFolder {
   /** The folder's path, without a trailing slash. */
   readonly path: string;
@@ -12,19 +11,12 @@ export interface StoreFolder {
 export interface StoreListener {
   /** Called with all entries of a folder, initially and after each change. */
   listed(folder: StoreFolder, entries: StoredEntries): void;
-  /**
-   * The final callback when the session fails. Not called after `close`.
-   * @param problem a readable description
-   */
+  /** The final callback when the session fails. Not called after `close`. */
   ended(problem: string): void;
 }
 
-/** A connection to an external registry. */
 export interface StoreSession {
-  /**
-   * Creates or replaces an entry, which outlives this session.
-   * @throws Error
-   */
+  /** Creates or replaces an entry, which outlives this session. @throws Error */
   put(folder: StoreFolder, name: string, value: string): Promise<void>;
   /** Removes an entry, unless it has changed since it was listed. @throws Error */
   remove(folder: StoreFolder, name: string): Promise<void>;
@@ -37,7 +29,6 @@ export interface EntryStore {
   open(folders: readonly StoreFolder[], listener: StoreListener): StoreSession;
 }
 
-/** An external registry that can list its services. Each service is a folder. */
 export interface ServiceRegistry extends EntryStore {
   /** @throws MeshError with advice on how to reach the registry */
   services(): Promise<readonly string[]>;

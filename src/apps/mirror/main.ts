@@ -14,10 +14,7 @@ import { Mirror } from "./start.ts";
 
 export type { MigrationPlan };
 
-/**
- * Starts a mirror, which connects and reconnects on its own.
- * @throws MeshError when files cannot be used
- */
+/** The mirror connects and reconnects on its own. @throws MeshError when files cannot be used */
 export async function runMirror(config: MirrorConfig, softwareVersion: string): Promise<Mirror> {
   const log = logOf(config);
   const store = await openStore(config.store, log);
@@ -29,7 +26,7 @@ export async function runMirror(config: MirrorConfig, softwareVersion: string): 
   return mirror;
 }
 
-/** Starts a migration. @throws MeshError when files cannot be used, or a registry is out of reach */
+/** @throws MeshError when files cannot be used, or a registry is unreachable */
 export async function runMigration(
   config: MigrationConfig,
   softwareVersion: string,
@@ -44,10 +41,7 @@ export async function runMigration(
   return migration;
 }
 
-/**
- * Computes a migration plan without changing anything.
- * @throws MeshError
- */
+/** Changes nothing. @throws MeshError */
 export async function planOfMigration(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
   const { openApi } = clientDependencies(config.access, "", log);

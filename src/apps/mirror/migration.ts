@@ -17,7 +17,6 @@ const POLL_MS = 5_000;
 
 const PROGRESS_MS = 1_000;
 
-/** The registries' display names. */
 export const REGISTRY_NAMES = { consul: "Consul", eureka: "Eureka" } as const;
 
 const NAME_THERE = { consul: consulNameOf, eureka: eurekaNameOf };
@@ -26,7 +25,6 @@ export interface MigrationDependencies extends MirrorDependencies {
   readonly store: ServiceRegistry;
 }
 
-/** The result of a dry run of `weir migrate`. */
 export interface MigrationPlan {
   readonly services: readonly ServicePlan[];
   /** The source registry's services that cannot be migrated, each with the reason. */
@@ -116,10 +114,7 @@ export class Migration {
   }
 }
 
-/**
- * Reads both registries without changing them.
- * @throws MeshError if the source registry is unreachable
- */
+/** Changes neither registry. @throws MeshError if the source registry is unreachable */
 export async function planMigration(
   config: MigrationConfig,
   { store, openApi }: Pick<MigrationDependencies, "store" | "openApi">,
@@ -189,10 +184,7 @@ function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorT
   };
 }
 
-/**
- * Lists the current entries of all folders.
- * @throws MeshError UNREACHABLE
- */
+/** @throws MeshError UNREACHABLE */
 function listOnce<Folder extends StoreFolder>(store: ServiceRegistry, folders: readonly Folder[]) {
   const all = new Map<StoreFolder, ReadonlyMap<string, string>>();
   if (folders.length === 0) return Promise.resolve(all);
@@ -209,10 +201,7 @@ function listOnce<Folder extends StoreFolder>(store: ServiceRegistry, folders: r
   });
 }
 
-/**
- * Returns false for an UNREACHABLE error.
- * @throws any other error, such as a rejected token
- */
+/** @throws any other error, such as a rejected token */
 function falseIfUnreachable(error: unknown): false {
   if (error instanceof MeshError && error.code === "UNREACHABLE") return false;
   throw error;

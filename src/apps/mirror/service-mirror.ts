@@ -125,13 +125,12 @@ export class ServiceMirror {
     return (direction === "from" || inStore === 0) && (direction === "to" || inWeir === 0);
   }
 
-  /** The service's migration progress; `undefined` until both registries have listed the service. */
+  /** `undefined` until both registries have listed the service. */
   get move(): ServiceMigrationProgress | undefined {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
     return endpoints && entries && serviceMigrationProgress(this.mirrored, endpoints, entries);
   }
 
-  /** Performs the writes that are due in each configured direction. */
   work(): void {
     const { direction } = this.#options;
     if (direction !== "from") void this.#toStore.work();

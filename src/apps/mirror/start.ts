@@ -21,7 +21,6 @@ const REMOVED_CHECK_MS = 100;
 /** A fifth of the lease of a mirrored instance. */
 const RENEW_MS = 60_000;
 
-/** The I/O dependencies of a mirror. */
 export interface MirrorDependencies extends ClientDependencies {
   readonly store: EntryStore;
 }
@@ -84,7 +83,7 @@ export class Mirror {
     ];
   }
 
-  /** The migration progress of each service; `undefined` until both registries have listed all services. */
+  /** `undefined` until both registries have listed all services. */
   moves(): readonly ServiceMigrationProgress[] | undefined {
     const moves = this.#services.map(({ move }) => move).filter((move) => move !== undefined);
     return moves.length === this.#services.length ? moves : undefined;
@@ -111,7 +110,6 @@ export class Mirror {
   }
 }
 
-/** Returns the task's services, each with the name prefix of its entries in the external registry. */
 export function mirroredServices({ pairs, registry, mesh, format }: MirrorTask): MirroredService[] {
   return pairs.map((pair) => {
     const mark = mirrorEntryPrefix(mesh, pair.namespace, pair.service, format.prefix);

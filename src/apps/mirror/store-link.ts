@@ -36,7 +36,7 @@ export class StoreLink {
     this.#backoff = new Backoff(options.random, BACKOFF);
   }
 
-  /** The current session; `undefined` until it has listed a folder. */
+  /** `undefined` until the session has listed a folder. */
   get session(): StoreSession | undefined {
     return this.#hasListed ? this.#session : undefined;
   }

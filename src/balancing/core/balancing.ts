@@ -8,7 +8,6 @@ export type HashOn = string;
 /** Where a client stores the name of its session's instance: `cookie:NAME` or `header:NAME`. */
 export type SessionField = string;
 
-/** How the requests to a service are balanced. */
 export interface Balancing {
   readonly policy: PolicyName;
   /** Default: `ip`. */
@@ -21,7 +20,6 @@ export interface Balancing {
   readonly sessionDrainMs?: number;
 }
 
-/** The reason why a balancing string is invalid. */
 export interface BalancingFault {
   /** The name of the invalid parameter; `""` if the error is not in a known parameter. */
   readonly parameter: string;
@@ -31,7 +29,6 @@ export interface BalancingFault {
 /** Matches a header or cookie name (RFC 9110, 5.6.2), except for characters that separate parameters. */
 const FIELD = /^(header|cookie):[!#$%'*+\-.^_`|~0-9A-Za-z]{1,64}$/;
 
-/** An upper bound on the length of a valid balancing string. */
 export const MAX_BALANCING_CHARACTERS = 256;
 
 /** Longer than most sessions, and short enough for a timer. */
@@ -56,7 +53,7 @@ const PARAMETERS: Readonly<Record<string, Parameter>> = {
   },
 };
 
-/** The names of the policy parameters, in the order in which they are written. */
+/** In the order in which they are written. */
 export const BALANCING_PARAMETERS = Object.keys(PARAMETERS);
 
 export function isHashOn(text: string): boolean {
@@ -96,12 +93,10 @@ function uselessParameter(balancing: Balancing): BalancingFault | undefined {
   return { parameter: "sessionDrain", description: "needs session, for example cookie:cart" };
 }
 
-/** Whether the text is a balancing string that this version supports. */
 export function isValidBalancing(text: string): boolean {
   return "policy" in readBalancing(text);
 }
 
-/** Returns the policy name of a balancing string, without the parameters. */
 export function policyOf(text: string): string {
   return text.split("?", 1)[0] ?? "";
 }

@@ -17,7 +17,6 @@ export interface BoundedLoadOptions {
  */
 export class BoundedLoad {
   readonly #options: BoundedLoadOptions;
-  /** The total weight of the candidates. */
   totalWeight = 0;
 
   constructor(options: BoundedLoadOptions) {

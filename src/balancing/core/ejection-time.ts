@@ -12,10 +12,7 @@ export const LONGEST_EJECTION_MS = 30_000;
 /** Agents that saw the same machine die should not all connect to it in the same millisecond. */
 const JITTER = 0.2;
 
-/**
- * Returns how long an endpoint is ejected before it is tried again. The time doubles with each failure.
- * @param failures the number of consecutive failures, starting at 1
- */
+/** The time doubles with each failure. @param failures the number of consecutive failures, starting at 1 */
 export function ejectionMs(failures: number, random: Random): number {
   const fullMs = Math.min(LONGEST_EJECTION_MS, FIRST_EJECTION_MS * 2 ** (failures - 1));
   return fullMs * (1 - JITTER * random());

@@ -5,9 +5,8 @@ import { LogTimeMean, Mean } from "./mean.ts";
 /** Slower responses are not measured, because they are streams that waited for their first event. */
 export const LONGEST_RESPONSE_MS = 60_000;
 
-/** Describes an ejection. An ejected endpoint receives requests only if no other endpoint can serve them. */
+/** An ejected endpoint receives requests only if no other endpoint can serve them. */
 export interface Ejection {
-  /** A human-readable description of the failure. */
   readonly why: string;
   /** Monotonic time of the failure. */
   readonly sinceMs: number;
@@ -31,9 +30,7 @@ export class EndpointLoad {
   heardAtMs = 0;
   /** When a response of the endpoint last began or ended. */
   respondedAtMs = Number.NEGATIVE_INFINITY;
-  /** When a request to the endpoint last succeeded. */
   succeededAtMs = Number.NEGATIVE_INFINITY;
-  /** When a request to the endpoint last failed. */
   failedAtMs = Number.NEGATIVE_INFINITY;
   /** When the endpoint's application last began a response. An accepted TCP connection does not count. */
   answeredAtMs = Number.NEGATIVE_INFINITY;
@@ -41,9 +38,8 @@ export class EndpointLoad {
   shedAtMs = Number.NEGATIVE_INFINITY;
   /** Moving average of the time to first byte, shown to operators. 0 means unknown. */
   ewmaMs = 0;
-  /** When `ewmaMs` was last updated. */
   ewmaAtMs = 0;
-  /** The mean of the logarithms of the times to first byte. */
+  /** Of the times to first byte. */
   readonly logTimes = new LogTimeMean();
   /** The error rate: each failure or refusal counts as 1, each success as 0. */
   readonly errors = new Mean();
@@ -62,7 +58,6 @@ export class EndpointLoad {
   takenFrom: EndpointLoad | undefined;
   /** The share of recent responses that were not failures, 0 to 1. */
   successRate = 1;
-  /** Requests that failed since the last success. */
   failuresInARow = 0;
   /** The endpoint's latest load report; `undefined` if it has never reported. */
   report: LoadReport | undefined;
@@ -97,7 +92,7 @@ export class EndpointLoad {
     this.respondedAtMs = nowMs;
   }
 
-  /** Whether this agent has cut an attempt. @param isPinned the attempt's upstream selects this instance */
+  /** @param isPinned the attempt's upstream selects this instance */
   wasCut(beganAtMs: number, isPinned = false): boolean {
     return beganAtMs <= (isPinned ? this.pinnedCutAtMs : this.cutAtMs);
   }

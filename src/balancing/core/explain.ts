@@ -9,7 +9,6 @@ import { PolicyByLevel } from "./policy-by-level.ts";
 import { type Reason, whyAvoided, whyLastResort, whyNoCandidate } from "./reason.ts";
 import { type Subset, withSubsets } from "./subset.ts";
 
-/** The balancing state that determines where the next request to a service goes. */
 export interface BalancingSituation extends PickSimulationInput {
   /** The endpoints that the agent uses. Default: all. */
   readonly subset?: Subset | undefined;
@@ -84,7 +83,7 @@ function byId(a: EndpointLoad, b: EndpointLoad): number {
   return a.endpoint.id < b.endpoint.id ? -1 : 1;
 }
 
-/** Copies a load. Clears an expired ejection on the copy, as the next request would. */
+/** Clears an expired ejection on the copy, as the next request would. */
 function copyOf(load: EndpointLoad, nowMs: number): EndpointLoad {
   const copy = Object.assign(new EndpointLoad(load.endpoint), load);
   const untilMs = copy.ejection?.untilMs ?? Number.POSITIVE_INFINITY;

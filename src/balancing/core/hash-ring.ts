@@ -21,7 +21,6 @@ const NEXT_TURN = 0x9e3779b9;
 /** The maximum number of overloaded endpoints that a search skips before it stops. */
 const MAX_PASSED = 64;
 
-/** The endpoint with the lowest score so far. */
 export class BestScoredEndpoint {
   load: EndpointLoad | undefined;
   /** The lowest score. Stored in an array, because V8 would allocate a number that a method returns. */

@@ -1,4 +1,4 @@
-/** A moving average that tracks its sample count. */
+/** A moving average. */
 export class Mean {
   // Initialised to numbers, because V8 allocates on each write to a field that was once `undefined`.
   value = 0;

@@ -11,7 +11,6 @@ import { TwoChoices } from "./two-choices.ts";
 import { WeightedRoundRobin } from "./weighted-round-robin.ts";
 import { ZoneAware } from "./zone-aware.ts";
 
-/** What some policies need beyond the candidates. */
 export interface PolicyContext {
   /** This agent's locality. Default: unknown. */
   readonly locality?: Locality | undefined;
@@ -19,7 +18,7 @@ export interface PolicyContext {
   readonly bound?: BoundedLoadOptions | undefined;
 }
 
-/** All balancing policies. A new one is added here and must pass the contract suite. */
+/** A new policy must pass the contract suite. */
 const FACTORIES: Readonly<Record<PolicyName, (context: PolicyContext) => Policy>> = {
   adaptive: newAdaptive,
   random: () => new RandomChoice(),
@@ -37,7 +36,7 @@ function newAdaptive({ locality = NO_LOCALITY }: PolicyContext): Policy {
   return new ZoneAware(locality, () => new Adaptive(guard));
 }
 
-/** Creates a policy without candidates. Call `update` to set them. */
+/** The policy has no candidates until `update` is called. */
 export function newPolicy(name: PolicyName, context: PolicyContext = {}): Policy {
   return FACTORIES[name](context);
 }

@@ -19,7 +19,7 @@ const JSON_TEXT = "JSON ";
 /** Caps the utilisation, because the queue length cannot be estimated at 100 %. */
 const MAX_UTILIZATION = 0.99;
 
-/** Encodes a report as ORCA text, such as `TEXT application_utilization:0.8,rps_fractional:200,eps:0,...`. */
+/** For example `TEXT application_utilization:0.8,rps_fractional:200,eps:0,...`. */
 export function orcaReport(report: ServedReport): string {
   if (report !== written.report) written = { report, text: textOf(report) };
   return written.text;
@@ -39,10 +39,7 @@ function textOf(report: ServedReport): string {
   );
 }
 
-/**
- * Parses an ORCA report from any program, as text or JSON.
- * @returns `undefined` if the report is invalid or contains no load metric
- */
+/** Accepts text or JSON. @returns `undefined` if the report is invalid or contains no load metric */
 export function readOrcaReport(text: string): LoadReport | undefined {
   if (text === read.text) return read.report;
   if (text.length > MAX_LENGTH) return undefined;
@@ -107,7 +104,7 @@ const SPACE = 32;
 const COLON = 58;
 const EQUALS = 61;
 
-/** Parses the text format. Older programs write `name:value`, and newer programs write `name=value`. */
+/** Older programs write `name:value`, and newer programs write `name=value`. */
 function readText(text: string, metrics: OrcaMetrics): void {
   for (let at = TEXT.length, end = 0; at < text.length; at = end + 1) {
     end = text.indexOf(",", at);

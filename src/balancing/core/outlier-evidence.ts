@@ -70,7 +70,7 @@ export function failsUnusually(
   return chance < MAX_CHANCE[isDrastic ? "drastic" : "usual"];
 }
 
-/** Whether the ejections are harmful or useless. @param former the alternatives at the time of the first ejection */
+/** Useless ejections also count as harmful. @param former the alternatives at the time of the first ejection */
 export function isEjectionHarmful(
   former: AlternativeFailureRates,
   now: AlternativeFailureRates | undefined,

@@ -29,7 +29,6 @@ export interface PickSimulationInput {
 export interface PickShares {
   /** Each endpoint's share of the picks, 0 to 1. Endpoints that were never picked are omitted. */
   readonly shares: ReadonlyMap<EndpointLoad, number>;
-  /** The number of simulated picks. */
   readonly picks: number;
 }
 

@@ -8,7 +8,6 @@ import type { LoadReport } from "./load-report.ts";
 import { newPolicy, type PolicyContext } from "./new-policy.ts";
 import type { Policy, PolicyName } from "./policy.ts";
 
-/** Picks an endpoint as a `Policy` does. */
 export type Picker = Pick<Policy, "pick">;
 
 /** Holds one policy per priority level. Divides requests between levels by share, and within a level by policy. */
@@ -27,7 +26,6 @@ export class PolicyByLevel implements Picker {
     this.#hashed = name === "source_hash" ? new HashedLevels() : undefined;
   }
 
-  /** Whether the policy uses load reports. */
   get readsReports(): boolean {
     return this.#policies[0]?.reported !== undefined;
   }
@@ -58,7 +56,6 @@ export class PolicyByLevel implements Picker {
     return this.#policies[index]?.pick(nowMs, random, key);
   }
 
-  /** See `Policy.ended`. */
   ended(
     load: EndpointLoad,
     outcome: AttemptOutcome,
@@ -68,7 +65,7 @@ export class PolicyByLevel implements Picker {
     this.#policyOf.get(load)?.ended?.(outcome, startedAtMs, responseMs);
   }
 
-  /** Passes a report to the endpoint's policy. Ignores removed endpoints, which the policy would pick again. */
+  /** Ignores removed endpoints, which the policy would pick again. */
   reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
     this.#policyOf.get(load)?.reported?.(load, report, nowMs);
   }

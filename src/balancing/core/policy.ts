@@ -20,13 +20,9 @@ export interface Policy {
    */
   pick(nowMs: number, random: Random, key: number): EndpointLoad | undefined;
 
-  /**
-   * Records the end of an attempt.
-   * @param startedAtMs the time that was passed to `pick`. @param responseMs the time to first byte
-   */
+  /** @param startedAtMs the time that was passed to `pick` @param responseMs the time to first byte */
   ended?(outcome: AttemptOutcome, startedAtMs: number, responseMs: number): void;
 
-  /** Records the load report that an endpoint sent with a response. */
   reported?(load: EndpointLoad, report: LoadReport, nowMs: number): void;
 }
 
@@ -43,10 +39,8 @@ export const POLICY_NAMES = [
 
 export type PolicyName = (typeof POLICY_NAMES)[number];
 
-/** The policy for services that do not specify one. */
 export const DEFAULT_POLICY: PolicyName = "adaptive";
 
-/** Whether the text is the name of a policy. */
 export function isPolicyName(text: string): text is PolicyName {
   return (POLICY_NAMES as readonly string[]).includes(text);
 }

@@ -21,7 +21,6 @@ export interface Reason {
     | "priority"
     | "errors"
     | "slow";
-  /** A human-readable explanation. */
   readonly why: string;
 }
 
@@ -47,7 +46,7 @@ const FLAWS = [
   },
 ] as const;
 
-/** Explains why an endpoint is not a candidate. @param candidate any current candidate, if there is one */
+/** @param candidate any current candidate, if there is one */
 export function whyNoCandidate(
   load: EndpointLoad,
   candidate: EndpointLoad | undefined,
@@ -63,7 +62,7 @@ export function whyNoCandidate(
   return { by: "priority", why };
 }
 
-/** Explains why a candidate is used only as a last resort. Returns `undefined` for an ordinary candidate. */
+/** `undefined` for an ordinary candidate. */
 export function whyLastResort(load: EndpointLoad, nowMs: number): Reason | undefined {
   const flaw = FLAWS.find(({ has }) => has(load));
   return flaw && { by: flaw.by, why: `${flaw.what(load, nowMs)}; no other endpoint is better` };

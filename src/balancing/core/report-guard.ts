@@ -42,7 +42,7 @@ export class ReportGuard {
     return nowMs >= this.#againAtMs && !isTrial(nowMs);
   }
 
-  /** Records a response time. @param startedAtMs the time that was passed to `trusts` */
+  /** @param startedAtMs the time that was passed to `trusts` */
   ended(startedAtMs: number, responseMs: number): void {
     if (startedAtMs < this.#againAtMs) return;
     const slower = Math.log(1 + responseMs) - this.#typical;

@@ -5,7 +5,6 @@ import { excessOverTolerance, Mean } from "./mean.ts";
 import { claimsOwedTurns, passTurn } from "./owed-turns.ts";
 import { isOfSimilarWeight, weightOf, withoutZeroWeights } from "./weights.ts";
 
-/** How many endpoints may have a report in the pool. */
 export const MAX_REPORTS = 16;
 
 /** The minimum number of reports needed for a comparison. */
@@ -69,7 +68,7 @@ export class ReportPool {
   /** The time of the current pick. */
   #nowMs = 0;
 
-  /** Adds an endpoint's new report. Values are clamped, so one absurd report barely moves the averages. */
+  /** Values are clamped, so one absurd report barely moves the averages. */
   add(load: EndpointLoad, report: LoadReport): void {
     const weight = weightOf(load);
     const mostLoad = 2 * this.#usualLoadPerWeight.value + 4 / weight;

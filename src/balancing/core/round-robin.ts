@@ -12,7 +12,7 @@ export class RoundRobin implements Policy {
   /** The index of the next pick; negative before the first pick. */
   #next = -1;
 
-  /** Replaces the candidates. Continues with the endpoint that was next or, if it was removed, at the same index. */
+  /** Continues with the endpoint that was next or, if it was removed, at the same index. */
   update(candidates: readonly EndpointLoad[]): void {
     const next = this.#candidates[this.#next];
     this.#candidates = withoutZeroWeights(candidates);

@@ -19,7 +19,6 @@ const RATE_WINDOW_MS = 5_000;
 /** The minimum period for a rate, so that one request in the first millisecond does not count as 1,000 per second. */
 const MIN_RATE_MS = 1_000;
 
-/** The minimum number of responses for an estimate of `idleMs`. */
 const MIN_RESPONSES = 4;
 
 /** A request in flight: its start time, and the instance's cumulative load at that time. */
@@ -28,7 +27,6 @@ export interface ServedRequest {
   readonly load: number;
 }
 
-/** A snapshot of the cumulative counters. */
 interface Totals {
   readonly atMs: number;
   readonly load: number;
@@ -57,7 +55,7 @@ export class ServedLoad {
     this.#nextSince = this.#since;
   }
 
-  /** Records the start of a request. Call `end` exactly once for it. */
+  /** Call `end` exactly once for each request. */
   begin(nowMs: number): ServedRequest {
     this.#advance(nowMs);
     this.#inFlight += 1;

@@ -10,10 +10,8 @@ export const CLOSE_OCCASIONS = ["unhealthy", "failback"] as const;
 
 export type CloseOccasion = (typeof CLOSE_OCCASIONS)[number];
 
-/** The reason that `reasonToCloseConnections` returns for a failback. */
 export const FAILBACK = "the instance is a backup, and its master is back";
 
-/** The endpoints of a service as one agent sees them. */
 export interface ServiceCandidatesView {
   /** The endpoints that new requests may go to, the lowest priority number first. */
   readonly candidates: readonly EndpointLoad[];

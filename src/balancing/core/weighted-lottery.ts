@@ -34,7 +34,7 @@ export class WeightedLottery {
     this.#build(weights);
   }
 
-  /** Draws an index. Requires at least one weight. */
+  /** Requires at least one weight. */
   draw(random: Random): number {
     const ticket = random() * this.#size;
     const column = Math.floor(ticket);

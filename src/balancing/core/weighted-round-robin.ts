@@ -24,7 +24,7 @@ export class WeightedRoundRobin implements Policy {
   /** A random offset, so that agents started together do not all begin with the same endpoint. */
   #phase: number | undefined;
 
-  /** Replaces the candidates. Remaining endpoints keep their turns, or frequent updates would favour the heaviest. */
+  /** Remaining endpoints keep their turns, or frequent updates would favour the heaviest. */
   update(candidates: readonly EndpointLoad[]): void {
     const next = withoutZeroWeights(candidates);
     this.updateWeighted(next, weightsOf(next));
@@ -87,7 +87,6 @@ export class WeightedRoundRobin implements Policy {
     for (let at = (this.#heap.length >> 1) - 1; at >= 0; at--) this.#sink(at);
   }
 
-  /** Moves an entry of the heap down to its place. */
   #sink(from: number): void {
     const heap = this.#heap;
     const turns = this.#turns;

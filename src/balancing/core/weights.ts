@@ -6,12 +6,12 @@ export function withoutZeroWeights(candidates: readonly EndpointLoad[]): readonl
   return weighted.length === 0 ? [...candidates] : weighted;
 }
 
-/** An endpoint's weight, at least 1 so that it can be a divisor. */
+/** At least 1, so that it can be a divisor. */
 export function weightOf(load: EndpointLoad): number {
   return Math.max(1, load.endpoint.weight);
 }
 
-/** Returns the weights as a contiguous array, so that a scan of 10,000 endpoints touches few cache lines. */
+/** A contiguous array, so that a scan of 10,000 endpoints touches few cache lines. */
 export function weightsOf(candidates: readonly EndpointLoad[]): Float64Array<ArrayBuffer> {
   // `Float64Array.from` with a function takes ten times as long.
   return new Float64Array(candidates.map(weightOf));

@@ -45,10 +45,7 @@ export class ZoneAware implements Policy {
   #unreported = 0;
   #inARow = 0;
 
-  /**
-   * @param newPolicy creates a policy that uses reports. All created policies must share the state that `ended`
-   * updates.
-   */
+  /** @param newPolicy creates a policy that uses reports; all of them must share the state that `ended` updates */
   constructor(locality: Locality, newPolicy: () => Policy) {
     this.#locality = locality;
     this.#own = newPolicy();

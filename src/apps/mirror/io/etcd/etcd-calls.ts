@@ -21,7 +21,6 @@ const CHANNEL: ClientOptions = {
   "grpc.enable_http_proxy": 0,
 };
 
-/** The credentials of an etcd user account. */
 export interface EtcdUser {
   readonly name: string;
   readonly password: string;
@@ -34,7 +33,6 @@ type Unary<Request, Response> = (
   callback: (error: ServiceError | null, response: Response) => void,
 ) => ClientUnaryCall;
 
-/** One connection to an etcd server. */
 export class EtcdCalls {
   readonly kv: KVClient;
   readonly watch: WatchClient;

@@ -27,7 +27,7 @@ export interface EtcdStoreOptions {
   readonly clock: Clock;
 }
 
-/** Creates an entry store for etcd 3.4 or newer. */
+/** Requires etcd 3.4 or newer. */
 export function etcdStore(options: EtcdStoreOptions): EntryStore {
   let sessions = 0;
   return {

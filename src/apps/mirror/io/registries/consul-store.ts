@@ -30,7 +30,7 @@ const SHORT_WAIT = "2s";
 /** The service under which Consul lists its own servers. */
 const OWN_SERVICE = "consul";
 
-/** The fields that Weir reads from `/v1/health/service/NAME`. */
+/** Source: `/v1/health/service/NAME`. */
 interface HealthEntry {
   readonly Node: { readonly Node: string; readonly Address: string };
   readonly Service: {
@@ -45,7 +45,7 @@ interface HealthEntry {
   readonly Checks: readonly { readonly Status: string; readonly Type?: string }[];
 }
 
-/** Creates a store for a Consul datacenter. Each folder is a service. Writes go to the configured Consul agent. */
+/** Each folder is a service. Writes go to the configured Consul agent. */
 export function consulStore(access: RegistryAccess, clock: Clock): ServiceRegistry {
   return {
     async services() {

@@ -24,7 +24,7 @@ const OLD_ANSWERS_MS = 60_000;
 
 type Instance = Readonly<Record<string, unknown>>;
 
-/** Creates a store for a Eureka server. Each folder is an application. */
+/** Each folder is a Eureka application. */
 export function eurekaStore(access: RegistryAccess, clock: Clock): ServiceRegistry {
   return {
     async services() {
@@ -133,7 +133,7 @@ class EurekaSession implements StoreSession {
   }
 }
 
-/** Fetches all serialized instances, by application and instance id. */
+/** Returns serialized instances, by application and instance id. */
 async function applications(client: RegistryClient): Promise<Map<string, Map<string, string>>> {
   return (await client.read("/apps/", applicationsIn)).content;
 }

@@ -9,7 +9,6 @@ import { Agent } from "../../../../shared/http/node-http.ts";
 import { errorParts } from "../../../../shared/network/error-text.ts";
 import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
 
-/** The connection settings for an external registry's HTTP API. */
 export interface RegistryAccess {
   /** The registry's display name. */
   readonly name: string;
@@ -30,7 +29,7 @@ export interface RegistryAnswer {
 /** Consul allows 200 connections per client, and two mirrors may briefly run at once. */
 export const MAX_CONNECTIONS = 80;
 
-/** The response timeout. It is longer than any blocking query. */
+/** Longer than any blocking query. */
 const ANSWER_MS = 90_000;
 
 /** Shorter than the idle timeouts of common servers, so that no request meets a closing connection. */
@@ -39,12 +38,10 @@ const IDLE_MS = 4_000;
 /** Large enough for a list of 100,000 instances. */
 const MAX_ANSWER_BYTES = 256 * 1_024 ** 2;
 
-/** The maximum length of a response body quoted in an error message. */
 const QUOTED_CHARACTERS = 200;
 
 type Method = "GET" | "PUT" | "POST" | "DELETE";
 
-/** An HTTP client for one external registry. */
 export class RegistryClient {
   readonly #access: RegistryAccess;
   readonly #connections: InstanceType<typeof Agent>;
@@ -107,7 +104,7 @@ export class RegistryClient {
     throw this.#error(statusCode === 404 ? "INSTANCE_NOT_FOUND" : "UNREACHABLE", why);
   }
 
-  /** Aborts requests in flight and closes the connections. */
+  /** Aborts requests in flight. */
   close(): void {
     this.#closed.abort();
     this.#connections.destroy();

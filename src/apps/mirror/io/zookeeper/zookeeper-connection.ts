@@ -28,7 +28,6 @@ export const NO_NODE = -101;
 export const BAD_VERSION = -103;
 export const NODE_EXISTS = -110;
 
-/** The error for a request that ZooKeeper rejected. */
 export class ZookeeperError extends Error {
   override readonly name = "ZookeeperError";
   readonly code: number;

@@ -28,7 +28,6 @@ const PERSISTENT = int(0);
 /** The offset of `version` in a node's Stat, after four 8-byte numbers. Source: zookeeper.jute, Stat. */
 const BEFORE_VERSION = 32;
 
-/** The cached state of a watched folder. */
 interface WatchedFolder {
   readonly folder: StoreFolder;
   readonly entries: Map<string, string>;
@@ -36,10 +35,7 @@ interface WatchedFolder {
   isReading: boolean;
 }
 
-/**
- * Creates an entry store for ZooKeeper 3.8 or newer.
- * @param servers `host:port` of each server; each new session uses the next server
- */
+/** Requires ZooKeeper 3.8 or newer. @param servers `host:port` of each server; each new session uses the next one */
 export function zookeeperStore(servers: readonly string[], clock: Clock): EntryStore {
   let sessions = 0;
   return {
@@ -100,7 +96,6 @@ class ZookeeperSession implements StoreSession {
     return (await ignoreZookeeperErrors([NODE_EXISTS], created)) !== undefined;
   }
 
-  /** Handles a watch event for a folder or an entry, by reading the changed data again. */
   #changed(path: string): void {
     for (const followed of this.#folders) {
       const { folder, entries } = followed;
