@@ -3,10 +3,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Log } from "../log/log.ts";
 
-/**
- * The fraction of the descriptor limit that each kind of connection must leave free. Accepted ones leave room for
- * dialling.
- */
+/** The share of the descriptor limit that each kind of connection leaves free. Accepted ones leave room to dial. */
 const RESERVE = { accepted: 1 / 8, dialled: 1 / 16 } as const;
 
 /** The reserve stops growing at this descriptor limit. */

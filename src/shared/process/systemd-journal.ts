@@ -13,7 +13,6 @@ export function isJournal(env: Readonly<Record<string, string | undefined>>): bo
   return env["JOURNAL_STREAM"] === `${dev}:${ino}`;
 }
 
-/** Prefixes each line with the journal priority of the level. */
 export function journalText(level: Level, text: string): string {
   return text.replace(/[^\n]+/g, `<${PRIORITIES[level]}>$&`);
 }

@@ -8,7 +8,6 @@ const POLL_MS = 500;
 
 export interface TerminalLinesOptions {
   readonly clock: Clock;
-  /** Whether this program belongs to the terminal's foreground job. */
   readonly isInForeground: () => boolean;
   readonly write: (text: string) => void;
 }

@@ -4,7 +4,6 @@ import { isatty } from "node:tty";
 
 const wasStartedAtTerminal = [0, 1, 2].some((descriptor) => isatty(descriptor)) && hasTerminal();
 
-/** Whether this process has a controlling terminal. */
 export function hasTerminal(): boolean {
   try {
     closeSync(openSync("/dev/tty", "r"));
@@ -19,7 +18,7 @@ export function isTerminalGone(): boolean {
   return wasStartedAtTerminal && !hasTerminal();
 }
 
-/** Whether this process belongs to the terminal's foreground job. True where that is unknown. */
+/** Also true where the foreground job is unknown. */
 export function isInForeground(): boolean {
   try {
     const [own, front] = process.platform === "linux" ? groupsOfProc() : groupsOfPs();

@@ -34,7 +34,6 @@ const MAX_CUT_OFF_STAY_MS = 300_000;
 /** The number of clients whose returns are counted: three times the streams that a replica accepts. */
 const MAX_VISITORS = 120_000;
 
-/** A stream that can be asked to move to another replica. */
 export interface MovableStream {
   /** A pinned stream is never moved for its age or for balance, but still leaves a partitioned replica. */
   readonly isPinned?: boolean;

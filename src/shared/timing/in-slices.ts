@@ -1,9 +1,7 @@
 import type { Clock } from "./clock.ts";
 
-/** The number of items processed before yielding to the event loop. */
 const SLICE = 200;
 
-/** Runs a task for each item, yielding to the event loop between batches. */
 export function inSlices<Item>(
   clock: Clock,
   items: readonly Item[],

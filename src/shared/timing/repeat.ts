@@ -1,9 +1,6 @@
 import type { Clock } from "./clock.ts";
 
-/**
- * Runs `task` every `everyMs`, starting after the first interval.
- * @returns a function that stops the timer
- */
+/** The first run is after one interval. @returns a function that stops the timer */
 export function repeat(clock: Clock, everyMs: number, task: () => void): () => void {
   let cancel: () => void;
   const next = (): void => {

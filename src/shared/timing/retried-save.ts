@@ -35,7 +35,6 @@ export class RetriedSave {
     this.#onFailure = onFailure;
   }
 
-  /** The error of the last write, if that write failed. */
   get failure(): Error | undefined {
     return this.#failure;
   }

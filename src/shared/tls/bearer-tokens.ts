@@ -1,4 +1,3 @@
-/** The tokens that a listener accepts. */
 export interface BearerTokens {
   /**
    * Takes the same time for every invalid token, so that timing reveals nothing.

@@ -7,7 +7,6 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE----
 const CERTIFICATE_BEGIN = /-----BEGIN CERTIFICATE-----/g;
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 
-/** A certificate and its key, checked to belong together. */
 export interface CheckedCertificatePair {
   readonly cert: string;
   readonly key: string;
@@ -76,7 +75,7 @@ function checkChainDates(
   if (issuers[0] !== undefined && !issuers.some(isInDate)) checkDates(issuers[0], path, wallMs);
 }
 
-/** Reads a bundle of CA certificates. @throws MeshError INVALID_ARGUMENT */
+/** @throws MeshError INVALID_ARGUMENT */
 export function readCaBundle(path: string, wallMs: number): string {
   // Files that were concatenated may lack the line break between them.
   const ca = readSecretFile(path).replaceAll("----------BEGIN", "-----\n-----BEGIN");

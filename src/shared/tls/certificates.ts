@@ -17,7 +17,6 @@ export interface ServerCertificates {
   onChange(listener: () => void): () => void;
 }
 
-/** A client's own certificate, and the CA that it trusts. */
 export interface ClientCertificate {
   /** `undefined` trusts the system's CAs. */
   readonly ca: string | undefined;

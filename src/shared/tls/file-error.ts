@@ -1,7 +1,6 @@
 import { errorMessage, MeshError } from "../core/mesh-error.ts";
 import { readTextFile } from "../files/text-file.ts";
 
-/** Cause and fix for errors of the file system, by code. */
 const FIXES: Readonly<Record<string, string>> = {
   ENOENT: "there is no such file; check the path",
   ENOTDIR: "a part of the path is a file; check the path",
@@ -16,7 +15,7 @@ export function fileUnusable(path: string, why: string, cause?: unknown): MeshEr
   return new MeshError("INVALID_ARGUMENT", `cannot use ${path}: ${why}`, { cause, info });
 }
 
-/** Reads a whole file as text. @throws MeshError INVALID_ARGUMENT that names the file and the fix. */
+/** @throws MeshError INVALID_ARGUMENT that names the file and the fix. */
 export function readSecretFile(path: string): string {
   let text: string;
   try {

@@ -6,10 +6,7 @@ import type { Clock } from "../timing/clock.ts";
 /** The interval for polling files for changes. A poll takes microseconds, and file events miss swapped symlinks. */
 export const CHECK_EVERY_MS = 1_000;
 
-/**
- * Unusable files are reported after this many checks, because two files that are replaced one after the
- * other do not match for a moment.
- */
+/** Reporting waits this many checks, because two files that are replaced one after the other mismatch for a moment. */
 const CHECKS_BEFORE_WARNING = 2;
 
 export interface ReloadingFilesOptions<T> {

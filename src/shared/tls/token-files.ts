@@ -14,7 +14,7 @@ export interface TokenSettings {
 
 const VARIABLE = "WEIR_TOKEN";
 
-/** The tokens that a listener accepts. A replaced file takes effect within two seconds. */
+/** A replaced token file takes effect within two seconds. */
 export class TokenFiles implements BearerTokens {
   readonly #files: ReloadingFiles<TokenList>;
 

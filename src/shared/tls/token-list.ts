@@ -16,7 +16,6 @@ const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$/;
 /** The default name of a token. */
 const UNNAMED = "token";
 
-/** One line of a token file. */
 export interface NamedToken {
   readonly name: string;
   readonly token: string;
@@ -85,7 +84,6 @@ export class TokenList implements BearerTokens {
     return found;
   }
 
-  /** A no-op, because the list is immutable. */
   onChange(): void {}
 
   #digest(token: string): Buffer {

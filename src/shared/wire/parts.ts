@@ -16,8 +16,6 @@ import {
 import { MeshError } from "../core/mesh-error.ts";
 import { NO_ADDRESS } from "../core/validate-address.ts";
 
-/** Conversion of the parts that instances and endpoints share, without validation. */
-
 /** A missing or unknown kind of address becomes `NO_ADDRESS`. */
 export function addressFromWire(message: AddressMessage | undefined): Address {
   const target = message?.target;
@@ -62,7 +60,6 @@ export function protocolToWire(protocol: Protocol): ProtocolCode {
   return PROTOCOL_CODES[protocol];
 }
 
-/** Name of the first port when the client gives none. */
 const DEFAULT_PORT_NAME = "http";
 
 export function portsFromWire(messages: readonly PortMessage[]): Port[] {
@@ -104,18 +101,13 @@ export function metadataToWire(metadata: Metadata): Map<string, string> {
 
 const LARGEST = BigInt(Number.MAX_SAFE_INTEGER);
 
-/**
- * Converts a 64-bit version, epoch or revision to a number.
- *
- * @throws MeshError PROTOCOL_VIOLATION above 2^53 - 1, which no count reaches.
- */
+/** Converts a version, epoch or revision. @throws MeshError PROTOCOL_VIOLATION above 2^53 - 1, which no count reaches */
 export function safeIntegerFromWire(value: bigint, field: string): number {
   if (value <= LARGEST) return Number(value);
   const problem = `${field} ${value} is above ${LARGEST}`;
   throw new MeshError("PROTOCOL_VIOLATION", `${problem}; are both sides Weir?`);
 }
 
-/** Creates the error for a malformed replication message. */
 export function malformedReplicationError(what: string): MeshError {
   return new MeshError("PROTOCOL_VIOLATION", `${what}; did a Weir replica send it?`);
 }

@@ -107,7 +107,6 @@ export function list<Wire, Value>({
   );
 }
 
-/** Extends a shape to a message field that may be absent. */
 export function optional<Wire, Value>({
   read,
   write,

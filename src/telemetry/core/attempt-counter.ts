@@ -10,7 +10,6 @@ export interface AttemptCounts extends Latencies {
   readonly cancelled: number;
 }
 
-/** Counts attempts, and merges the counts of other counters. Agents and replicas both use it. */
 export class AttemptCounter implements AttemptCounts {
   succeeded = 0;
   clientErrors = 0;
@@ -42,7 +41,6 @@ export class AttemptCounter implements AttemptCounts {
     addLatencies(this, counts);
   }
 
-  /** Returns the counts that were added after the reading `earlier`. */
   since(earlier: AttemptCounts): AttemptCounts {
     return {
       succeeded: this.succeeded - earlier.succeeded,

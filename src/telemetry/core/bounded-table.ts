@@ -1,7 +1,6 @@
 /** Agents choose the names, so their length needs a limit too. */
 const MAX_NAME_LENGTH = 512;
 
-/** A table of named rows with a size limit, whose rows can expire when they are no longer used. */
 export class BoundedTable<Row> {
   readonly #maxRows: number;
   readonly #evictsOldest: boolean;
@@ -41,7 +40,6 @@ export class BoundedTable<Row> {
     return Array.from(this.#entries, ([name, { row }]) => [name, row]);
   }
 
-  /** Removes the rows that were last used before `cutoffMs`. */
   expire(cutoffMs: number): void {
     for (const [name, { usedAtMs }] of this.#entries)
       if (usedAtMs < cutoffMs) this.#entries.delete(name);

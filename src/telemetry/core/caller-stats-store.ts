@@ -61,15 +61,12 @@ export class CallerStatsStore {
   }
 }
 
-/** The counts of one caller, to which more can be added. */
 export type CallerSum = Writable<CallerTraffic>;
 
-/** Creates an empty sum for the same caller. */
 export function newCallerSum({ id, address }: CallerTraffic): CallerSum {
   return { id, address, allowed: 0, refused: 0, audited: 0 };
 }
 
-/** Merges `more` into `sum`. */
 export function addCallerCounts(sum: CallerSum, more: CallerTraffic): void {
   sum.allowed += more.allowed;
   sum.refused += more.refused;

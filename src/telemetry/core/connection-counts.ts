@@ -31,7 +31,6 @@ export interface ConnectionCounts {
   readonly closed: Readonly<Record<CloseReason, number>>;
 }
 
-/** Builds a record with one number for each close reason. */
 export function byCloseReason(
   countOf: (reason: CloseReason) => number,
 ): Record<CloseReason, number> {
@@ -48,7 +47,6 @@ export const NO_CONNECTIONS: ConnectionCounts = {
   closed: byCloseReason(() => 0),
 };
 
-/** Applies `combine` to each pair of corresponding counters. */
 export function combineConnections(
   a: ConnectionCounts,
   b: ConnectionCounts,
@@ -80,7 +78,6 @@ export function connectionsSince(
   return { ...combineConnections(now, earlier, (x, y) => Math.max(0, x - y)), open: now.open };
 }
 
-/** Returns the number of connections that closed for any reason. */
 export function closedCount({ closed }: ConnectionCounts): number {
   return CLOSE_REASONS.reduce((sum, reason) => sum + closed[reason], 0);
 }

@@ -21,7 +21,6 @@ const CANCEL_REQUEST = { offset: 4, code: [0x04, 0xd2, 0x16, 0x2e] } as const;
 /** The event that began to close a connection. */
 export type CloseEvent = Exclude<CloseReason, "dropped" | "unanswered">;
 
-/** One open connection, as the statistics sample it. */
 export interface MeteredConnection {
   readonly sentBytes: number;
   readonly receivedBytes: number;
@@ -32,7 +31,6 @@ export interface MeteredConnection {
   readonly closeEvent: CloseEvent | undefined;
 }
 
-/** Measures a connection for the relay that copies its bytes. */
 export class ConnectionMeter implements MeteredConnection {
   sentBytes = 0;
   receivedBytes = 0;
@@ -107,7 +105,6 @@ function isCancelRequest(bytes: Uint8Array): boolean {
   return CANCEL_REQUEST.code.every((byte, i) => bytes[CANCEL_REQUEST.offset + i] === byte);
 }
 
-/** Classifies a connection that has closed. */
 export function closeReasonOf(connection: MeteredConnection, durationMs: number): CloseReason {
   const { isAsked, isAnswered, closeEvent = "client" } = connection;
   if (isAnswered || closeEvent === "idle" || closeEvent === "mesh") return closeEvent;

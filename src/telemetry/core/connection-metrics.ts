@@ -2,10 +2,7 @@ import type { MetricsText } from "../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { CLOSE_REASONS, type ConnectionCounts } from "./connection-counts.ts";
 
-/**
- * Writes the metrics of the services that have had connections.
- * @param prefix `weir_agent` for one agent, `weir_service` for the agents of a replica
- */
+/** @param prefix `weir_agent` for one agent, `weir_service` for the agents of a replica */
 export function connectionMetrics(
   text: MetricsText,
   prefix: string,

@@ -25,7 +25,6 @@ export interface Latencies {
   readonly latencySumMs: number;
 }
 
-/** A histogram to which latencies can be added. */
 export interface LatencySum extends Latencies {
   readonly latency: number[];
   latencySumMs: number;
@@ -39,7 +38,6 @@ export function recordLatency(sum: LatencySum, latencyMs: number): void {
   sum.latencySumMs += latencyMs;
 }
 
-/** Merges `more` into `sum`. */
 export function addLatencies(sum: LatencySum, more: Latencies): void {
   sum.latencySumMs += more.latencySumMs;
   addBuckets(sum.latency, more.latency);
@@ -52,7 +50,6 @@ export function addBuckets(sums: number[], counts: readonly number[]): number[] 
   return sums;
 }
 
-/** Returns the growth of each bucket between two readings. */
 export function bucketsSince(now: readonly number[], earlier: readonly number[] = []): number[] {
   return now.map((count, i) => Math.max(0, count - (earlier[i] ?? 0)));
 }
@@ -64,7 +61,7 @@ export interface Percentiles {
   readonly p99Ms: number | undefined;
 }
 
-/** Computes p50, p95 and p99. A percentile beyond the last bucket bound is infinite. */
+/** A percentile beyond the last bucket bound is infinite. */
 export function percentilesOf(histogram: Latencies): Percentiles {
   const { latency, latencyLower } = toWholeBuckets(histogram.latency);
   return {
@@ -116,7 +113,7 @@ export function halfBucketsOf(
   return halves;
 }
 
-/** Converts half-bucket counts to whole buckets. The inverse of `halfBucketsOf`. */
+/** The inverse of `halfBucketsOf`. */
 export function toWholeBuckets(halves: readonly number[]): {
   latency: number[];
   latencyLower: number[];
@@ -126,7 +123,6 @@ export function toWholeBuckets(halves: readonly number[]): {
   return { latency: latencyLower.map((lower, i) => lower + (halves[2 * i] ?? 0)), latencyLower };
 }
 
-/** The upper end of a half bucket. */
 export function halfBucketBoundMs(index: number): number {
   return SMALLEST_BOUND_MS * 2 ** (index / (2 * BOUNDS_PER_DOUBLING));
 }

@@ -13,7 +13,6 @@ const MAX_SEEN_ONCE = 1_000;
 /** The statuses that a scanner's requests typically receive. */
 const UNKNOWN_TO_SERVICE: ReadonlySet<string> = new Set(["404", "405", "UNIMPLEMENTED"]);
 
-/** Limits the number of distinct operation names of one service. */
 export class OperationNames {
   /** The admitted names, and whether each was used since the last `forgetIdle`. */
   readonly #admitted = new Map<string, { isUsed: boolean }>();
@@ -22,7 +21,7 @@ export class OperationNames {
 
   /**
    * @param count the number of requests
-   * @returns the name if it is admitted, otherwise `OTHER`
+   * @returns the name if it is admitted, otherwise `OTHER_OPERATION`
    */
   admit(name: string, { cause }: RequestResult, count = 1): string {
     if (name === "" || name === OTHER_OPERATION) return name;

@@ -35,7 +35,6 @@ interface Slice {
 
 const newSlice = (): Slice => ({ counts: NO_CONNECTIONS });
 
-/** The recent connections of a service, an instance or a caller. */
 export class RecentConnections {
   readonly #sinceMs: number;
   readonly #open: ReportedGauge;
@@ -75,7 +74,7 @@ export class RecentConnections {
     };
   }
 
-  /** Returns the counts of broken connections, or `undefined` if none broke recently. */
+  /** Returns `undefined` if no connection broke recently. */
   broken(nowMs: number): BrokenConnections | undefined {
     if (nowMs - this.#brokeAtMs > STILL_FAILS_MS) return undefined;
     const sum = sumOf(this.#minutes?.slices(nowMs) ?? []);

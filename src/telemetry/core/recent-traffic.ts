@@ -60,7 +60,6 @@ const REQUESTS = {
 };
 const RESULTS = { ...ALARM_WINDOW, newSlice: (): ResultCount[] => [] };
 
-/** The current statistics of a service, an instance or a caller. */
 export interface CurrentTrafficFigures {
   readonly traffic: TrafficStats;
   /** `undefined` until the first request has ended. */
@@ -68,7 +67,6 @@ export interface CurrentTrafficFigures {
   readonly connections: ConnectionStats | undefined;
 }
 
-/** The recent traffic of a service, or of one of its instances, callers or operations. */
 export class RecentTraffic {
   readonly #sinceMs: number;
   readonly #attempts = new SlidingWindow(ATTEMPTS);

@@ -22,7 +22,6 @@ export function validReportSeconds(seconds: number): number {
   return Math.min(Math.max(1, seconds), MAX_REPORT_SECONDS);
 }
 
-/** Returns the report interval that a replica requests from its agents. */
 export function reportSecondsFor(agentCount: number): number {
   return validReportSeconds(Math.ceil(agentCount / REPORTS_PER_SECOND));
 }
@@ -37,7 +36,7 @@ export class ReportBatcher {
   #seconds = 1;
   #batch: { readonly seconds: number; readonly dueAtMs: number } | undefined;
 
-  /** Sets the report interval, which applies from the next batch. */
+  /** The new interval applies from the next batch. */
   setSeconds(seconds: number): void {
     this.#seconds = validReportSeconds(seconds);
   }
@@ -59,7 +58,6 @@ export class ReportBatcher {
     return [...urgent, ...held];
   }
 
-  /** Returns the reports that are waiting. */
   flush(): ServiceTraffic[] {
     const seconds = this.#batch?.seconds ?? 1;
     this.#batch = undefined;

@@ -37,7 +37,6 @@ export interface RequestSum extends LatencySum {
   readonly results: ResultCount[];
 }
 
-/** Computes rates and shares from the requests that ended within `seconds`. */
 export function requestStatsOf(sums: readonly RequestSum[], seconds: number): RequestStats {
   const results = mergedResults(sums.flatMap((sum) => sum.results));
   const times: LatencySum = { latency: [], latencySumMs: 0 };
@@ -80,7 +79,6 @@ export function addResult(results: ResultCount[], { outcome, cause, count }: Res
   else addResult(results, { outcome, cause: "", count });
 }
 
-/** Adds up the counts of equal results. */
 export function mergedResults(results: readonly ResultCount[]): ResultCount[] {
   const sums: ResultCount[] = [];
   for (const result of results) addResult(sums, result);

@@ -9,27 +9,22 @@ export const MAX_ROUTES = 4_000;
 /** A rule without requests for this long is forgotten, with its metric series. */
 const FORGET_AFTER_MS = 600_000;
 
-/** The counts of one rule and backend, to which more can be added. */
 export type RouteSum = { -readonly [Name in keyof RouteTraffic]: RouteTraffic[Name] };
 
-/** The current traffic from one rule to one backend. */
 export interface RouteTrafficStats extends Pick<RouteTraffic, "rule" | "backend"> {
   readonly perSecond: number;
   readonly failedShare: number;
   readonly meanMs: number;
 }
 
-/** The key of a rule and backend in a table. */
 export function routeName({ rule, backend }: RouteTraffic): string {
   return `${rule} ${backend}`;
 }
 
-/** Creates an empty sum for the same rule and backend. */
 export function newRouteSum({ rule, backend }: RouteTraffic): RouteSum {
   return { rule, backend, succeeded: 0, failed: 0, latencySumMs: 0 };
 }
 
-/** Merges `more` into `sum`. */
 export function addRouteCounts(sum: RouteSum, more: RouteTraffic): void {
   sum.succeeded += more.succeeded;
   sum.failed += more.failed;
@@ -43,7 +38,6 @@ interface Entry {
   readonly sinceMs: number;
 }
 
-/** The traffic of one service by rule and backend. */
 export class RouteStatsStore {
   readonly #entries = new BoundedTable<Entry>(MAX_ROUTES);
 

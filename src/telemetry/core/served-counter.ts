@@ -5,7 +5,6 @@ import { ConnectionTracker } from "./connection-tracker.ts";
 import { RequestCounter } from "./request-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
 
-/** Counts the requests that one instance serves, for all of its callers. */
 export class ServedCounter {
   /** Includes requests that the mesh rejected. The rows have no endpoint. */
   readonly requests = new RequestCounter();

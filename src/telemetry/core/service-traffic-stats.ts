@@ -185,7 +185,7 @@ export class ServiceTrafficStats {
     }
   }
 
-  /** Records a report's attempts, and returns their sum over all instances. */
+  /** @returns the sum over all instances */
   #addAttempts(
     traffic: OutboundTraffic,
     caller: RecentTraffic | undefined,
@@ -207,7 +207,7 @@ export class ServiceTrafficStats {
     return sum;
   }
 
-  /** Records a report's connections, and returns their sum over all instances. */
+  /** @returns the sum over all instances */
   #addConnections(
     traffic: OutboundTraffic,
     caller: RecentTraffic | undefined,

@@ -2,7 +2,6 @@ export interface WindowOptions<Slice> {
   readonly sliceMs: number;
   /** The number of complete slices that are kept in addition to the current slice. */
   readonly pastSlices: number;
-  /** Creates an empty slice. */
   readonly newSlice: () => Slice;
 }
 
@@ -21,7 +20,6 @@ export class SlidingWindow<Slice> {
     this.#originMs = originMs;
   }
 
-  /** Returns the slice to which counts at `nowMs` are added. */
   current(nowMs: number): Slice {
     const index = this.#indexAt(nowMs);
     const last = this.#entries.at(-1);
@@ -38,7 +36,6 @@ export class SlidingWindow<Slice> {
     return this.#entries.filter(({ index }) => index >= first).map(({ slice }) => slice);
   }
 
-  /** Returns the start of the period that `slices` covers. */
   startMs(nowMs: number): number {
     const { sliceMs, pastSlices } = this.#options;
     return this.#originMs + (this.#indexAt(nowMs) - pastSlices) * sliceMs;

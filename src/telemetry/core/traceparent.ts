@@ -35,7 +35,6 @@ export function readTraceparent(value: string): TraceParent | undefined {
   return { traceId, spanId, flags: known, isSampled: (bits & SAMPLED) !== 0 };
 }
 
-/** Formats the `traceparent` header for the outgoing requests of a span. */
 export function traceparentOf(traceId: string, spanId: string, flags: string): string {
   return `00-${traceId}-${spanId}-${flags}`;
 }

@@ -1,5 +1,3 @@
-/** The traffic reports that agents send. Sums over several agents use the same types. */
-
 import type { RequestResult } from "../../shared/core/request-outcome.ts";
 import type { AttemptCounts } from "./attempt-counter.ts";
 import type { ConnectionCounts } from "./connection-counts.ts";
@@ -14,7 +12,6 @@ export interface RequestCount extends RequestResult, Latencies {
   readonly count: number;
 }
 
-/** The traffic that one endpoint received. */
 export interface EndpointTraffic extends AttemptCounts {
   readonly id: string;
   /** The number of attempts in flight at the time of the report. */
@@ -61,7 +58,6 @@ interface CommonTraffic {
   readonly requests: readonly RequestCount[];
 }
 
-/** The traffic that one caller sent to a service. */
 export interface OutboundTraffic extends CommonTraffic {
   readonly isServed: false;
   /** The calling service, as `NAMESPACE/SERVICE`. It is `""` if the agent serves no service or several. */
@@ -89,14 +85,12 @@ export interface InboundTraffic extends CommonTraffic {
 
 export type ServiceTraffic = OutboundTraffic | InboundTraffic;
 
-/** Whether a report counts calls to a service name that does not exist. */
 export function isToUnknownService(
   traffic: ServiceTraffic,
 ): traffic is OutboundTraffic & { isUnknown: true } {
   return !traffic.isServed && traffic.isUnknown === true;
 }
 
-/** The fields of an empty outbound report. */
 export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {
   isServed: false,
   seconds: 1,
@@ -110,7 +104,6 @@ export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {
   isEncrypted: false,
 };
 
-/** The fields of an empty inbound report. */
 export const SERVED_NOTHING: Omit<InboundTraffic, "namespace" | "service"> = {
   isServed: true,
   seconds: 1,

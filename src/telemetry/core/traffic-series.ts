@@ -1,7 +1,6 @@
 import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
 import { percentilesOf } from "./latency-histogram.ts";
 
-/** The request statistics of one step of a time series. */
 export interface TrafficPoint {
   /** The start of the step, on the clock that is passed to `add`. */
   readonly atMs: number;

@@ -11,7 +11,6 @@ const HISTORY_MS = 3_610_000;
 /** The longest time for which an idle service is retained after it has left the registry. */
 const MAX_RETENTION_MS = 600_000;
 
-/** The traffic statistics of all services at one replica. */
 export class TrafficStore {
   /** The identities that inbound listeners observed. They are kept much longer than the statistics. */
   readonly callers = new CallerStatsStore();

@@ -13,7 +13,6 @@ const FORGET_AFTER_MS = 600_000;
 /** The label under which all names beyond the limit are counted. */
 export const OTHER_NAMES = "(other)";
 
-/** The calls to one name that is not a service. */
 export interface UnknownCalls {
   readonly name: ServiceKey | typeof OTHER_NAMES;
   /** The calls that this replica's agents have reported, for its metrics. */
@@ -30,7 +29,6 @@ class Row {
   readonly recent = new SlidingWindow({ ...ALARM_WINDOW, newSlice: () => ({ count: 0 }) });
 }
 
-/** Counts the calls to names that no service has, such as misspelled names. */
 export class UnknownServices {
   readonly #named = new BoundedTable<Row>(MAX_NAMES);
   readonly #other = new Row();

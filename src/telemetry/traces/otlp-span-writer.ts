@@ -39,10 +39,7 @@ export async function openOtlpSpanWriter(options: OtlpOptions): Promise<SpanWrit
   }
 }
 
-/**
- * Sends spans as OTLP JSON over HTTP. Loads the OpenTelemetry packages lazily, because most agents do not need them and
- * they cost 200 ms and 20 MB.
- */
+/** Loads the OpenTelemetry packages lazily, because most agents do not need them, and they cost 200 ms and 20 MB. */
 async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) {
   const [sdk, { OTLPTraceExporter }, sharedFields, takeRejection] = await Promise.all([
     import("@opentelemetry/sdk-trace"),
@@ -123,10 +120,7 @@ async function fieldsOfAllSpans(softwareVersion: string) {
   };
 }
 
-/**
- * Converts a span to the SDK's format. The SDK's tracer is not used, because it must know at the start whether a span
- * is needed, and generates the id itself.
- */
+/** The SDK's tracer is not used, because it must know at the start whether a span is needed, and chooses the id. */
 function fieldsOf(span: FinishedSpan) {
   const { traceId, spanId, parentId, isParentRemote, startedAtWallMs, endedAtWallMs } = span;
   const context = { traceId, spanId, traceFlags: SAMPLED };
@@ -145,7 +139,6 @@ function fieldsOf(span: FinishedSpan) {
   };
 }
 
-/** Converts milliseconds to seconds and nanoseconds. */
 function hrTime(ms: number): HrTime {
   const seconds = Math.floor(ms / 1_000);
   return [seconds, Math.floor((ms - seconds * 1_000) * 1e6)];

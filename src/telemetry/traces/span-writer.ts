@@ -18,7 +18,6 @@ export interface FinishedSpan {
   readonly isError: boolean;
 }
 
-/** Sends spans to a collector of traces, in batches. */
 export interface SpanWriter {
   /** 32 random hexadecimal digits. */
   newTraceId(): string;

@@ -1,6 +1,5 @@
 import type { ServiceTraffic } from "../core/traffic-report.ts";
 
-/** Encodes and decodes the traffic statistics that replicas exchange. */
 export interface TrafficCodec {
   /** Splits the totals into as many messages as their size requires. */
   encode(sums: readonly ServiceTraffic[]): Iterable<Uint8Array>;

@@ -170,7 +170,6 @@ function requestsFromWire(row: RequestMessage): RequestCount {
   };
 }
 
-/** Encodes and decodes the traffic totals that replicas exchange. */
 export const trafficCodec: TrafficCodec = {
   *encode(sums) {
     let services: ServiceTraffic[] = [];

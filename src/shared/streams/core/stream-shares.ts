@@ -6,7 +6,6 @@ export type StreamKind = (typeof STREAM_KINDS)[number];
 /** The clients of one replica that could move to another one. */
 export type StreamCounts = Readonly<Record<StreamKind, number>>;
 
-/** A peer that can accept clients, and its current number of clients of one stream kind. */
 export interface PeerClientCount {
   readonly replicaId: string;
   readonly count: number;
@@ -42,7 +41,6 @@ export function surplusMoves(
   return apportion(Math.min(limit, own - Math.ceil(mean)), mean, others);
 }
 
-/** Chooses a destination replica for every client of a replica that is stopping. */
 export function planShutdownMoves(own: number, others: readonly PeerClientCount[]): string[] {
   if (others.length === 0) return [];
   return apportion(

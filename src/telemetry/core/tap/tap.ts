@@ -33,7 +33,6 @@ export interface TappedTraffic {
 
 export const NOTHING_TAPPED: TappedTraffic = { requests: [], services: [], leftOut: 0 };
 
-/** A replica's tap request to one agent. */
 export interface TapQuestion {
   readonly number: number;
   readonly query: TapQuery;
@@ -58,12 +57,10 @@ export interface TapGap {
 
 /** The result of one poll of many agents. */
 export interface TapBatch extends TappedTraffic {
-  /** The agents that answered. */
   readonly agentIds: readonly string[];
   readonly gaps: readonly TapGap[];
 }
 
-/** Creates an empty batch with one gap that explains the missing traffic. */
 export function tapBatchWithGap(replicaId: string, agentId: string, message: string): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [], gaps: [{ agentId, replicaId, message }] };
 }

@@ -8,7 +8,6 @@ export type TappedDetails = {
 /** Limits the length of a detail, because clients or operators may control its text. */
 const MAX_DETAIL_LENGTH = 200;
 
-/** Returns the non-empty details, truncated to `MAX_DETAIL_LENGTH`. */
 export function detailsOf(source: TappedDetails): TappedDetails {
   const details: Record<string, string> = {};
   for (const name of TAPPED_DETAILS) {
@@ -39,7 +38,6 @@ export interface TappedRequest extends TappedDetails {
   readonly agent?: string;
 }
 
-/** The requests that an agent handled since the last poll. */
 export interface TappedRequests {
   /** The cursor to pass to the next poll. */
   readonly sequence: number;
