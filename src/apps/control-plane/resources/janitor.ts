@@ -33,7 +33,7 @@ export class Janitor {
     this.#schedule();
   }
 
-  /** Stops the schedule. A write in flight ends when the store closes. */
+  /** A write in flight ends when the store closes. */
   stop(): void {
     this.#isStopped = true;
     this.#cancel();

@@ -13,7 +13,7 @@ export interface LeaderWorkOptions {
   readonly log: Log;
 }
 
-/** Starts the leader-only work. @returns a function that stops the work and releases the lease, and never rejects */
+/** @returns a function that stops the work and releases the lease, and never rejects */
 export function startLeaderWork(options: LeaderWorkOptions): () => Promise<void> {
   const { cluster, resourceStore: store, clock, log } = options;
   const leadership = cluster?.leadership;

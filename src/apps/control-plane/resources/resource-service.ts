@@ -5,7 +5,6 @@ import type { ResourceName } from "../../../shared/core/resource.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Revision } from "./core/revision.ts";
 
-/** A resource as submitted in an apply request. */
 export interface SubmittedResource extends ResourceName {
   /** JSON, not validated yet. */
   readonly spec: string;

@@ -17,7 +17,6 @@ export interface ResourceStore {
   readonly state: PolicyStoreState;
   /** Do not hold on to this object: a shared store replaces it after each full read. */
   readonly history: Omit<ResourceHistory, "record" | "forget">;
-  /** Returns the store's whole content, as it is saved to a file. */
   content(): SavedResources;
   /** A retry with the same `changeId` is not applied twice. @throws MeshError ETAG_MISMATCH, STORAGE_FAILED */
   write(change: ResourceChange): Promise<Revision>;
@@ -65,14 +64,13 @@ export interface ValueSigner {
   guarding?(): GuardVerification | undefined;
 }
 
-/** The data for checking that no change of a guard resource (see `core/guards`) is missing. */
+/** For checking that no change of a guard resource (see `core/guards`) is missing. */
 export interface GuardVerification {
   /** The number of guard changes that the certificate authority has recorded. */
   readonly leastCount: number;
   readonly hasEarlierReplica: boolean;
 }
 
-/** The content of a store. */
 export interface SavedResources {
   /** Distinguishes the store from a later one of the same name. */
   readonly identity: number;
@@ -83,9 +81,6 @@ export interface SavedResources {
 export interface LastGoodCopy {
   /** Returns `undefined` if there is no usable copy. */
   load(): SavedResources | undefined;
-  /**
-   * Calls must not overlap.
-   * @throws MeshError STORAGE_FAILED
-   */
+  /** Calls must not overlap. @throws MeshError STORAGE_FAILED */
   save(content: () => SavedResources): Promise<void>;
 }

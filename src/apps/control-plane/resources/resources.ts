@@ -26,7 +26,6 @@ import type { ResourceChangeResult, SubmittedResource } from "./resource-service
 import type { ResourceStore } from "./resource-store.ts";
 import { checkSpec } from "./specs.ts";
 
-/** The maximum number of attempts of a read-modify-write that conflicts with concurrent changes. */
 const MAX_UPDATE_ATTEMPTS = 8;
 
 type Request = Omit<PolicyChangeRequest, "etag">;
@@ -47,7 +46,6 @@ export interface ResourcesOptions {
   readonly whyLacking?: () => string | undefined;
 }
 
-/** Reads and changes resources. Each change is validated, checked against the limits, and stored. */
 export class Resources {
   readonly store: ResourceStore;
   /** The kinds that the API exposes. */
@@ -68,7 +66,7 @@ export class Resources {
     return this.store.state.problem || this.store.state.note;
   }
 
-  /** Looks up a kind by name, case-insensitively. @throws MeshError INVALID_ARGUMENT */
+  /** Case-insensitive. @throws MeshError INVALID_ARGUMENT */
   kindOf(text: string, field = "kind"): ResourceKind {
     const kind = this.kinds.find(({ name }) => name.toLowerCase() === text.toLowerCase());
     if (kind !== undefined) return kind;
@@ -151,7 +149,7 @@ export class Resources {
     return this.store.history.get(key) ?? this.#missing(key);
   }
 
-  /** Returns the resource's revisions, newest first. @throws MeshError RESOURCE_NOT_FOUND */
+  /** Newest first. @throws MeshError RESOURCE_NOT_FOUND */
   history(key: ResourceKey): readonly Revision[] {
     const history = this.store.history.of(key);
     return history.length > 0 ? history : this.#missing(key);

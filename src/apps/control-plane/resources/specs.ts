@@ -7,7 +7,7 @@ import { MAX_VIOLATIONS } from "../../../shared/core/violations.ts";
 import { canonicalJson, depthOf, MAX_SPEC_DEPTH } from "./core/spec-text.ts";
 import type { ResourceKind } from "./kind.ts";
 
-/** Validates a spec. @returns the JSON to store, or the violations, whose field paths start with `spec`. */
+/** @returns the JSON to store, or the violations, whose field paths start with `spec`. */
 export function checkSpec(kind: ResourceKind, json: string): string | FieldViolation[] {
   const refusal = (description: string): FieldViolation[] => [{ field: "spec", description }];
   const tooLarge = refusal(`is larger than the limit of ${MAX_SPEC_BYTES / 1024} KiB`);
@@ -30,7 +30,6 @@ export function checkSpec(kind: ResourceKind, json: string): string | FieldViola
   return utf8Length(text) > MAX_SPEC_BYTES ? tooLarge : text;
 }
 
-/** Returns the JSON Schema with which editors validate a spec. */
 export function jsonSchemaOf({ schema, description }: ResourceKind): object {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, { io: "input", target: "draft-7" });
   return { description, ...rest };

@@ -24,7 +24,6 @@ const report = z.object({
 
 type Report = z.infer<typeof report>;
 
-/** A mismatch between another replica's last resource digest and this replica's digest. */
 interface Difference {
   readonly digests: string;
   readonly atMs: number;

@@ -20,7 +20,6 @@ const HOST_PATTERN = /^(\*\.)?[a-z0-9_]([a-z0-9_.-]*[a-z0-9])?$/;
 /** Decides whether a caller at `peerHost` may use `host`: an IP address, a DNS name, or `unix` for any socket. */
 export type HostTest = (host: string, peerHost: string) => boolean;
 
-/** Whether `text` is a valid entry in the `allow` list of an address rule. */
 export function isAddressPattern(text: string): boolean {
   return text === "*" || isNetwork(text) || (HOST_PATTERN.test(text) && !ENDS_IN_NUMBER.test(text));
 }

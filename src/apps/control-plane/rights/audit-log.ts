@@ -14,7 +14,6 @@ export interface AuditEntry {
   readonly target: string;
 }
 
-/** Writes changes and refusals to the server's log, with the field `audit`. */
 export class AuditLog {
   refusedCount = 0;
   readonly #log: Log;

@@ -3,7 +3,6 @@ import type { ResourceDelivery } from "../resources/delivery.ts";
 import { Rights, type RightsOptions } from "./rights.ts";
 import { RIGHTS } from "./rights-kind.ts";
 
-/** Creates a `Rights` object that tracks `Rights` resources and the owners of registered instances. */
 export function followRights(
   options: RightsOptions,
   delivery: ResourceDelivery,

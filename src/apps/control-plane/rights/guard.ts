@@ -13,7 +13,6 @@ export interface GuardOptions {
   readonly rights: Rights;
   /** Can deny a request that `rights` allows. */
   readonly authorizer?: Authorizer;
-  /** Counts refused registrations. */
   readonly refusals: Tally<MeshErrorCode>;
   readonly replica: { readonly registry: Pick<Registry, "find"> };
   readonly resources: { checkWhole(): void };

@@ -15,7 +15,7 @@ const DEFAULT_WITHIN_SECONDS = 600;
 
 const VERBS: readonly string[] = [...GRANTED_VERBS, "identity"];
 
-/** Creates the API that explains rights. A caller may always query its own rights, to learn why it was denied. */
+/** A caller may always query its own rights, to learn why it was denied. */
 export function rightsAccess(
   guard: Guard,
   { rights, clock, replicaId }: { rights: Rights; clock: Clock; replicaId: string },

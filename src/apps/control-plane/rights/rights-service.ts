@@ -6,7 +6,7 @@ import type {
 } from "../../../gen/weir/v1/rights.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 
-/** The API behind `weir.v1.RightsService`. Methods throw MeshError. */
+/** Methods throw MeshError. */
 export interface RightsService {
   caller(caller: Principal): GetCallerResponse;
   verdict(caller: Principal, question: GetVerdictRequest): GetVerdictResponse;

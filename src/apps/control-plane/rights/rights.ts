@@ -37,7 +37,6 @@ export interface RightsOptions {
   readonly log: Log;
   /** Returns `undefined` in an uninitialised cluster, where every verb except `identity` is allowed. */
   readonly trust?: () => Trust | undefined;
-  /** The names of the readers that have the role `controller`. */
   readonly controllers?: readonly string[];
 }
 
@@ -213,7 +212,6 @@ export class Rights {
     return owner;
   }
 
-  /** Counts one request against the caller's rate limit. */
   charge(caller: Principal): void {
     const profile = this.rules?.profileOf(caller);
     if (profile === undefined || this.#isReviewing) return;

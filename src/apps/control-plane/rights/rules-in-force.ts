@@ -4,17 +4,15 @@ import { type HostTest, hostTestOf } from "./addresses.ts";
 import { type Quotas, type RightsSpec, Rulebook } from "./core/rulebook.ts";
 import { idOfRuleName, type Subject, subjectOf } from "./core/subject.ts";
 
-/** The size of the profile cache, which exceeds the number of streams that a replica accepts. */
+/** Exceeds the number of streams that a replica accepts. */
 const MAX_PROFILES = 50_000;
 
-/** A subject with the limits that apply to it. */
 export interface Profile extends Subject {
   readonly quotas: Quotas;
   /** The hosts that the subject may register; `undefined` if no address rule matches the subject. */
   readonly addresses: { readonly patterns: string[]; readonly allows: HostTest } | undefined;
 }
 
-/** A snapshot of the security mode and the rules, with a cache of caller profiles. */
 export class RulesInForce {
   readonly rulebook: Rulebook;
   readonly mode: SecurityMode;

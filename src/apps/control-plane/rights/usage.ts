@@ -5,7 +5,7 @@ import { TokenBucket } from "../../../shared/core/token-bucket.ts";
 import type { Quotas } from "./core/rulebook.ts";
 import type { Subject } from "./core/subject.ts";
 
-/** The number of token buckets retained. An evicted bucket restarts full, which is harmless. */
+/** An evicted bucket restarts full, which is harmless. */
 const MAX_BUCKETS = 50_000;
 
 /** The burst size in seconds of the request rate, which allows for a fleet that reconnects at once. */

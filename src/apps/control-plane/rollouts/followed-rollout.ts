@@ -17,7 +17,7 @@ import {
   withRole,
 } from "./core/versions.ts";
 
-/** The number of old versions remembered. Bounded because a label may have a different value for each instance. */
+/** Bounded because a label may have a different value for each instance. */
 const MAX_SEEN = 16;
 
 /** For this long after traffic has moved between the versions, reports still describe the time before the move. */
@@ -28,7 +28,6 @@ export class FollowedRollout {
   spec: RolloutSpec;
   traffic: StepTraffic;
   use: RecentUse;
-  /** The old versions seen during the rollout. */
   seen: readonly Labels[] = [];
   /** Leader only: the revision that every agent has applied. `isAsking` is true while that query is in flight. */
   deliveredRevision = 0;

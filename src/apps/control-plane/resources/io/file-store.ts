@@ -88,7 +88,7 @@ export function lastGoodFile(path: string, problem: (reason: string) => void): L
 }
 
 /**
- * Reads the current resources from a server's resource file or last good copy, without modifying the file.
+ * Does not modify the file.
  * @throws MeshError INVALID_ARGUMENT for another kind of file, STORAGE_FAILED when it cannot be read.
  */
 export function readResourceFile(path: string): readonly Revision[] {
@@ -127,7 +127,6 @@ export async function shedHistoryIfFull(
   }
 }
 
-/** Serializes the resources in the format of the resource file and the last good copy. */
 export function fileBytes(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), fileChunks(content));
 }

@@ -27,7 +27,7 @@ interface Write extends PromiseWithResolvers<Revision> {
   readonly change: ResourceChange;
 }
 
-/** The resource store of a single server. Queued writes are persisted in batches. */
+/** The store of a single server. Queued writes are persisted in batches. */
 export class LocalStore implements ResourceStore {
   readonly state: PolicyStoreState;
   readonly history: ResourceHistory;

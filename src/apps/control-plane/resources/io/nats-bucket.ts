@@ -46,7 +46,6 @@ export interface BucketOptions {
   readonly signer?: ValueSigner | undefined;
 }
 
-/** Identity and progress of the stream behind a bucket. */
 export type BucketState = Omit<FetchedStoreState, "history"> &
   Pick<StreamFacts, "messageCount" | "depth" | "copies">;
 
@@ -57,7 +56,6 @@ export interface BucketEntry {
   readonly isLast: boolean;
 }
 
-/** Decides whether a stored revision may take effect. */
 export type RevisionFilter = (revision: Revision, isSigned: boolean) => boolean;
 
 const ALL: RevisionFilter = () => true;

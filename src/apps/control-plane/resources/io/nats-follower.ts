@@ -51,7 +51,6 @@ export class NatsFollower {
   readonly untrustedListeners = new Set<(read: ResourceHistory) => void>();
   /** The last attempt to read the whole stream failed, so no changes arrive. */
   isInterrupted = false;
-  /** Writes the copy on disk. */
   readonly lastGood: RetriedSave;
   readonly #options: FollowerOptions;
   /** The stream's latest revision when the watch started. */

@@ -38,10 +38,9 @@ import { WriteDeadline } from "./write-deadline.ts";
 /** How often this replica's copy is compared with the stream. */
 const VERIFY_INTERVAL_MS = 15_000;
 
-/** Attempts for one write, as far as its deadline allows. */
 const MAX_ATTEMPTS = 3;
 
-/** The limit on writes in flight. More writes would only queue in NATS and time out there. */
+/** More writes in flight would only queue in NATS and time out there. */
 const MAX_WRITING = 16;
 
 export interface NatsStoreOptions extends SharedBucket, FollowerOptions, StreamStorageOptions {
@@ -51,7 +50,6 @@ export interface NatsStoreOptions extends SharedBucket, FollowerOptions, StreamS
   readonly signer?: ValueSigner | undefined;
 }
 
-/** The objects that belong to one NATS connection. */
 interface OpenedBucket {
   readonly bucket: NatsBucket;
   readonly room: StreamStorageManager;

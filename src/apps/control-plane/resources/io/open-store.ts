@@ -83,7 +83,6 @@ export async function foundingResources(
   return copy.load();
 }
 
-/** Whether the state directory holds a copy of a cluster's resources. */
 export function hasClusterResources(stateDir: string): boolean {
   return existsSync(join(stateDir, COPY_FILE));
 }

@@ -22,7 +22,6 @@ import type { ResourceChangeResult, ResourceService } from "../resource-service.
 const DEFAULT_DEADLINE_MS = 30_000;
 const MAX_DEADLINE_MS = 600_000;
 
-/** Implements `weir.v1.ResourceService`. */
 export function resourceService(resources: ResourceService): GrpcService {
   const handlers: ResourceServiceServer = {
     applyResources: unary(async (request, { principal }) => {

@@ -41,7 +41,6 @@ const file = z.object({
 /** A chunk takes a few milliseconds to serialize. The event loop runs while each chunk is written. */
 const CHUNK_CHARACTERS = 256 * 1024;
 
-/** Serializes a whole store as JSON, in chunks. */
 export function* fileChunks({ identity, revisions }: SavedResources): Generator<Buffer> {
   let text = `{"createdMs":${identity},"revisions":[`;
   for (const [index, one] of revisions.entries()) {

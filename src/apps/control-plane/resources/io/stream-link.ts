@@ -17,7 +17,6 @@ export interface StreamEvents {
   /** Called for each new connection. If it rejects, another connection is tried. */
   ready(stream: BucketStream): Promise<void>;
   lost(trouble: PolicyTrouble): void;
-  /** An attempt to connect failed. */
   failed(trouble: PolicyTrouble): void;
   forbidden(trouble: PolicyTrouble): void;
 }

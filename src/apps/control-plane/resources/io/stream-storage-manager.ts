@@ -22,7 +22,7 @@ const RAISE_AFTER_MS = 60 * 60 * 1_000;
 /** The history depth is raised only up to this share of the byte budget, so that it does not oscillate. */
 const RAISE_UP_TO_SHARE = 0.75;
 
-/** The limit on concurrent message removals. More would only queue in NATS. */
+/** More would only queue in NATS. */
 const REMOVALS_AT_ONCE = 64;
 
 export interface StreamStorageOptions {

@@ -30,7 +30,6 @@ export class WriteDeadline {
     ];
   }
 
-  /** The error of the last request that failed. */
   get cause(): unknown {
     return this.#cause;
   }

@@ -30,7 +30,6 @@ export function refusalText(
   return `${what}: ${unidentifiedCallerText(port)}${mayGrant ? `, or ${grant}` : ""}`;
 }
 
-/** The denial message for a caller that has no rights at all. */
 export function unidentifiedCallerText(port: string | undefined): string {
   const remedy =
     port === undefined

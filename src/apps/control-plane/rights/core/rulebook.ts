@@ -37,7 +37,6 @@ export interface PermissionRequest {
 
 const READING = ["watch", "list", "inspect"];
 
-/** The verbs that each role has on all services. */
 const EVERYWHERE: Readonly<Record<Role, readonly string[]>> = {
   operator: [...GRANTED_VERBS, "identity"],
   replica: READING,
@@ -63,12 +62,10 @@ const UNLIMITED: Quotas = {
   requestsPerSecond: Number.POSITIVE_INFINITY,
 };
 
-/** Formats the subject's role for denial messages and the audit log. */
 export function roleOf({ role, isController }: Subject): string {
   return `the role ${isController ? "controller" : role}`;
 }
 
-/** Evaluates permissions from the built-in roles and all `Rights` resources. */
 export class Rulebook {
   readonly #specs: readonly RightsSpec[];
   readonly #grants;

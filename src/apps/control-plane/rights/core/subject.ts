@@ -1,7 +1,6 @@
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { parseSpiffeId, type Role } from "../../../../shared/core/spiffe-id.ts";
 
-/** A caller's identity, in the form that authorization rules match against. */
 export interface Subject {
   /** The caller's SPIFFE ID, or its name if it has no SPIFFE ID. */
   readonly id: string;

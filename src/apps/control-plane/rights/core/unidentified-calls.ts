@@ -28,7 +28,7 @@ export class UnidentifiedCalls {
     if (this.#calls.size > MAX_ENTRIES) this.#calls.delete(this.#calls.keys().next().value ?? "");
   }
 
-  /** Returns the calls seen since `sinceMs`, newest first. */
+  /** Newest first. */
   since(sinceMs: number): UnidentifiedCall[] {
     const recent = [...this.#calls.values()].filter(({ lastAtMs }) => lastAtMs >= sinceMs);
     const origin = ({ host, caller }: UnidentifiedCall): string => `${host} ${caller}`;

@@ -3,7 +3,6 @@ import { unary } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import type { RightsService } from "../rights-service.ts";
 
-/** Implements `weir.v1.RightsService`. */
 export function rightsService(rights: RightsService): GrpcService {
   const handlers: RightsServiceServer = {
     getCaller: unary((_request, { principal }) => rights.caller(principal)),

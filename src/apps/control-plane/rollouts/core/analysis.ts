@@ -57,7 +57,6 @@ const LATENCY_TESTS = [
   { name: "90th percentile", quantile: 0.9, good: 0.07, gap: 0.07 },
 ];
 
-/** Both versions' samples for one operation. */
 interface Pair {
   readonly operation: string;
   readonly fresh: Sample;

@@ -40,10 +40,7 @@ export function isWaiting(
   return known?.every((labels) => !hasLabels(metadata, labels)) ?? false;
 }
 
-/**
- * Computes the rollout state that the service's Policy requires, given the current instances.
- * @returns `undefined` if the rollout needs no change
- */
+/** Returns `undefined` if the rollout needs no change. */
 export function nextRolloutUnderPolicy(
   spec: RolloutSpec | undefined,
   policy: RolloutPolicy | undefined,

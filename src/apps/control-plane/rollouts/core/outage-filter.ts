@@ -2,7 +2,6 @@ import type { ConnectionCounts } from "../../../../telemetry/core/connection-cou
 import { type Samples, totalOf } from "./sample.ts";
 import { SIDES, type Side, type Version } from "./step-traffic.ts";
 
-/** The request samples of one instance from one traffic report. */
 export interface InstanceSamples {
   readonly side: Side;
   readonly version: Version;

@@ -2,7 +2,6 @@ import { SlidingWindow } from "../../../../telemetry/core/sliding-window.ts";
 import type { EndpointTraffic } from "../../../../telemetry/core/traffic-report.ts";
 import type { Side } from "./step-traffic.ts";
 
-/** The recent traffic of some instances. */
 export interface InstanceTrafficTotals {
   /** The number of finished attempts and closed connections. */
   ended: number;

@@ -29,7 +29,6 @@ export interface RolloutSettings extends Tolerance, Pick<RolloutTraffic, "sticky
   readonly stepTimeoutMs: number;
 }
 
-/** The target version and settings that an operator requests. */
 export interface RolloutPlan extends RolloutSettings, Pick<RolloutTraffic, "to"> {}
 
 /** A rollout's complete stored state. Agents route by the same document, so state and share cannot disagree. */
@@ -59,7 +58,6 @@ export function isRolloutFinished({ state }: RolloutSpec): boolean {
   return state !== "delivering" && state !== "observing" && state !== "paused";
 }
 
-/** Whether the rollout has ended with the new version in service. */
 export function isPromotedOrAdopted({ state }: RolloutSpec): boolean {
   return state === "promoted" || state === "adopted";
 }

@@ -21,7 +21,6 @@ export interface Absences {
   readonly oldGoneMs: number;
 }
 
-/** The leader's inputs for advancing a rollout in progress. */
 export interface RolloutFacts extends RolloutContext, Absences {
   readonly nowMs: number;
   readonly traffic: StepTraffic;
@@ -45,7 +44,6 @@ export function comparisonOf(spec: RolloutSpec, traffic: StepTraffic, nowMs: num
   );
 }
 
-/** Whether the step needs more requests before it can pass or fail. */
 export function lacksEvidence(
   { kind }: Comparison["verdict"],
   traffic: StepTraffic,

@@ -1,6 +1,5 @@
 import { halfBucketBoundMs } from "../../../../telemetry/core/latency-histogram.ts";
 
-/** Statistics of the requests that one version finished. */
 export interface Sample {
   readonly requests: number;
   /** The number of requests that ended in neither success nor a client error. */

@@ -62,7 +62,6 @@ function noCounts(): Counts {
   return { callers: side(), served: side() };
 }
 
-/** The request statistics of both versions during one step of a rollout. */
 export class StepTraffic {
   readonly sinceMs: number;
   readonly time: StepTime;

@@ -12,8 +12,6 @@ import {
   withRole,
 } from "./versions.ts";
 
-/** The inputs for starting or ending a rollout, whether by a command or by a verdict. */
-
 export interface RolloutContext {
   readonly wallMs: number;
   readonly members: readonly Member[];

@@ -8,7 +8,6 @@ import { durationToMs } from "../../../../shared/wire/duration.ts";
 import { ROLLOUT_ACTIONS } from "../core/commands.ts";
 import type { RolloutService } from "../rollout-service.ts";
 
-/** Implements `weir.v1.RolloutService`. */
 export function rolloutService(rollouts: RolloutService): GrpcService {
   const idOf = (requestId: string): string =>
     changeFromWire({ requestId, etag: "", validateOnly: false }).requestId;
