@@ -43,7 +43,6 @@ interface RegisterOptions extends ConnectionOptions {
   readonly once?: boolean;
 }
 
-/** `weir register SERVICE ADDRESS`: registers an instance and renews its lease, for laptops and scripts without an agent. */
 export function defineRegister(
   command: Command,
   context: CliContext,

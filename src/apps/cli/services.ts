@@ -6,7 +6,6 @@ import { NO_SERVICES, printJson } from "./output.ts";
 import { operatorPolicies } from "./policy/operator-policies.ts";
 import { type Column, table } from "./table.ts";
 
-/** A service with the policy that an operator set for it, or `null`. */
 type Row = ServiceSummary & { readonly operatorPolicy: string | null };
 
 const COLUMNS: readonly Column<Row>[] = [
@@ -33,7 +32,6 @@ const COLUMNS: readonly Column<Row>[] = [
   },
 ];
 
-/** `weir services`: lists services. */
 export function defineServices(command: Command, context: CliContext): void {
   withConnection(command).action(async (options: ConnectionOptions) => {
     const namespace = namespaceOf(context, options) ?? "";

@@ -1,6 +1,6 @@
 import { styleText } from "node:util";
 
-/** A table column. Numeric columns are right-aligned. */
+/** Numeric columns are right-aligned. */
 export interface Column<Row> {
   readonly title: string;
   readonly text: (row: Row) => string;
@@ -42,7 +42,7 @@ export function printable(text: string): string {
   return text.replace(CONTROL_CHARACTERS, "?");
 }
 
-/** Styles a text; callers check first whether the terminal has colours. */
+/** Callers check first whether the terminal has colours. */
 export function styled(format: "bold" | "red" | "green" | "yellow", text: string): string {
   return styleText(format, text, { validateStream: false });
 }

@@ -2,7 +2,6 @@ import { isIP } from "node:net";
 import { InvalidArgumentError } from "commander";
 import type { Address } from "../../shared/core/instance.ts";
 
-/** The address of an instance, from the command line. */
 export interface Target {
   readonly address: Address;
   /** 0 for a unix socket. */
@@ -27,7 +26,6 @@ export function parseTarget(text: string): Target {
   return { address: { kind: "hostname", value: host }, port };
 }
 
-/** Derives a deterministic instance id from an address. */
 export function idFromTarget(text: string): string {
   const looksLikeId = text.replaceAll(/[^A-Za-z0-9._:@-]/g, "-");
   return looksLikeId.slice(-128).replaceAll(/^[^A-Za-z0-9]+|[^A-Za-z0-9]+$/g, "");

@@ -11,7 +11,6 @@ export type DefineVerb = (
   programs: Programs,
 ) => void;
 
-/** A top-level subcommand of `weir`. */
 export interface Verb {
   readonly name: string;
   /** Empty for a hidden verb that only completion scripts use. */

@@ -2,7 +2,6 @@ import { type Command, Option } from "commander";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
 
-/** `weir version`: prints the CLI's version. `weir health` shows the control plane's version. */
 export function defineVersion(command: Command, context: CliContext): void {
   command
     .addOption(

@@ -3,14 +3,12 @@ import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { formatAddress, type Metadata } from "../../shared/core/instance.ts";
 import { hasPairs } from "./filters.ts";
 
-/** One event, as `weir watch` prints it. */
 export interface WatchEvent {
   readonly kind: "added" | "changed" | "removed";
   readonly namespace: string;
   readonly service: string;
   /** The current endpoint, or the last known one when it was removed. */
   readonly endpoint: Endpoint;
-  /** A human-readable reason for the event. */
   readonly reason: string;
 }
 
@@ -80,7 +78,6 @@ function difference(former: Endpoint, now: Endpoint): string {
   return changes.join(", ");
 }
 
-/** Formats `host:port` for the endpoint's default port. */
 export function addressOf({ address, ports }: Endpoint): string {
   return formatAddress(address, ports[0]?.port ?? 0);
 }

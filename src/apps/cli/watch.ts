@@ -32,7 +32,7 @@ interface WatchOptions extends ConnectionOptions {
 const SIGNS = { added: "+", changed: "~", removed: "-" } as const;
 const COLOURS = { added: "green", changed: "yellow", removed: "red" } as const;
 
-/** `weir watch SERVICE`: prints endpoint updates as agents receive them. Drains never wait for this command. */
+/** Drains never wait for this command. */
 export function defineWatch(
   command: Command,
   context: CliContext,
@@ -87,7 +87,7 @@ async function watch(
   }
 }
 
-/** Returns a listener that prints events. @param namespace the only namespace to print; `undefined` for all */
+/** @param namespace the only namespace to print; `undefined` for all */
 function printer(
   context: CliContext,
   options: WatchOptions,

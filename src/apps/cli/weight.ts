@@ -24,7 +24,6 @@ interface WeightOptions extends ConnectionOptions {
   readonly reset?: boolean;
 }
 
-/** `weir weight SERVICE INSTANCE|--label KEY=VALUE WEIGHT|--reset`. */
 export function defineWeight(command: Command, context: CliContext): void {
   withConnection(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")

@@ -69,12 +69,9 @@ export interface ControlPlaneOptions {
   readonly peers?: () => readonly ReplicaAddress[];
   /** Mean age at which streams are asked to move to another replica, if there is one. */
   readonly streamAgeMs?: number;
-  /**
-   * Returns the replication progress per origin replica, which is sent with every response. Default: read from the
-   * cluster.
-   */
+  /** The replication progress per origin replica, sent with every response. Default: read from the cluster. */
   readonly positions?: () => readonly OriginPosition[];
-  /** The replication settings. Omitted for a standalone replica. */
+  /** Omitted for a standalone replica. */
   readonly cluster?: ClusterOptions;
   /**
    * Briefly delays an agent that saw newer changes at another replica, until this replica catches up. Default: the
@@ -91,7 +88,6 @@ export interface ControlPlaneOptions {
   readonly fenced?: (reason: string) => void;
 }
 
-/** The components of a replica, as built by `assembleReplica`. */
 export type ReplicaParts = ReturnType<typeof assembleReplica>;
 
 /**
@@ -227,7 +223,6 @@ function trafficPeers(cluster: ClusterOptions | undefined): TrafficPeers | undef
   return { ...cluster, codec: cluster.trafficCodec };
 }
 
-/** Returns accessors for the peers' addresses and replication progress, from the cluster or the options. */
 function othersOf(options: ControlPlaneOptions, cluster: Cluster | undefined) {
   const { peers = () => [], positions, whenCaughtUp } = options;
   if (cluster === undefined) return { peers, positions, whenCaughtUp, hearsAll: () => true };

@@ -23,7 +23,7 @@ import { type OwnProcess, withCommand } from "./run-command.ts";
 
 export interface ProgramOptions {
   readonly context: CliContext;
-  /** Reads a text file. @throws Error from `node:fs` */
+  /** @throws Error from `node:fs` */
   readonly readText: (path: string) => string;
   readonly own: OwnProcess;
 }
@@ -34,10 +34,7 @@ type Input = {
   readonly file?: { readonly path: string; readonly text: string };
 };
 
-/**
- * The programs that `weir` can run. Each program is imported when it starts, because loading its dependencies would
- * slow down all other commands.
- */
+/** Each program is imported when it starts, because loading its dependencies would slow down all other commands. */
 export function loadablePrograms(options: ProgramOptions): Programs {
   const { context, readText } = options;
   let hadSettings = false;

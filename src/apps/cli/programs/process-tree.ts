@@ -14,7 +14,6 @@ const IGNORED_FIELD = 30;
 /** Matches shell program names. Login shells have a leading dash. */
 const SHELL = /^-?(a|ba|da|k|z)?sh$/;
 
-/** An entry of the system's process table. */
 export interface Process {
   readonly pid: number;
   readonly parent: number;
@@ -44,13 +43,12 @@ export function processesOf(command: number, mark: string, isRunning: boolean): 
   return all.filter(({ pid }) => found.has(pid));
 }
 
-/** Returns the processes whose parent is not in the list. */
 export function rootProcesses(processes: readonly Process[]): Process[] {
   const pids = new Set(processes.map(({ pid }) => pid));
   return processes.filter(({ parent }) => !pids.has(parent));
 }
 
-/** Returns the processes whose parent is a shell. Shells do not forward signals by default. */
+/** Shells do not forward signals by default. */
 export function childrenOfShells(processes: readonly Process[]): Process[] {
   const shells = new Set(processes.filter(({ isShell }) => isShell).map(({ pid }) => pid));
   return processes.filter(({ parent }) => shells.has(parent));
@@ -82,7 +80,7 @@ function readOrEmpty(path: string): string {
   }
 }
 
-/** Lists all processes with `ps`, for Unix systems other than Linux. */
+/** For Unix systems other than Linux. */
 export function listProcessesWithPs(): Process[] {
   const lines = execFileSync("ps", ["-A", "-o", "pid=,ppid=,pgid=,stat=,args="], {
     encoding: "utf8",

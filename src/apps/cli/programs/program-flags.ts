@@ -30,7 +30,6 @@ export async function loadProgramFlags(name: ProgramName): Promise<(command: Com
   };
 }
 
-/** Adds the logging flags that all long-running programs share. */
 export function withLogFlags(command: Command): Command {
   for (const option of settingsOf(z.object(logShape)).flatMap(optionsOf))
     command.addOption(option.helpGroup(GENERAL_OPTIONS));

@@ -1,5 +1,3 @@
-/** The server addresses that the startup message shows. */
-
 import type { CompatListenerAddresses } from "../../../shared/core/compat-listeners.ts";
 import { joinHostPort, splitHostPort } from "../../../shared/core/host-port.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
@@ -18,12 +16,10 @@ export interface AgentAddresses {
   readonly isTls: boolean;
 }
 
-/** The URL scheme of a port. */
 export function scheme({ isTls }: { readonly isTls: boolean }): "http" | "https" {
   return isTls ? "https" : "http";
 }
 
-/** The startup message of `weir server`. */
 export function serverLines(addresses: ServerAddresses): string[] {
   const { grpcAddress, adminAddress, isTls } = addresses;
   return [
@@ -54,10 +50,7 @@ function firstSteps(grpcAddress: string, isTls: boolean): string[] {
   ];
 }
 
-/**
- * The startup message of `weir agent`.
- * @param hasCommand whether the agent wraps a command; if so, no next steps are suggested
- */
+/** @param hasCommand whether the agent wraps a command; if so, no next steps are suggested */
 export function agentLines(
   addresses: AgentAddresses & {
     readonly movedPorts: {
@@ -86,7 +79,6 @@ export function agentLines(
   ];
 }
 
-/** The startup message of `weir agent` with the `programs` setting. */
 export function machineLines(machine: {
   readonly adminAddress: string;
   readonly isTls: boolean;
@@ -102,7 +94,6 @@ export function machineLines(machine: {
   ];
 }
 
-/** The startup message of `weir gateway`. */
 export function gatewayLines(
   gateway: Omit<AgentAddresses, "listenAddress"> & { readonly publicUrls: readonly string[] },
 ): string[] {
@@ -112,7 +103,6 @@ export function gatewayLines(
   ];
 }
 
-/** The startup message of `weir haproxy`. */
 export function haproxyLines(settings: {
   readonly backends: readonly { readonly service: string; readonly backend: string }[];
   readonly sockets: readonly string[];
@@ -124,14 +114,13 @@ export function haproxyLines(settings: {
   );
 }
 
-/** The startup message of `weir demo`. */
 export function demoLines(): string[] {
   return [
     "Starting a control plane and an agent on free ports. The demo takes a minute; Ctrl-C ends it.",
   ];
 }
 
-/** The startup message of `weir dev`, with commands that users can paste to send a first balanced request. */
+/** Includes commands that users can paste to send a first balanced request. */
 export function devLines(dev: {
   readonly server: ServerAddresses;
   readonly agent: AgentAddresses;
@@ -154,7 +143,6 @@ export function devLines(dev: {
   ];
 }
 
-/** The addresses to configure in DNS, Consul, Eureka and Nacos clients. */
 function compatListenerLines(server: ServerAddresses): (readonly [title: string, url: string])[] {
   const { dns, consul, eureka, nacos, nacosHttp } = server.compatListeners;
   const url = (address: string) => `${scheme(server)}://${address}`;
@@ -181,7 +169,6 @@ function serverFlag(grpcAddress: string): string {
   return local === DEFAULT_GRPC ? "" : ` --server ${local}`;
 }
 
-/** The startup message of `weir mirror`, which shows the sync direction of each pair. */
 export function mirrorLines({ pairs, direction, registry }: MirrorConfig): string[] {
   const arrow = { to: "->", from: "<-", both: "<->" }[direction];
   return pairs.map(
@@ -189,7 +176,6 @@ export function mirrorLines({ pairs, direction, registry }: MirrorConfig): strin
   );
 }
 
-/** The startup message of `weir kubernetes`. */
 export function controllerLines(of: {
   readonly server: string;
   readonly adminUrl: string;
@@ -197,7 +183,6 @@ export function controllerLines(of: {
   return [`Kubernetes             ${of.server}`, `readiness, metrics     ${of.adminUrl}`];
 }
 
-/** The startup message of `weir migrate` with `--run` or `--remove`. */
 export function migrationLines({ servers, from, isRemoval }: MigrationConfig): string[] {
   const server = servers.join(", ");
   if (isRemoval) return [`removing what was copied between ${from.url} and ${server}`];

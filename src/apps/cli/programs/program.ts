@@ -12,9 +12,8 @@ import type { CommandExitStatus } from "../verdict.ts";
 import type { Programs } from "./programs.ts";
 
 /**
- * Runs one command line.
- * @param args without the program's name.
- * @returns the exit code.
+ * @param args without the program's name
+ * @returns the exit code
  */
 export async function runCli(
   args: readonly string[],

@@ -15,10 +15,8 @@ import { printable } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import { loadProgramFlags, type ProgramName } from "./program-flags.ts";
 
-/** The options of a program that were given on the command line. */
 export type Flags = Readonly<Record<string, string | boolean | readonly string[]>>;
 
-/** One setting of a program, and where its value comes from. */
 export interface Setting {
   readonly name: string;
   readonly value: string;
@@ -28,7 +26,6 @@ export interface Setting {
   readonly source: string;
 }
 
-/** A program with valid settings, ready to start. */
 export interface ConfiguredProgram {
   readonly settings: readonly Setting[];
   /** Warnings about settings that have no effect. */
@@ -54,7 +51,7 @@ export interface RunningProgram {
   readonly ended?: Promise<number>;
 }
 
-/** The programs that `weir` can run. Each method rejects when the settings are wrong. */
+/** Each method rejects when the settings are wrong. */
 export interface Programs {
   /** The same programs with their settings taken from other environment variables. */
   withEnvironment(env: CliContext["env"]): Programs;
@@ -75,7 +72,6 @@ export interface Programs {
   planMigration(config: MigrationConfig): Promise<MigrationPlan>;
 }
 
-/** Defines the command for a program that has settings, such as `weir server` or `weir agent`. */
 export async function defineProgram(name: ProgramName) {
   const withFlags = await loadProgramFlags(name);
   return (
@@ -115,7 +111,6 @@ function programOf({ args, parent }: Command): string[] {
 /** The agent flags that the help of `weir capture` lists. */
 const CAPTURE_FLAGS = ["config", "config-text", "service", "port", "upstream", "capture-allow"];
 
-/** `weir capture`, which accepts the agent's settings. */
 export async function defineCapture() {
   const withFlags = await loadProgramFlags("agent");
   return (
@@ -135,7 +130,6 @@ export async function defineCapture() {
   };
 }
 
-/** `weir demo`. */
 export function defineDemo(
   command: Command,
   context: CliContext,
@@ -145,7 +139,6 @@ export function defineDemo(
   command.action(() => runProgram(context, verdict, () => programs.demo()));
 }
 
-/** Starts a program, and stops it on a stop signal. */
 export async function runProgram(
   context: CliContext,
   verdict: CommandExitStatus,
@@ -185,7 +178,7 @@ export async function runProgram(
   verdict.exitCode = (await running.stop(signal)) ?? exitCode;
 }
 
-/** Reads the settings of a program. @returns `undefined` when they are wrong, after printing why and setting the exit code. */
+/** @returns `undefined` when the settings are wrong, after printing why and setting the exit code */
 export async function readSettings(
   { terminal }: CliContext,
   verdict: CommandExitStatus,

@@ -7,13 +7,11 @@ import { CommandSignals, stopSignalsOf, type TerminalUse } from "./command-signa
 import type { ConfiguredProgram, RunningProgram } from "./programs.ts";
 import { StartedCommand } from "./started-command.ts";
 
-/** How often the readiness of a starting agent is checked. */
 const READY_POLL_MS = 100;
 
 /** The delay before the agent prints why the command has not started yet. */
 const SAY_WAITING_AFTER_MS = 5_000;
 
-/** Queries about the agent's own process, used when the agent wraps a command. */
 export interface OwnProcess {
   hasTerminal(): boolean;
   /** Whether stdin is a terminal and this process is its foreground job. */
@@ -99,7 +97,7 @@ function terminalUse({ shareTerminal, instances }: AgentConfig, own: OwnProcess)
   return (shareTerminal ?? (instances.length === 0 && own.isInteractive())) ? "shared" : "agent";
 }
 
-/** Waits until the agent is ready. @returns `false` if the agent is stopped first. */
+/** @returns `false` if the agent is stopped first */
 async function untilReady(
   { clock, terminal }: CliContext,
   agent: RunningAgent,

@@ -122,10 +122,7 @@ export class StartedCommand {
     return isStuck ? 1 : this.ended;
   }
 
-  /**
-   * Falls back to SIGTERM for a descendant that ignores the signal, as shell background jobs do with SIGINT and
-   * SIGQUIT.
-   */
+  /** Falls back to SIGTERM if the process ignores the signal, as shell background jobs do with SIGINT and SIGQUIT. */
   #signalFor({ pid, ignored }: Process, signal: StopSignal): StopSignal {
     if (pid === this.#child.pid) return signal;
     const isIgnored = ((ignored >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n;

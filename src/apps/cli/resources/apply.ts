@@ -37,7 +37,6 @@ interface FileOptions {
   readonly file: readonly string[];
 }
 
-/** `weir apply -f PATH`. */
 export function defineApply(
   command: Command,
   context: CliContext,
@@ -60,7 +59,7 @@ export function defineApply(
     );
 }
 
-/** `weir diff -f PATH`: exits with 1 when `weir apply` would change something, as diff(1) does. */
+/** Exits with 1 when `weir apply` would change something, as diff(1) does. */
 export function defineDiff(
   command: Command,
   context: CliContext,
@@ -92,7 +91,6 @@ export function defineDiff(
     });
 }
 
-/** `weir delete KIND NAME`, or `weir delete -f PATH`. */
 export function defineDelete(
   command: Command,
   context: CliContext,
@@ -140,7 +138,6 @@ export function defineDelete(
     });
 }
 
-/** `weir rollback KIND NAME REVISION`. */
 export function defineRollback(
   command: Command,
   context: CliContext,

@@ -21,7 +21,6 @@ import type { CommandExitStatus } from "../verdict.ts";
 import { type DesiredResource, MAX_FILES_MIB, parseResources } from "./documents.ts";
 import { ineffectiveProtectionWarnings } from "./idle-guards.ts";
 
-/** The maximum number of concurrent waitForResource calls. */
 const WAITS_AT_ONCE = 16;
 
 /** Added to the wait deadline to get the RPC timeout, so that the server's response can still arrive. */
@@ -44,7 +43,6 @@ const PENDING_COLUMNS: readonly Column<Pending>[] = [
   { title: "DETAIL", text: ({ detail }) => detail },
 ];
 
-/** Adds the options shared by commands that change resources. */
 export function withChangeOptions(command: Command): Command {
   const deadline = new Option(
     "--deadline <duration>",
@@ -74,7 +72,6 @@ export function parseResourceArguments(
   return { kind, namespace, name: service };
 }
 
-/** Reads and parses the resources in the given files and folders. */
 export async function readDesiredResources(
   context: CliContext,
   api: ControlPlaneApi,

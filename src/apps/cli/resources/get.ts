@@ -38,7 +38,6 @@ const COLUMNS: readonly Column<Resource>[] = [
 
 type GetOptions = ConnectionOptions & { readonly history?: boolean };
 
-/** `weir get [KIND [NAME]]`. */
 export function defineGet(command: Command, context: CliContext): void {
   withConnection(command)
     .argument("[kind]", "resource kind, for example Policy (default: all kinds)")
@@ -65,7 +64,6 @@ export function defineGet(command: Command, context: CliContext): void {
   command.options.find(({ long }) => long === "--output")?.choices(["table", "json", "yaml"]);
 }
 
-/** `weir schema`: prints the JSON Schema for resource files, as defined by the server's version. */
 export function defineSchema(command: Command, context: CliContext): void {
   withControlPlane(command).action(async (options: ConnectionOptions) => {
     const { kinds } = await withApi(context, options, (api) => api.resources.listResourceKinds({}));

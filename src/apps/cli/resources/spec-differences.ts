@@ -1,4 +1,4 @@
-/** A field that differs between two specs. `from` or `to` is omitted if that spec lacks the field. */
+/** `from` or `to` is omitted if that spec lacks the field. */
 export interface Difference {
   /** For example `spec.labels[0].weight`. */
   readonly field: string;
@@ -6,7 +6,7 @@ export interface Difference {
   readonly to?: unknown;
 }
 
-/** Compares two specs value by value. @param from JSON; `""` for no spec */
+/** @param from JSON; `""` for no spec */
 export function specDifferences(from: string, to: string): Difference[] {
   const [before, after] = [valuesIn(from), valuesIn(to)];
   return [...new Set([...before.keys(), ...after.keys()])]

@@ -15,7 +15,6 @@ interface CanOptions extends ConnectionOptions {
   readonly as?: string;
 }
 
-/** `weir can VERB [TARGET]`: exits with the `denied` code if the action is not allowed. */
 export function defineCan(command: Command, context: CliContext, verdict: CommandExitStatus): void {
   withConnection(command)
     .argument(

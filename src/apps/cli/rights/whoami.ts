@@ -5,7 +5,6 @@ import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 
-/** `weir whoami`: the caller as the control plane sees it. */
 export function defineWhoami(command: Command, context: CliContext): void {
   withConnection(command).action(async (options: ConnectionOptions) => {
     const caller = await withApi(context, options, (api) => api.rights.getCaller({}));

@@ -4,7 +4,6 @@ import type { ExplainRouteResponse, RouteBackend, RouteStep } from "../../../gen
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type Column, printable, table } from "../table.ts";
 
-/** The flags that describe a request for `weir explain`. */
 export interface RequestOptions {
   readonly method?: string;
   readonly path?: string;
@@ -35,10 +34,7 @@ export function hasRequest({ method, path, header, from }: RequestOptions): bool
   return (method ?? path ?? header ?? from) !== undefined;
 }
 
-/**
- * Asks the server to explain the routing. @returns `undefined` if routes are unavailable and no request flags were
- * given
- */
+/** @returns `undefined` if routes are unavailable and no request flags were given */
 export function fetchRouteExplanation(
   api: ControlPlaneApi,
   name: { readonly namespace: string; readonly service: string },
@@ -50,7 +46,7 @@ export function fetchRouteExplanation(
   return hasRequest(options) ? response : response.catch(ignoreUnavailableRoutes);
 }
 
-/** Ignores errors that mean routes are unavailable, because the endpoints can still be explained. */
+/** The endpoints can still be explained without routes. */
 function ignoreUnavailableRoutes(error: unknown): undefined {
   const codes = ["UNIMPLEMENTED", "SERVICE_NOT_FOUND", "PERMISSION_DENIED"];
   if (error instanceof MeshError && codes.includes(error.code)) return undefined;

@@ -73,7 +73,6 @@ const ACTIONS = {
   ],
 } as const;
 
-/** `weir rollout ...`. */
 export function defineRollout(
   rollout: Command,
   context: CliContext,

@@ -1,11 +1,9 @@
-/** The environment and command line that a systemd unit passes to its program. */
 export interface UnitSettings {
   readonly env: Readonly<Record<string, string>>;
   /** The words of `ExecStart`. */
   readonly command: readonly string[];
 }
 
-/** The service manager of this machine. */
 export interface Systemd {
   /**
    * Sends assignments such as `READY=1`; see sd_notify(3). `undefined` unless systemd expects notifications from this

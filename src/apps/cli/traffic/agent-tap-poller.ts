@@ -68,7 +68,6 @@ const COUNTERS: z.ZodType<TrafficCounters> = z.object({
   ),
 });
 
-/** A tap batch, with the latency bucket bounds if the agent reported them. */
 export interface PolledTapBatch extends TapBatch {
   readonly latencyBoundsMs?: readonly number[] | undefined;
 }

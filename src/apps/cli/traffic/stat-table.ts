@@ -74,7 +74,6 @@ const NO_RATES = {
   p99Ms: null,
 };
 
-/** Formats a table with one line per service. */
 export function servicesText(services: readonly ServiceMeshRates[], hasColours: boolean): string {
   const named = services.map((one) => ({ ...one, name: one.service }));
   return [
@@ -83,7 +82,6 @@ export function servicesText(services: readonly ServiceMeshRates[], hasColours: 
   ].join("\n");
 }
 
-/** Formats the tables of one service: instances, connections, operations and callers. */
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
     // Show the lower success rate: attempts reveal retried failures, and requests reveal abandoned calls.

@@ -35,7 +35,6 @@ interface StatOptions extends ConnectionOptions {
 
 type Stat = { readonly services: readonly ServiceMeshRates[] } | ServiceMeshDetail;
 
-/** `weir stat [SERVICE]`: prints mesh-wide traffic statistics from the control plane. */
 export function defineStat(
   command: Command,
   context: CliContext,

@@ -15,16 +15,13 @@ import { localAgents } from "../local-agents.ts";
 import { AgentTapPoller, type PolledTapBatch } from "./agent-tap-poller.ts";
 import { ControlPlaneTapPoller } from "./plane-tap-poller.ts";
 
-/** The options of `weir tap` and `weir top`. */
 export interface TapPollOptions extends ConnectionOptions {
   readonly agent?: string;
   readonly agentId?: string;
 }
 
-/** Fetches the next tap batch. */
 export type NextBatch = () => Promise<PolledTapBatch>;
 
-/** Adds the flags that choose the agents. */
 export function withAgentChoice(command: Command): Command {
   const id = new Option(
     "--agent-id <id>",

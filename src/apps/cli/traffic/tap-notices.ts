@@ -5,10 +5,7 @@ import { TAP_ENDS_AFTER_MS, type TapBatch } from "../../../telemetry/core/tap/ta
 /** The number of agent ids that fit on one line. */
 const MAX_NAMED = 5;
 
-/**
- * Produces the status messages of `weir tap`: which agents are tapped, and which data is missing. Reports each change
- * once.
- */
+/** Reports which agents are tapped and which data is missing. Reports each change once. */
 export class TapNotices {
   readonly #service: string;
   #last: { readonly batch: TapBatch; readonly atMs: number } | undefined;

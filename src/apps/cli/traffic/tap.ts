@@ -18,7 +18,6 @@ interface TapOptions extends TapPollOptions {
   readonly failed?: boolean;
 }
 
-/** `weir tap SERVICE`: prints requests as they pass the agents. */
 export function defineTap(command: Command, context: CliContext, verdict: CommandExitStatus): void {
   withAgentChoice(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")

@@ -26,7 +26,6 @@ interface TopOptions extends TapPollOptions {
   readonly once?: boolean;
 }
 
-/** `weir top [SERVICE]`: shows the request rate, success rate and latency of each endpoint. */
 export function defineTop(command: Command, context: CliContext, verdict: CommandExitStatus): void {
   withAgentChoice(command)
     .argument(

@@ -16,11 +16,10 @@ export interface TrafficRates {
   readonly inFlight: number;
 }
 
-/** Statistics of the requests that an agent sent to one endpoint. */
 export interface EndpointRates extends TrafficRates {
   readonly id: string;
   readonly weight: number;
-  /** The reason why the endpoint is ejected, or `""` if it is not ejected. */
+  /** Why the endpoint is ejected; `""` if it is not. */
   readonly ejected: string;
 }
 
@@ -33,7 +32,7 @@ export interface ServiceRates extends TrafficRates {
   readonly endpoints: readonly EndpointRates[];
 }
 
-/** Computes the rates of services and their endpoints, busiest first. @param counted the result of `countedBetween` */
+/** Busiest first. @param counted the result of `countedBetween` */
 export function trafficRates(
   counted: readonly ServiceCounters[],
   bounds: readonly number[] = LATENCY_BOUNDS_MS,

@@ -8,7 +8,6 @@ interface Row extends TrafficRates {
   readonly ejected: string;
 }
 
-/** The statistics columns for a service, an instance or a caller. */
 export const RATE_COLUMNS: readonly Column<TrafficRates>[] = [
   { title: "REQ/S", text: ({ requestsPerSecond: rate }) => rateText(rate), isNumeric: true },
   { title: "SUCCESS", text: ({ successRate }) => successText(successRate), isNumeric: true },
@@ -25,7 +24,6 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: "EJECTED", text: ({ ejected }) => ejected },
 ];
 
-/** Formats a table of services, each followed by its endpoints. */
 export function trafficTable(services: readonly ServiceRates[], hasColours: boolean): string {
   const rows = services.flatMap((service): Row[] => [
     { ...service, name: service.service, weight: "", ejected: countText(service.ejections) },
@@ -42,17 +40,15 @@ function countText(ejections: number): string {
   return ejections === 0 ? "" : `${ejections} since the agent's start`;
 }
 
-/** Formats a rate with one decimal below 10, and as an integer otherwise. */
 export function rateText(rate: number): string {
   return String(rate < 9.95 ? Number(rate.toFixed(1)) : Math.round(rate));
 }
 
-/** Formats a success rate, rounded down so that a failure never shows as 100 %. */
+/** Rounds down, so that a failure never shows as 100 %. */
 function successText(rate: number | null): string {
   return rate === null ? "" : `${Math.floor(rate * 1_000 + 1e-6) / 10} %`;
 }
 
-/** Formats a latency; returns `""` for `null`. */
 export function latencyText(ms: number | null): string {
   if (ms === null) return "";
   return ms < 9.95 ? `${Number(ms.toFixed(1))}ms` : formatDuration(ms);

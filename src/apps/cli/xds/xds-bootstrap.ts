@@ -2,7 +2,6 @@ import type { ControlPlaneAccessSettings } from "../../../client/control-plane-a
 import { IDENTITY_SOURCE, WORKLOAD_FILES } from "../../../discovery/core/xds/workload.ts";
 import { splitHostPort } from "../../../shared/core/host-port.ts";
 
-/** The settings with which an xDS client connects to the control plane. */
 export interface XdsBootstrap {
   /** `host:port` of each replica; clients use the first one that answers. */
   readonly servers: readonly string[];

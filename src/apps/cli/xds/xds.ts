@@ -28,7 +28,6 @@ interface BootstrapOptions extends ConnectionOptions {
   readonly workload?: string;
 }
 
-/** `weir xds ...`: generates configuration for xDS clients. */
 export function defineXds(xds: Command, context: CliContext): void {
   withConnection(xds.command("bootstrap"))
     .description(

@@ -11,7 +11,6 @@ import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Guard } from "../rights/guard.ts";
 
-/** Serves a replica's admin views to callers that have the `inspect` right. */
 export class AdminAccess implements AdminService {
   readonly replicaId: string;
   readonly #guard: Guard;

@@ -30,11 +30,9 @@ import type { Weights } from "../weights/weights.ts";
 import { AttachAccess } from "./attach-access.ts";
 import { registrationWarnings } from "./registration-warnings.ts";
 
-/** The default and the maximum deadline of a drain. */
 const DEFAULT_DRAIN_MS = 30_000;
 const MAX_DRAIN_MS = 600_000;
 
-/** The registry with access checks. */
 export class RegistryAccess implements RegistryService {
   readonly replicaId: string;
   readonly #guard: Guard;

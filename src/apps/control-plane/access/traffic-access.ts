@@ -13,7 +13,6 @@ import type { Traffic } from "../traffic/traffic.ts";
 
 const NO_FIGURES = { traffic: undefined, requests: undefined, connections: undefined } as const;
 
-/** Serves traffic statistics to callers that have the `list` right for the services. */
 export class TrafficAccess implements TrafficService {
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;

@@ -33,7 +33,6 @@ const NOT_SETTLED_RESPONSE = {
 /** The maximum number of concurrent blocking queries: half of the admin port's connection limit. */
 const MAX_WAITING = 1_024;
 
-/** The default number of events that `/events` returns. */
 const EVENTS = 200;
 
 /** The routes for orchestrator probes (`/healthz`, `/readyz`, `/version`). They require no rights. */

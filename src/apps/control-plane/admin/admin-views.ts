@@ -60,14 +60,12 @@ export interface ServerCounts {
   readonly refused: ReadonlyMap<string, number>;
   readonly slowWatchers: number;
   readonly finishedCalls: readonly FinishedCallCount[];
-  /** The number of DNS responses by response code. */
   readonly dnsAnswers: ReadonlyMap<string, number>;
   /** In milliseconds since 1970; `undefined` without TLS. */
   readonly certificateExpiresAtMs: number | undefined;
   readonly ca: CaExpiryStatus | undefined;
 }
 
-/** Read-only views of the running server's state, for operators. */
 export class AdminViews {
   readonly #parts: AdminParts;
 
@@ -107,12 +105,11 @@ export class AdminViews {
     return this.#parts.host.ca;
   }
 
-  /** Returns the latest `count` events, newest first. */
+  /** Newest first. */
   events(count: number): readonly MeshEvent[] {
     return this.#parts.events.latest(count);
   }
 
-  /** Number of data-plane agents in each state. */
   agentStates(): ReadonlyMap<AgentState, number> {
     return this.#parts.watches.agentStates();
   }
@@ -145,7 +142,7 @@ export class AdminViews {
     return this.#parts.resourceStore.state;
   }
 
-  /** Returns the resource usage. `stateDirectory` and `process` are getters that query the operating system. */
+  /** `stateDirectory` and `process` are getters that query the operating system. */
   resources(): ServerResources {
     const { clock, host, isDraining } = this.#parts;
     return {

@@ -4,7 +4,6 @@ import type { ReplicatedMember } from "../../../replication/cluster-view.ts";
 import type { MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
 import { isLive } from "../../../shared/core/replica-state.ts";
 
-/** Writes the cluster's Prometheus metrics, as seen by this replica. */
 export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void {
   const others = cluster.members.filter(({ isSelf }) => !isSelf);
   const live = others.filter(({ state }) => isLive(state));
@@ -59,7 +58,6 @@ function states({ members }: ClusterStatus): Sample[] {
   return all.map((state) => ({ labels: { state }, value: counts.get(state) ?? 0 }));
 }
 
-/** Writes the gauges for each live peer. */
 function peers(text: MetricsText, live: readonly ClusterMember[]): void {
   const gauge = (name: string, help: string, value: (member: ClusterMember) => number): void =>
     text.gauge(name, help, byPeer(live, value));
@@ -85,7 +83,6 @@ function peers(text: MetricsText, live: readonly ClusterMember[]): void {
   );
 }
 
-/** Writes the metrics for records replicated from peers, including gaps and resynchronisations. */
 function copies(text: MetricsText, others: readonly ReplicatedMember[]): void {
   const known = others.filter(({ pulls }) => pulls !== undefined);
   const counter = (name: string, help: string, value: (of: ClusterMember) => number): void =>

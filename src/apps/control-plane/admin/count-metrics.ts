@@ -1,7 +1,6 @@
 import type { MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
 import type { ServerCounts } from "./admin-views.ts";
 
-/** Writes this replica's counters and its certificate's expiry time as Prometheus metrics. */
 export function countMetrics(text: MetricsText, counts: ServerCounts): void {
   text.counter(
     "weir_leases_expired_total",

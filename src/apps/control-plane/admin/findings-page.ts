@@ -17,7 +17,6 @@ const SHARED_MS = 5_000;
 /** The cost of reading one instance, relative to a typical item of `Pace.each`. */
 const INSTANCE_COST = 0.1;
 
-/** Returns a function that computes the body of `/findings`: the problems that `weir check` reports. */
 export function findingsPage(
   plane: MeshFactsSource,
   alarms: () => AlarmReport,

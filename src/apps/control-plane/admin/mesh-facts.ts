@@ -18,7 +18,6 @@ import type { AdminViews } from "./admin-views.ts";
 /** The address that CLI commands use when `--server` is omitted. */
 const DEFAULT_ADDRESS = "127.0.0.1:7400";
 
-/** The parts of a replica that the finding and alarm rules read. */
 export interface MeshFactsSource {
   readonly admin: AdminViews;
   readonly replica: RegistryReplica;

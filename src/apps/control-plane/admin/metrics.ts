@@ -15,7 +15,6 @@ import { instanceMetrics } from "./instance-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
 import { trafficMetrics } from "./traffic-metrics.ts";
 
-/** The parts of a replica from which metrics are read. */
 export interface ServerMetricsSource {
   readonly replica: RegistryReplica;
   readonly admin: AdminViews;
@@ -25,7 +24,6 @@ export interface ServerMetricsSource {
   readonly traffic: Pick<Traffic, "store" | "clock">;
 }
 
-/** Renders all of the server's metrics in the Prometheus text format. */
 export function serverMetrics(
   { replica, admin, watches, xds, traffic, rights }: ServerMetricsSource,
   status: ServerStatus,

@@ -17,11 +17,9 @@ const LAG_WINDOW_MS = 10_000;
 
 const NO_DIRECTORY: StateDirectoryState = { path: "", freeBytes: 0, totalBytes: 0, problem: "" };
 
-/** Sources of the diagnostics that a server reports to operators. */
 export interface ServerDiagnosticSources {
   readonly admission?: Admission;
   readonly finishedCalls?: () => readonly FinishedCallCount[];
-  /** The number of DNS responses by response code. */
   readonly dnsAnswers?: ReadonlyMap<string, number>;
   readonly certificates?: ServerCertificates | undefined;
   readonly ca?: ServerHost["ca"];

@@ -13,7 +13,6 @@ interface TargetGroup {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** The inputs that determine whether a Prometheus target is listed with mutual TLS. */
 export interface ScrapeTlsOptions {
   /** Whether the scraper claims to have a mesh certificate. If not, targets use plaintext where allowed. */
   readonly hasIdentity: boolean;

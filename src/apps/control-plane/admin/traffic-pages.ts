@@ -19,7 +19,6 @@ import type { TrafficPoint } from "../../../telemetry/core/traffic-series.ts";
 import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 
-/** Serves `/traffic`: all services, with their instance counts by state and current traffic statistics. */
 export function trafficPage(
   traffic: Traffic,
   services: readonly RegisteredService[],

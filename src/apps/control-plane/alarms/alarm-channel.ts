@@ -6,7 +6,6 @@ export type SendResult =
   | { readonly isSent: true; readonly response?: string }
   | { readonly isSent: false; readonly problem: string; readonly retryAfterMs?: number };
 
-/** A destination for alarm notifications. */
 export interface AlarmChannel {
   /** The channel type, such as `webhook` or `email`. */
   readonly name: string;

@@ -21,7 +21,6 @@ import type { AgentConnectionState, MissingAgent } from "./core/missing-agents.t
 /** How long a drain mutes a service's alarms at most, so that a forgotten drain cannot mute them for ever. */
 const DRAIN_MUTES_MS = 3_600_000;
 
-/** The parts of a replica that the alarm rules read. */
 export interface AlarmFactsSource extends MeshFactsSource {
   readonly watches: WatchSessions;
   readonly features: {
@@ -32,7 +31,6 @@ export interface AlarmFactsSource extends MeshFactsSource {
   };
 }
 
-/** Collects the input of the alarm rules: the general mesh facts, plus the facts that only alarms use. */
 export class AlarmCollector {
   readonly #plane: AlarmFactsSource;
   readonly #drainingSinceMs = new Map<ServiceKey, number>();

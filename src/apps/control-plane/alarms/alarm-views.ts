@@ -7,7 +7,6 @@ import { alarmKey } from "./core/alarm.ts";
 
 export type AlarmViews = Pick<Alarms, "alarms" | "problems" | "channels" | "isSending">;
 
-/** Renders Prometheus metrics for active alarms and for notification attempts. */
 function alarmMetrics({ alarms, channels }: AlarmViews): string {
   const text = new MetricsText();
   text.gauge(
@@ -29,7 +28,6 @@ function alarmMetrics({ alarms, channels }: AlarmViews): string {
   return text.toString();
 }
 
-/** Builds the body of `/alarms`. Each alarm's description contains the latest measurements. */
 function alarmsPage({ alarms, problems, channels, isSending }: AlarmViews): AdminPages["alarms"] {
   const latest = new Map(problems.map((problem) => [alarmKey(problem), problem.what]));
   const shown = alarms.map((alarm) => ({
@@ -42,7 +40,6 @@ function alarmsPage({ alarms, problems, channels, isSending }: AlarmViews): Admi
 /** Keeps the response within gRPC's message size limit. */
 const MAX_REPORTED = 10_000;
 
-/** The response of `ListAlarms`. */
 export function alarmReport({ problems, channels, isSending }: AlarmViews): AlarmReport {
   const errorsFirst = problems.toSorted((a, b) => a.severity.localeCompare(b.severity));
   return {
@@ -52,7 +49,7 @@ export function alarmReport({ problems, channels, isSending }: AlarmViews): Alar
   };
 }
 
-/** Returns the delivery statistics of each channel, summed over its recipients. */
+/** Summed over each channel's recipients. */
 function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"] {
   return Array.from(
     Map.groupBy(channels, ({ name }) => name),
@@ -65,7 +62,6 @@ function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"
   );
 }
 
-/** Returns the functions that render alarms as metrics, as the `/alarms` page and as the API report. */
 export function alarmPages(alarms: AlarmViews) {
   return {
     metrics: () => alarmMetrics(alarms),

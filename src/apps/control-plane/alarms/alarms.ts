@@ -55,7 +55,6 @@ export interface AlarmsOptions {
     | undefined;
 }
 
-/** The options that come from the alarms file and can be changed at run time. */
 export type ReloadableAlarmOptions = Pick<
   AlarmsOptions,
   "channels" | "rules" | "resolveAfterMs" | "groupWaitMs"
@@ -137,10 +136,7 @@ export class Alarms {
       : this.#tracker.preview(this.#collector.facts([], []));
   }
 
-  /**
-   * Starts polling.
-   * @returns a function that stops polling
-   */
+  /** @returns a function that stops polling */
   start(): () => void {
     const { clock, memory } = this.#options;
     const kept = memory?.load();

@@ -23,10 +23,7 @@ export class SendingReplica {
     this.#ledAtMs = clock.nowMs();
   }
 
-  /**
-   * Returns whether this replica should send notifications.
-   * @param cluster `undefined` for a standalone replica
-   */
+  /** @param cluster `undefined` for a standalone replica */
   shouldSend(cluster: Pick<ClusterStatus, "members" | "strays"> | undefined): boolean {
     if (cluster === undefined) return true;
     const nowMs = this.#clock.nowMs();

@@ -89,13 +89,12 @@ export const schema = z.object({
 
 type Parsed = z.infer<typeof schema>;
 
-/** The parsed alarms file: notification channels, timing and rule overrides. */
 export interface AlarmSettings extends Omit<Parsed, "rules"> {
   /** The overrides by rule id. */
   readonly rules: Readonly<Record<string, RuleSettings>>;
 }
 
-/** Parses an alarms file (YAML). @throws MeshError INVALID_ARGUMENT that lists every invalid setting with its line */
+/** @throws MeshError INVALID_ARGUMENT that lists every invalid setting with its line */
 export function parseAlarmSettings(file: SettingsFile): AlarmSettings {
   const { settings } = parseSettings<Parsed>(schema, { flags: {}, env: {}, file });
   const rules = Object.entries(settings.rules).flatMap(([id, rule]) =>

@@ -29,7 +29,6 @@ export const alarmsSchema = z.object({
   told: z.record(z.string(), z.array(z.string())).optional(),
 });
 
-/** The alarm state that replicas exchange. */
 export interface SharedAlarms extends AgentReport {
   readonly replica: string;
   /** Problems that only this replica sees. */
@@ -54,10 +53,7 @@ export function toAlarmsMessage({ told, ...shared }: SharedAlarms): AlarmsMessag
   };
 }
 
-/**
- * Decodes the state file `alarms`.
- * @returns `undefined` if the file is corrupt or has another version
- */
+/** Decodes the state file `alarms`. @returns `undefined` if the file is corrupt or has another version */
 export function decodeAlarms(bytes: Uint8Array): SharedAlarms | undefined {
   const message = fromJsonBytes(alarmsSchema, bytes);
   return message && fromAlarmsMessage(message);

@@ -1,6 +1,5 @@
 import type { AlarmSeverity, Problem } from "./alarm.ts";
 
-/** A catalogue rule that raises alarms. */
 export interface AlarmRule<Facts> {
   readonly id: string;
   readonly severity: AlarmSeverity;

@@ -4,7 +4,6 @@ import type { AlarmRule } from "./alarm-rule.ts";
 /** How long a pending problem may be absent before it is dropped. Low-traffic statistics fluctuate. */
 const PENDING_GAP_MS = 20_000;
 
-/** An operator's overrides for one alarm rule. */
 export interface RuleSettings {
   readonly isOff?: boolean;
   readonly forMs?: number;
@@ -14,7 +13,6 @@ export interface RuleSettings {
   readonly except?: readonly string[];
 }
 
-/** The result of evaluating the alarm rules once. */
 export interface Findings {
   readonly problems: readonly Problem[];
   /** The ids of rules that lacked data. Their alarms stay unchanged. */
@@ -84,7 +82,6 @@ export class AlarmTracker<Facts> {
     return tracker.problems;
   }
 
-  /** Evaluates the enabled rules. */
   judge(facts: Facts): Findings {
     const problems: Problem[] = [];
     const unjudged: string[] = [];

@@ -27,9 +27,7 @@ export interface Alarm extends Omit<Problem, "isMuted"> {
   readonly startedAtMs: number;
 }
 
-/** The content of one alarm notification. */
 export interface AlarmNotice {
-  /** The cluster's name. */
   readonly cluster: string;
   readonly wallMs: number;
   readonly started: readonly Alarm[];
@@ -38,7 +36,6 @@ export interface AlarmNotice {
   readonly ongoing: readonly Alarm[];
 }
 
-/** Identifies an alarm by its rule and subject. */
 export function alarmKey({ rule, subject }: Pick<Problem, "rule" | "subject">): string {
   return `${rule} ${subject}`;
 }

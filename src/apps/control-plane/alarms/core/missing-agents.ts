@@ -4,7 +4,6 @@ const FORGET_AFTER_MS = 3_600_000;
 /** The maximum number of departed agents to remember. The oldest are dropped first. */
 const MAX_DEPARTED = 10_000;
 
-/** An agent's connection state at its replica. */
 export interface AgentConnectionState {
   readonly id: string;
   readonly peer: string;

@@ -21,10 +21,7 @@ export function noticeTitle({ cluster, started, resolved }: AlarmNotice): string
   return oneLine(`[${cluster}] ${counts.join(", ")}${name}`);
 }
 
-/**
- * Formats a notification's body: each problem, its impact and the fix.
- * @param isBrief describes the first alarm of each rule, and only names the others
- */
+/** @param isBrief describes the first alarm of each rule, and only names the others */
 export function noticeText({ started, resolved, ongoing }: AlarmNotice, isBrief = false): string {
   const groups = (alarms: readonly Alarm[]) =>
     isBrief ? byRule(alarms) : alarms.map((one): Group => [one]);

@@ -13,7 +13,7 @@ import { alertmanagerBody } from "./webhook.ts";
 type Send = (notice: AlarmNotice) => Promise<SendResult>;
 
 /**
- * Creates the configured notification channels. Secrets are read for each message, so that they can be rotated.
+ * Secrets are read for each message, so that they can be rotated.
  * @throws MeshError INVALID_ARGUMENT if a secret file cannot be read
  */
 export function alarmChannels(settings: AlarmSettings): AlarmChannel[] {
@@ -156,7 +156,7 @@ function postToRobot(url: string, notice: AlarmNotice): Promise<SendResult> {
   );
 }
 
-/** Drops the response text from a successful result. Used for receivers whose errors Weir can recognize. */
+/** For receivers whose errors Weir can recognize. */
 async function withoutResponseText(sending: Promise<SendResult>): Promise<SendResult> {
   const result = await sending;
   return result.isSent ? { isSent: true } : result;

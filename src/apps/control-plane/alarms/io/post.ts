@@ -6,7 +6,6 @@ import { oneLine } from "../core/notice-text.ts";
 
 const TIMEOUT_MS = 10_000;
 
-/** The maximum number of response bytes to read. */
 const MAX_ANSWER = 64 * 1024;
 
 export interface Post {

@@ -14,14 +14,13 @@ function robotText(notice: AlarmNotice, isBrief: boolean): string {
   return `${noticeTitle(notice)}\n\n${noticeText(notice, isBrief)}`.replaceAll("<", "‹");
 }
 
-/** Builds the JSON body of a text message for a DingTalk or WeCom bot. */
 export function chatBotRequestBody(notice: AlarmNotice): string {
   const full = robotText(notice, false);
   const text = Buffer.byteLength(full) <= MAX_BYTES ? full : robotText(notice, true);
   return JSON.stringify({ msgtype: "text", text: { content: shortened(text) } });
 }
 
-/** Adds DingTalk's signature to `url`. The signature is valid for an hour around `wallMs`. */
+/** The signature is valid for an hour around `wallMs`. */
 export function signedDingtalkUrl(url: string, secret: string, wallMs: number): string {
   const sign = createHmac("sha256", secret).update(`${wallMs}\n${secret}`).digest("base64");
   const signed = new URL(url);

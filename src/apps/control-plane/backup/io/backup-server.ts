@@ -4,7 +4,6 @@ import { unary } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import type { BackupService } from "../backup-service.ts";
 
-/** Implements `weir.v1.BackupService`. */
 export function backupService(backups: BackupService): GrpcService {
   const handlers: BackupServiceServer = {
     createBackup: unary(async (_, { principal }) => {

@@ -133,10 +133,7 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
   };
 }
 
-/**
- * Returns `all` unchanged.
- * @throws MeshError NOT_SYNCED if `all` is empty and another replica may have a match
- */
+/** @throws MeshError NOT_SYNCED if `all` is empty and another replica may have a match */
 function throwIfEmptyAndUnsynced(
   options: ConsulApiOptions,
   all: readonly ConsulServiceRecord[],

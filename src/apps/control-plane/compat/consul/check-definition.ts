@@ -70,7 +70,6 @@ const checkShape = {
 
 type CheckFields = z.infer<z.ZodObject<typeof checkShape>>;
 
-/** The machine on which a registering application runs. */
 export interface ProgramHost {
   /** The address at which other machines reach the application. */
   readonly address: string;
@@ -97,7 +96,6 @@ export function readReport(body: string) {
   return readJson(object({ status: z.enum(STATUSES), output: text }), body);
 }
 
-/** Converts parsed fields to a check definition, and reports invalid fields to `context`. */
 function checkFrom(
   fields: CheckFields & Readonly<Record<string, unknown>>,
   from: ProgramHost,

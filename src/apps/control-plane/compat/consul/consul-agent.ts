@@ -62,7 +62,6 @@ export class ConsulAgent {
     return found && this.#serviceManager.withCurrentResults(found);
   }
 
-  /** The services of the sender's machine. */
   ofMachine({ origin }: Pick<Sender, "origin">): ConsulServiceRecord[] {
     return this.#serviceManager.index
       .find("machine", origin.address)
@@ -155,7 +154,6 @@ export class ConsulAgent {
     await this.#setDraining(sender, this.#leaseOf(sender, id), reason !== undefined);
   }
 
-  /** Starts or ends maintenance for all services of the sender's machine. */
   async setNodeMaintenance(sender: Sender, reason: string | undefined): Promise<void> {
     const all = this.ofMachine(sender);
     if (all.length === 0 && reason !== undefined) {
@@ -183,10 +181,7 @@ export class ConsulAgent {
     await this.changeCheck(sender, found, added.id, added);
   }
 
-  /**
-   * Adds or replaces a service's check.
-   * @param check `undefined` removes the check
-   */
+  /** @param check `undefined` removes the check */
   changeCheck(
     sender: Sender,
     { record, registration }: ConsulServiceRecord,
@@ -387,10 +382,7 @@ function maintenanceIn({ record, registration }: ConsulServiceRecord): Maintenan
   return { maintenance, nodeMaintenance };
 }
 
-/**
- * Throws Consul's error for an unknown service ID.
- * @param machine another machine that has a service with this ID, named in the error as a hint
- */
+/** @param machine another machine that has a service with this ID, named in the error as a hint */
 export function throwUnknownService(id: string, machine = ""): never {
   const advice = machine && ` The machine ${machine} has one: add ?node=${machine} to mean that.`;
   const message = `Unknown service ID ${echo(id)}. Ensure that the service ID is passed, not the service name.${advice}`;

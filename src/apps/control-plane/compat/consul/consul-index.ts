@@ -20,10 +20,7 @@ export function bodyHashOfIndex(index: number): number {
   return index % HASHES;
 }
 
-/**
- * Builds a Consul index from a body hash and the time.
- * @param above an exclusive lower bound for the result
- */
+/** @param above an exclusive lower bound for the result */
 export function buildConsulIndex(hash: number, wallMs: number, above: number): number {
   const tick = Math.max(
     FIRST_TICK + Math.floor(Math.max(0, wallMs - FIRST_TICK_MS) / 1_000),

@@ -38,7 +38,6 @@ const DISCARD_PORT = 9;
 const MAX_TAG_PIECES = 12;
 
 /**
- * Converts a Consul registration to a Weir registration.
  * @param agent the replica that runs the service's checks
  * @throws MeshError INVALID_ARGUMENT that names Consul's fields
  */

@@ -6,7 +6,6 @@ import { goDurationMs } from "./go-duration.ts";
 
 /** Parsers for Consul request bodies. Keys ignore case and underscores, and `null` counts as omitted. */
 
-/** A string field that defaults to `""`. */
 export const text = z.string().default("");
 
 /** Parses a Go duration such as `10s`, or a number of nanoseconds, to milliseconds. Defaults to 0. */

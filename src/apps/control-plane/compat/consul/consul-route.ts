@@ -5,7 +5,6 @@ import type { ConsulAgent, Sender } from "./consul-agent.ts";
 import { originOf } from "./machines.ts";
 import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 
-/** The dependencies of the Consul API's routes. */
 export interface ConsulApiOptions
   extends Pick<ServiceManagerOptions, "registry" | "clock" | "contact"> {
   readonly softwareVersion: string;

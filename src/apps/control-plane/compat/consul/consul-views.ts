@@ -21,7 +21,6 @@ import type { ServiceDefinition } from "./service-definition.ts";
 /** Consul's default datacenter name. Weir has no datacenters. */
 export const DATACENTER = "dc1";
 
-/** A health check in Consul's response format. */
 export interface CheckView {
   readonly CheckID: string;
   readonly Name: string;
@@ -31,7 +30,6 @@ export interface CheckView {
   readonly Type: string;
 }
 
-/** An instance in Consul's response format. */
 export interface InstanceView {
   readonly node: ReturnType<typeof nodeView>;
   readonly service: ReturnType<typeof serviceView>;
@@ -198,7 +196,6 @@ export function checkEntries({ node, service, checks }: InstanceView) {
   }));
 }
 
-/** Returns the node's checks, followed by the service's checks. */
 export function allCheckEntries(instance: InstanceView): ReturnType<typeof checkEntries> {
   const service = { ...instance.service, ID: "", Service: "", Tags: [] };
   return [

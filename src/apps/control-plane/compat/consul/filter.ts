@@ -20,7 +20,6 @@ interface Token {
 }
 
 /**
- * Compiles a Consul filter expression to a predicate.
  * @param sample an entry with every field, used to validate selectors
  * @throws MeshError INVALID_ARGUMENT
  */

@@ -11,10 +11,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 /** The maximum delay of a Node.js timer, about 24 days. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/**
- * `1m30s`, `2s` or `120000ms` as milliseconds. Source: Go, time.ParseDuration.
- * @returns `undefined` for anything else
- */
+/** Parses `1m30s`, `2s` or `120000ms`. Source: Go, time.ParseDuration. @returns `undefined` for anything else */
 export function goDurationMs(text: string): number | undefined {
   if (!/^(\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+$/.test(text)) return undefined;
   let ms = 0;

@@ -16,7 +16,6 @@ import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts
 /** How long to wait for peers to report that a service missing from the registry has ended or moved. */
 const PEERS_MS = 5_000;
 
-/** A service as stored in the legacy file. */
 export interface SavedService extends Pick<Registration, "definition" | "caller" | "results"> {
   readonly registrationId: RegistrationId | "";
   readonly drainReason: string;

@@ -13,7 +13,6 @@ import type { Registration } from "./registration.ts";
  * any machine.
  */
 
-/** The machine that a request comes from. */
 export interface Origin extends ProgramHost {
   /** Whether the caller runs on this replica's machine, or behind a proxy on that machine. */
   readonly isLocal: boolean;

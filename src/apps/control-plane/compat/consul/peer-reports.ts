@@ -48,10 +48,7 @@ export class PeerReports {
     this.stop = () => subscription?.close();
   }
 
-  /**
-   * Never rejects.
-   * @returns whether the owning replica accepted the report
-   */
+  /** Never rejects. @returns whether the owning replica accepted the report */
   async forward(record: InstanceRecord, checkId: string, result: CheckResult): Promise<boolean> {
     if (this.#peers === undefined || record.isOwn) return false;
     const { bus, subjects } = this.#peers;

@@ -134,10 +134,7 @@ function node(
   };
 }
 
-/**
- * Builds a list of checks.
- * @param status a check status, or `any`
- */
+/** @param status a check status, or `any` */
 function checks(
   selection: QuerySelection,
   find: (catalog: Catalog) => Promise<Iterable<ServiceEndpointEntry>>,

@@ -56,7 +56,7 @@ export function toNative(registration: Registration): string {
   return NATIVE_PREFIX + JSON.stringify({ ...registration, results });
 }
 
-/** Decodes a Consul registration. Returns `undefined` for an instance registered through another API. */
+/** Returns `undefined` for an instance registered through another API. */
 export function fromNative(native: string | undefined): Registration | undefined {
   return native?.startsWith(NATIVE_PREFIX)
     ? JSON.parse(native.slice(NATIVE_PREFIX.length))
