@@ -1,7 +1,6 @@
-/** Persists a small document across restarts. */
 export interface PersistedDocument {
   /** @returns `undefined` if the document is missing or unreadable @throws LaterFormatError */
   load(): Uint8Array | undefined;
-  /** Replaces the saved document. @throws MeshError STORAGE_FAILED */
+  /** @throws MeshError STORAGE_FAILED */
   save(body: Uint8Array): Promise<void>;
 }

@@ -57,7 +57,6 @@ export interface ControlPlane extends StepResults<"assemble"> {
   stop(): Promise<void>;
 }
 
-/** Starts a replica with the state of its last run. */
 export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const { clock, log, store, settleAfterMs = DEFAULT_SETTLE_AFTER_MS } = options;
   const startedAtMs = clock.nowMs();
@@ -119,7 +118,6 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   return { ...parts, access, admin, features, stop };
 }
 
-/** Opens the APIs of all protocols and features with one shared `Guard`. */
 function openGuardedApis(
   options: ControlPlaneOptions,
   parts: ReplicaParts,
@@ -169,7 +167,6 @@ function newRebalancer(
   return new Rebalancer({ clock, log, turnover, members, isServing });
 }
 
-/** Starts answering peers and receiving their changes. */
 function joinCluster(
   parts: ReplicaParts,
   rebalancer: Rebalancer,
@@ -220,7 +217,6 @@ function settleWhen(
   return () => cancel();
 }
 
-/** The first call runs `task`; later ones return the same promise. */
 function once(task: () => Promise<void>): () => Promise<void> {
   let running: Promise<void> | undefined;
   return () => {

@@ -14,7 +14,6 @@ import { RetriedSave } from "../../shared/timing/retried-save.ts";
 import { backgroundTimers } from "../../shared/timing/system-clock.ts";
 import type { PersistedDocument } from "./saved-body.ts";
 
-/** Manages the files that features keep in a server's state directory, and tracks their errors. */
 export class StateFiles {
   readonly #stateDir: string;
   readonly #log: Log;
@@ -38,10 +37,7 @@ export class StateFiles {
     this.#damaged.push(problem);
   }
 
-  /**
-   * Returns a file's loader and saver. `load` sets a damaged file aside, and throws STORAGE_FAILED for an unreadable
-   * one.
-   */
+  /** The result's `load` sets a damaged file aside, and throws STORAGE_FAILED for an unreadable one. */
   document(name: string, format: FileFormat): PersistedDocument {
     const path = join(this.#stateDir, name);
     let latest: Uint8Array = new Uint8Array();

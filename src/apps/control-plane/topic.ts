@@ -5,7 +5,6 @@ import type { ClusterSubjects, SubjectKind } from "../../shared/nats/core/subjec
 export interface TopicPeers {
   readonly bus: Bus;
   readonly subjects: ClusterSubjects;
-  /** Reports a message that cannot be read. */
   readonly unreadable?: (kind: SubjectKind) => void;
 }
 

@@ -30,7 +30,7 @@ interface Parts {
 
 type Change = (spec: RolloutSpec | undefined, context: RolloutContext) => RolloutSpec;
 
-/** Creates the rollout API with access checks. Any replica accepts commands, but only the leader advances steps. */
+/** Any replica accepts commands, but only the leader advances steps. */
 export function rolloutAccess(parts: Parts): RolloutService {
   const { rollouts, resources, guard } = parts;
   return {

@@ -7,7 +7,6 @@ import { isRolloutFinished } from "./core/rollout-spec.ts";
 import { hasHealthyInstance, isHealthy, membersOf } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
 
-/** The inputs for explaining a rollout's state. */
 export interface DetailFacts {
   readonly service: ServiceKey;
   readonly rollout: FollowedRollout;

@@ -14,7 +14,6 @@ import type { FollowedRollout } from "./followed-rollout.ts";
 import { type DetailFacts, progressOf, retiredInUse } from "./rollout-detail.ts";
 import type { Rollouts } from "./rollouts.ts";
 
-/** The maximum number of agents or rules that a status lists. */
 const MAX_NAMED = 5;
 
 const MAX_OPERATIONS = 10;
@@ -67,7 +66,6 @@ export function statusOf(
   };
 }
 
-/** Builds a rollout's status, including the agents that have not applied its current state. */
 export async function statusWithAgents(
   service: ServiceKey,
   rollout: FollowedRollout,

@@ -173,7 +173,7 @@ export class Rollouts {
     if (lacking.length === 0) rollout.deliveredRevision = stored.revision;
   }
 
-  /** Stores the next state. After a failure, the next poll computes the state again. */
+  /** After a failure, the next poll computes the state again. */
   async #write(
     service: ServiceKey,
     stored: Revision | undefined,

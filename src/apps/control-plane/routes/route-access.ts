@@ -55,7 +55,7 @@ interface Parts {
   readonly watches: Pick<WatchSessions, "peers">;
 }
 
-/** Creates the API that explains requests and reviews Routes. It reveals only services that the caller may list. */
+/** Reveals only services that the caller may list. */
 export function routeAccess(
   guard: Guard,
   { discovery, xds, watches, replicaId }: Parts,
@@ -122,7 +122,7 @@ export function routeAccess(
   };
 }
 
-/** Returns the guard bypass warnings. They are never truncated, because each may reveal an unprotected path. */
+/** These warnings are never truncated, because each may reveal an unprotected path. */
 function bypassWarnings(rules: ServiceRules): string[] {
   const lines = bypassedGuards(rules);
   const advice =

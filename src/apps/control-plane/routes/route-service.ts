@@ -6,7 +6,7 @@ import type {
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 
-/** The API behind `weir.v1.RouteService`. Methods throw MeshError. */
+/** Methods throw MeshError. */
 export interface RouteService {
   explain(
     caller: Principal,

@@ -14,7 +14,7 @@ interface TransportRules {
   isPlaintext(endpoint: Endpoint): boolean;
 }
 
-/** How agents connect to the endpoints of a service. @param meshMode `undefined` in a cluster without identities */
+/** @param meshMode `undefined` in a cluster without identities */
 export function transportRulesOf(
   resources: readonly DeliveredResource[] | undefined,
   meshMode: string | undefined,

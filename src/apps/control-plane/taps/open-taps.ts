@@ -10,7 +10,6 @@ const MAX_TAPS = 20;
 const POLL_EVERY_MS = 500;
 
 interface OpenTap {
-  /** The target of the last poll. */
   readonly target: string;
   readonly startedAtMs: number;
   isLooking: boolean;

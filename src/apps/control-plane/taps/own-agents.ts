@@ -17,7 +17,6 @@ import {
 /** The maximum number of agents polled per replica. Each agent costs two messages per poll. */
 const MAX_ASKED = 100;
 
-/** The maximum number of unobservable agents listed individually. */
 const MAX_NAMED_GAPS = 10;
 
 /** Each agent's minimum share of a batch's limit, so that a busy agent among many idle agents is not starved. */

@@ -19,7 +19,7 @@ export interface TapAccessOptions {
   readonly replica: RegistryReplica;
 }
 
-/** Creates the tap API. Each poll is authorized, so a tap ends when its caller loses the right. */
+/** Each poll is authorized, so a tap ends when its caller loses the right. */
 export function tapAccess(
   { guard, clock, log, replica }: TapAccessOptions,
   pollEverywhere: (query: TapQuery) => Promise<TapBatch>,

@@ -1,12 +1,12 @@
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { TapBatch, TapQuery } from "../../../telemetry/core/tap/tap.ts";
 
-/** The API behind `weir.v1.TapService`; see the proto file for its documentation. */
+/** See `weir.v1.TapService` in the proto file for documentation. */
 export interface TapService {
   poll(caller: Principal, query: TapQuery): Promise<TapBatch>;
 }
 
-/** Encodes the tap messages between replicas. Decoding throws for a malformed message. */
+/** Decoding throws for a malformed message. */
 export interface TapCodec {
   encodeQuery(query: TapQuery): Uint8Array;
   decodeQuery(bytes: Uint8Array): TapQuery;

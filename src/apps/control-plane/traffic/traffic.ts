@@ -21,7 +21,6 @@ const SHARE_MS = 1_000;
 
 type Services = Pick<Registry, "services" | "retentionMs" | "missed">;
 
-/** The bus and codec with which replicas exchange traffic sums. */
 export interface TrafficPeers extends TopicPeers {
   readonly codec: TrafficCodec;
 }
@@ -64,7 +63,6 @@ export class Traffic {
     };
   }
 
-  /** Records the traffic that an agent has observed since its last report. */
   reported(traffic: ServiceTraffic): void {
     this.#own.add(
       isToUnknownService(traffic)

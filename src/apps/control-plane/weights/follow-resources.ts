@@ -3,7 +3,6 @@ import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Weights } from "./weights.ts";
 import { WEIGHTS } from "./weights-kind.ts";
 
-/** Applies the `Weights` and `Policy` resources to `weights`, initially and after every change. */
 export function followWeightResources(delivery: ResourceDelivery, weights: Weights): void {
   delivery.follow(WEIGHTS, (service, spec) =>
     weights.configure(service, { instances: spec?.instances, labels: spec?.labels }),

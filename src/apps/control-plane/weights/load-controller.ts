@@ -57,7 +57,6 @@ export class LoadController {
     this.#yieldedAtMs = options.peers ? options.clock.nowMs() : Number.NEGATIVE_INFINITY;
   }
 
-  /** The id of the replica that last computed the factors. */
   get computedBy(): string {
     return this.#computedBy;
   }

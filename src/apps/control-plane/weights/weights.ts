@@ -33,7 +33,7 @@ export interface WeightsOptions extends Omit<LoadControllerOptions, "isAuto" | "
   readonly traffic: Pick<Traffic, "listen">;
 }
 
-/** Computes the effective weight of each endpoint. `clock` must provide the cluster's wall time. */
+/** `clock` must provide the cluster's wall time. */
 export class Weights implements RegistryObserver {
   readonly #options: WeightsOptions;
   readonly #settings = new Map<ServiceKey, WeightSettings>();
@@ -67,7 +67,6 @@ export class Weights implements RegistryObserver {
     };
   }
 
-  /** Changes some settings of a service, and applies them at once. */
   configure(key: ServiceKey, change: Partial<WeightSettings>): void {
     const settings = { ...(this.#settings.get(key) ?? PLAIN), ...change };
     if (Object.values(settings).some(Boolean)) this.#settings.set(key, settings);
@@ -99,7 +98,7 @@ export class Weights implements RegistryObserver {
     return explainWeight(this.#partsOf(key, asRegistered(endpoint), settings), settings.isAuto);
   }
 
-  /** Returns a human-readable status of a service's automatic weights, or `""` if they are disabled. */
+  /** Returns `""` if the service's automatic weights are disabled. */
   describe(key: ServiceKey): string {
     if (this.#settings.get(key)?.isAuto !== true) return "";
     const records = this.#options.registry.services.get(key)?.records.values() ?? [];

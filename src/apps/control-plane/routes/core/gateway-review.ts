@@ -11,7 +11,7 @@ import { type EndpointsOf, namesOf } from "./review.ts";
 
 const PLACEHOLDER = /\{\{ {0,9}[\w.-]{1,64} {0,9}\}\}/g;
 
-/** Warns about guard hosts that no rule serves, which suggests a typo. */
+/** A guard host that no rule serves suggests a typo. */
 export function unservedGuards(
   { spec, index, service }: ServiceRules,
   known: EndpointsOf,
@@ -29,7 +29,7 @@ export function unservedGuards(
   );
 }
 
-/** Warns about required scopes that contain a space. They never match, because a token's scopes are split at spaces. */
+/** A required scope with a space never matches, because a token's scopes are split at spaces. */
 export function scopesWithSpaces({ guards, rules }: ServiceRules): string[] {
   return [...guards, ...rules].flatMap(({ name, spec: { jwt } }) =>
     [jwt, ...(jwt?.otherIssuers ?? [])].flatMap((issuer) =>

@@ -13,7 +13,6 @@ import { literalStart, samplesOf } from "./pattern-samples.ts";
 
 type AnyMatch = Match<unknown>;
 
-/** A request that satisfies two route matches. */
 export interface ExampleRequest extends RouteRequest {
   /** Includes the query string. */
   readonly path: string;

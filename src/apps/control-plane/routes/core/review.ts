@@ -88,7 +88,6 @@ export function weakGuardWarnings(
   return lines;
 }
 
-/** Warns about fields that have less effect than they seem to. */
 export function ineffectiveFields(
   { service, spec: route }: ServiceRules,
   known: EndpointsOf,
@@ -109,7 +108,7 @@ export function ineffectiveFields(
   return lines;
 }
 
-/** Whether all ports of these instances are plain TCP, to which route rules do not apply. */
+/** Route rules do not apply to plain TCP ports. */
 export function isTcpOnly(endpoints: readonly Endpoint[] = []): boolean {
   return (
     endpoints.length > 0 &&
@@ -169,7 +168,6 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): st
   });
 }
 
-/** Warns about backend ports that none of the backend's instances has. */
 export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
   const mirrors = rules.rules.flatMap((rule) =>
     rule.handling.mirror ? { rule, backend: rule.handling.mirror.backend } : [],
@@ -262,7 +260,6 @@ export function ignoredParts(rules: ServiceRules, clients: readonly RoutedClient
 
 const MAX_NAMED = 3;
 
-/** Lists the first few names, and counts the rest. */
 export function namesOf(names: readonly string[]): string {
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
   return names.slice(0, MAX_NAMED).join(", ") + more;

@@ -8,7 +8,6 @@ import type { RouteService } from "../route-service.ts";
 /** The limit on path and headers together, as in an agent, because regular expressions run over them. */
 const MAX_HEAD_LENGTH = 64 * 1024;
 
-/** Implements `weir.v1.RouteService`. */
 export function routeService(routes: RouteService): GrpcService {
   const handlers: RouteServiceServer = {
     explainRoute: unary((request, { principal }) => {

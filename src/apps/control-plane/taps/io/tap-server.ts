@@ -4,7 +4,6 @@ import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import { batchToWire } from "../../../../telemetry/wire/tap.ts";
 import type { TapService } from "../tap-service.ts";
 
-/** Implements `weir.v1.TapService`. */
 export function tapService(taps: TapService): GrpcService {
   const handlers: TapServiceServer = {
     tap: unary(async (request, { principal }) => batchToWire(await taps.poll(principal, request))),

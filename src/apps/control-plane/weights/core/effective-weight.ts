@@ -8,7 +8,6 @@ const SLOW_START_STEPS = 10;
 /** At or above this weight, rounding changes a slow start step by at most 10 %. */
 const SMALL_WEIGHT = 50;
 
-/** The weight of the instances that have all of these labels. */
 export interface LabelWeight {
   readonly match: Readonly<Record<string, string>>;
   readonly weight: number;
@@ -20,14 +19,12 @@ export interface OperatorWeights {
   readonly labels?: readonly LabelWeight[] | undefined;
 }
 
-/** Everything that changes the weights of one service. */
 export interface WeightSettings extends OperatorWeights {
   readonly isAuto: boolean;
   /** 0 disables slow start. */
   readonly slowStartMs: number;
 }
 
-/** The inputs from which an instance's effective weight is computed. */
 export interface WeightParts {
   readonly base: number;
   readonly source: WeightSource;

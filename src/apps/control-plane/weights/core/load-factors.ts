@@ -18,7 +18,6 @@ const BASE_VARIANCE = 0.1 ** 2;
 /** A new factor is published only if its logarithm differs from the current factor's by more than this. */
 const DEADBAND = Math.log(1.12);
 
-/** The load-based multiplier of one instance's static weight. */
 export interface LoadFactor {
   /** The controller's state: the logarithm of the desired factor. */
   readonly level: number;

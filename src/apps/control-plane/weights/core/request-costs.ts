@@ -2,10 +2,8 @@ import { AttemptCounter } from "../../../../telemetry/core/attempt-counter.ts";
 import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../../telemetry/core/latency-histogram.ts";
 import type { ServiceTraffic } from "../../../../telemetry/core/traffic-report.ts";
 
-/** An instance's load measurement expires after this time. */
 export const STALE_AFTER_MS = 30_000;
 
-/** The minimum number of requests in one cost measurement. */
 export const MIN_REQUESTS = 10;
 
 /** Added to every latency, so that smaller differences (network and scheduler noise) have little effect. */
@@ -32,7 +30,6 @@ interface Meter {
   cost: Cost | undefined;
 }
 
-/** Measures the request cost of each instance of a service, from server-side and client-side reports. */
 export class RequestCosts {
   readonly #served = new Map<string, Meter>();
   readonly #sent = new Map<string, Meter>();

@@ -12,7 +12,6 @@ import type { Address, Locality } from "../../../../shared/core/instance.ts";
 import { speaksMeshTls } from "../../../../shared/core/mesh-tls.ts";
 import type { InstanceId, RegistrationId } from "../../../../shared/core/names.ts";
 
-/** The endpoints that share one xDS locality and priority. */
 export interface EndpointGroup {
   /** Priorities are consecutive from 0, because clients reject a list with gaps. */
   readonly priority: number;

@@ -14,7 +14,6 @@ export interface BackendTls {
   readonly ca: string | undefined;
 }
 
-/** How clients connect to the endpoints of a cluster. */
 export interface ClusterTls {
   /** The SPIFFE ID that mTLS-capable endpoints must present. If `undefined`, clients use plaintext. */
   readonly serverId: string | undefined;

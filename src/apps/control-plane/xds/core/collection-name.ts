@@ -38,17 +38,15 @@ export function groupId({ locality: { region, zone, subZone } }: EndpointGroup):
   return hash32(`${region}/${zone}/${subZone}`).toString(36);
 }
 
-/** Replaces the trailing `*` of a collection name with a member id. */
 export function memberName(collection: string, id: string): string {
   return `${collection.slice(0, -1)}${id}`;
 }
 
-/** Converts a member name (`.../ID`) to its collection's name (`.../*`). */
 function collectionOfMember(member: string): string {
   return `${member.slice(0, member.lastIndexOf("/"))}/*`;
 }
 
-/** Groups a map from member name to version by collection name. */
+/** @param held maps a member's name to its version */
 export function groupVersionsByCollection(
   held: ReadonlyMap<string, string>,
 ): Map<string, Map<string, string>> {

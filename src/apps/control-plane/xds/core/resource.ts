@@ -23,7 +23,6 @@ export interface ServiceSession {
   readonly field: string;
 }
 
-/** The content of an xDS resource before encoding. */
 export type XdsContent =
   | {
       readonly type: "listener" | "filter";
@@ -76,7 +75,6 @@ export interface XdsResource {
   readonly body: Uint8Array;
 }
 
-/** One response on an xDS stream. */
 export interface XdsUpdate {
   readonly type: XdsType;
   /** Identifies the response in the client's acknowledgement. Unique within a stream. */

@@ -4,7 +4,7 @@ import type { Any } from "../../../../gen/google/protobuf/any.ts";
 
 const EMPTY = Buffer.alloc(0);
 
-/** Wraps a message in a protobuf `Any`. @param typeName the full type name without the `envoy.` prefix */
+/** @param typeName the full type name without the `envoy.` prefix */
 export function packEnvoyAny(typeName: string, message?: BinaryWriter): Any {
   const value = message === undefined ? EMPTY : asBuffer(message.finish());
   return { typeUrl: `type.googleapis.com/envoy.${typeName}`, value };

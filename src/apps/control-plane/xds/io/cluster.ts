@@ -23,7 +23,6 @@ const CONNECT_TIMEOUT = { seconds: 5n, nanos: 0 };
 
 type ClusterContent = Extract<XdsContent, { type: "cluster" }>;
 
-/** Encodes an `envoy.config.cluster.v3.Cluster`. */
 export function encodeCluster(content: ClusterContent): Uint8Array {
   const { name, protocol, balancing, client } = content;
   const { policy } = balancing;

@@ -8,10 +8,7 @@ import type { EndpointGroup, GroupMember } from "../core/assignment.ts";
 import { THIS_STREAM } from "./config-source.ts";
 import { MESH_TLS_ENDPOINT_METADATA } from "./transport-socket.ts";
 
-/**
- * Encodes an `envoy.config.endpoint.v3.ClusterLoadAssignment`.
- * @param collectionOf returns the name of a group's member collection; if omitted, members are listed inline
- */
+/** @param collectionOf returns the name of a group's member collection; if omitted, members are listed inline */
 export function encodeEndpoints(
   clusterName: string,
   groups: readonly EndpointGroup[],
@@ -29,7 +26,6 @@ export function encodeEndpoints(
   return ClusterLoadAssignment.encode({ clusterName, endpoints }).finish();
 }
 
-/** Encodes an `envoy.config.endpoint.v3.LbEndpoint`. */
 export function encodeMember(member: GroupMember): Uint8Array {
   return LbEndpoint.encode(memberToWire(member)).finish();
 }

@@ -6,7 +6,7 @@ import { THIS_STREAM } from "./config-source.ts";
 import { FAULT_FILTER, faultFilterConfig } from "./routes.ts";
 import { sessionFilter } from "./session-filter.ts";
 
-/** Encodes an `envoy.config.listener.v3.Listener` for a gRPC client, which uses the route of the same name. */
+/** The listener is for a gRPC client, which uses the route of the same name. */
 export function encodeListener(
   name: string,
   session?: ServiceSession,

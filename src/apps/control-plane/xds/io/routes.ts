@@ -38,7 +38,7 @@ import type { XdsContent } from "../core/resource.ts";
 import { packEnvoyAny } from "./any.ts";
 import { hashPolicies } from "./hash-policy.ts";
 
-/** The fault filter's name in a listener, as in Envoy's documentation. */
+/** As in Envoy's documentation. */
 export const FAULT_FILTER = "envoy.filters.http.fault";
 
 const NO_ROUTE = Route.decode(Buffer.alloc(0));
@@ -52,7 +52,7 @@ interface Translation {
   readonly action: RouteAction;
 }
 
-/** Encodes an `envoy.config.route.v3.RouteConfiguration`. Without rules, all calls go to a single cluster. */
+/** Without rules, all calls go to a single cluster. */
 export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Uint8Array {
   const { name, cluster, hashOn, routing } = content;
   const action: RouteAction = {
@@ -260,7 +260,7 @@ function redirectOf(spec: RedirectSpec, prefixRewrite: string, match: Match<Rule
   };
 }
 
-/** Returns the fault filter's config. Without `fault`, the config injects nothing. */
+/** Without `fault`, the config injects nothing. */
 export function faultFilterConfig(fault?: Fault, isProxy = false): Any {
   const { delayMs = 0, delayShare = 0, abortStatus = 0, abortShare = 0 } = fault ?? {};
   const faultDelaySecifier = { $case: "fixedDelay", value: msToDuration(delayMs) } as const;

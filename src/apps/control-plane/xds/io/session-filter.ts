@@ -12,7 +12,7 @@ export function encodeSessionFilter(name: string, session: ServiceSession | unde
   return TypedExtensionConfig.encode({ name, typedConfig: sessionFilter(session) }).finish();
 }
 
-/** Returns the config of Envoy's stateful session filter. Without `session`, the filter does nothing. */
+/** Without `session`, the filter does nothing. */
 export function sessionFilter(session: ServiceSession | undefined): Any {
   return packEnvoyAny(
     "extensions.filters.http.stateful_session.v3.StatefulSession",

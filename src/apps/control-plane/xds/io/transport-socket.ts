@@ -98,7 +98,7 @@ export function grpcSockets(tls: ClusterTls | undefined): Sockets {
   return { ...NONE, transportSocket };
 }
 
-/** Returns the TLS settings for Envoy, which selects a transport socket per endpoint. */
+/** Envoy selects a transport socket per endpoint. */
 export function envoySockets(tls: ClusterTls | undefined, protocol: Protocol): Sockets {
   if (tls === undefined || (tls.serverId ?? tls.backend) === undefined) return NONE;
   const marked = tls.serverId === undefined ? PLAINTEXT : mutualSocket(tls.serverId, protocol);
