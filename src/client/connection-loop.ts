@@ -34,16 +34,12 @@ const PASSED_OVER =
   "the control plane has more replicas, which do not get this agent's token because nothing proves their identity: " +
   "add those that are missing to the setting controlPlane, or use TLS with a CA of your own";
 
-/** Events that a connection reports to its loop. */
 export interface ConnectionEvents {
   /** The server accepted the stream. It lists all replicas, and sends a message at least every `lifeEveryMs`. */
   welcomed(replicaId: string, lifeEveryMs: number, replicas: readonly ReplicaAddress[]): void;
   /** Any message arrived. */
   alive(): void;
-  /**
-   * The server asks the client to move to another replica.
-   * @param moveTo the id of the replica to try first
-   */
+  /** The server asks the client to move to another replica. @param moveTo the id of the replica to try first */
   drained(
     retryAfterMs: number,
     reason: string,
@@ -53,7 +49,7 @@ export interface ConnectionEvents {
   ended(end: StreamEnd): void;
 }
 
-/** The dependencies shared by all connection loops of a program. */
+/** Shared by all connection loops of a program. */
 export interface LoopDependencies {
   /** Shared, so that each loop avoids replicas that failed for another loop. */
   readonly replicas: ReplicaList;
@@ -77,7 +73,6 @@ export interface ConnectionLoopOptions extends LoopDependencies {
   readonly onNews?: ((news: ConnectionChange) => void) | undefined;
 }
 
-/** State of a connection, for display. */
 export interface ConnectionState {
   readonly isConnected: boolean;
   /** The replica's address, as configured or as listed by a server. */
@@ -157,7 +152,6 @@ export class ConnectionLoop {
     this.#isStopped = true;
   }
 
-  /** Closes the connection and disables reconnects. */
   stop(): void {
     this.#isStopped = true;
     this.#unsubscribe?.();

@@ -26,19 +26,18 @@ export class ControlPlaneClient {
     this.#loop = { replicas, resolver, clock, random, log, onRenewal: dependencies.onRenewal };
   }
 
-  /** The addresses of all known replicas. */
   get addresses(): readonly string[] {
     return this.#loop.replicas.names;
   }
 
-  /** Creates an endpoint watch, which connects when `start` is called. */
+  /** The watch connects when `start` is called. */
   watch(watcher: Watcher, options: WatchOptions): EndpointWatch {
     const { watchSource: source, softwareVersion } = this.#dependencies;
     const hello = { isDataPlane: false, locality: NO_LOCALITY, softwareVersion, ...watcher };
     return new EndpointWatch({ ...this.#loop, ...options, source, hello });
   }
 
-  /** Creates a registration client, which connects when its first instance is added. */
+  /** The client connects when its first instance is added. */
   registrations(options: SessionOptions): RegistrationClient {
     const { attachSource: source, softwareVersion, newId } = this.#dependencies;
     return new RegistrationClient({ ...this.#loop, ...options, source, softwareVersion, newId });

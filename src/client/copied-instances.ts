@@ -10,17 +10,16 @@ import type { LeaseName } from "./attach-source.ts";
 /** The maximum number of concurrent re-registrations after the control plane has lost instances. */
 const MAX_RESTORED = 64;
 
-/** Returns the lease name of an endpoint's registration. */
 export function leaseOf(key: ServiceKey, { id, registrationId }: Endpoint): LeaseName {
   return { ...splitServiceKey(key), instanceId: id, registrationId };
 }
 
-/** Registers an instance imported from an external registry. Processes that register it share its lease. */
+/** Processes that register the same instance share its lease. */
 export function registerImportedInstance({ registry }: ControlPlaneApi, instance: Instance) {
   return registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
 }
 
-/** Rethrows any error except NOT_FOUND, which means that another process removed the instance first. */
+/** NOT_FOUND means that another process removed the instance first. */
 export function rethrowUnlessNotFound(error: unknown): void {
   if (!(error instanceof MeshError) || !error.code.endsWith("_NOT_FOUND")) throw error;
 }

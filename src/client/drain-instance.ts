@@ -19,10 +19,8 @@ const FIRST_STEP_MS = 100;
 const RECONNECT_MS = 3_000;
 const RECONNECT_CHECK_MS = 100;
 
-/** The part of the data plane that a drain uses. */
 export interface DrainDataPlaneView {
   readonly connection: ConnectionState;
-  /** The addresses of all known replicas. */
   readonly replicas: readonly string[];
   instances(): readonly RegistrationView[];
   replacedLease?(key: string): LeaseName | undefined;

@@ -46,7 +46,6 @@ const GOODBYE_MS = 1_000;
 /** The maximum number of cached in-flight counts. The cache is cleared when it is full. */
 const MAX_REPORTED = 10_000;
 
-/** A service, and its endpoints as this client holds them. */
 export interface WatchedService {
   readonly key: ServiceKey;
   readonly set: EndpointSet;
@@ -54,18 +53,13 @@ export interface WatchedService {
 
 /** The store that a watch updates: an `EndpointCache`, or the service table of a data plane. */
 export interface WatchedServices {
-  /** All services of all namespaces are watched. */
   readonly wantsAll: boolean;
   entries(): Iterable<WatchedService>;
   entry(key: ServiceKey): WatchedService | undefined;
-  /**
-   * Applies the update synchronously.
-   * @returns `undefined` for an unknown service.
-   */
+  /** Applies the update synchronously. @returns `undefined` for an unknown service */
   apply(update: Update, epoch: number): ApplyResult | undefined;
 }
 
-/** Exposes a program's requests in flight, which the watch reports for drains. */
 export interface InFlightRequestSource {
   inFlightOf(key: ServiceKey, endpoint: Endpoint): number;
   /** Endpoints that left a service and still have requests in flight. Default: none. */
@@ -83,7 +77,7 @@ export interface EndpointWatchOptions extends LoopDependencies {
   /** The replica positions of the endpoints that the client already has. Default: none. */
   readonly seen?: VersionVector;
   readonly onLimits?: (limits: LimitShares) => void;
-  /** Handles a traffic tap request. The returned promise must not reject. */
+  /** The returned promise must not reject. */
   readonly onTap?: ((question: TapQuestion) => Promise<TapAnswer>) | undefined;
   /** Called after each successful connect and each failure. */
   readonly onConnection?: ((news: ConnectionChange) => void) | undefined;
@@ -183,7 +177,6 @@ export class EndpointWatch {
     if (this.#loop.isConnected) this.#stream?.subscribe(false, [this.#subscription(key)]);
   }
 
-  /** Stops watching a service. */
   unsubscribe(namespace: string, service: string): void {
     const key = serviceKey(namespace, service);
     this.#introduced.delete(key);
@@ -206,10 +199,7 @@ export class EndpointWatch {
     if (endpoints.length > 0) this.#reportInFlight(key, endpoints);
   }
 
-  /**
-   * Reports this agent's traffic statistics.
-   * @param take called only while connected, so that no counts are lost
-   */
+  /** @param take called only while connected, so that no counts are lost */
   reportTraffic(take: () => readonly ServiceTraffic[]): void {
     if (this.#stream === undefined || !this.#loop.isConnected) return;
     sendTraffic(this.#stream, this.#batcher.pass(take(), this.#options.clock.nowMs()));
@@ -341,7 +331,7 @@ export class EndpointWatch {
     return this.#hasResources ? update : { ...update, lacksResources: true };
   }
 
-  /** Acknowledges an update. Drains rely on routing having applied the update before this call. */
+  /** Drains rely on routing having applied the update before this call. */
   #acknowledge(update: EndpointsUpdate, result: ApplyResult): void {
     const { namespace, service, version, chunk } = update;
     const { rejected, digestMismatch, held } = result;

@@ -73,7 +73,7 @@ const NOT_APPLIED: ReadonlySet<string> = new Set(["DRAINING", "NOT_SYNCED", "OVE
 
 type Call = (api: ControlPlaneApi) => Promise<unknown>;
 
-/** Combines several replicas into one API. Calls go to the first replica that responds, until it fails. */
+/** Calls go to the first replica that responds, until it fails. */
 export function withFailover(replicas: readonly ControlPlaneApi[]): ControlPlaneApi {
   const [first] = replicas;
   if (first === undefined) throw new MeshError("INVALID_ARGUMENT", "no control plane is named");
@@ -144,10 +144,7 @@ async function attempt(
   }
 }
 
-/**
- * Probes a replica.
- * @returns the transient error, or `undefined` if the replica responds, even with a rejection
- */
+/** @returns the transient error, or `undefined` if the replica responds, even with a rejection */
 export async function probeReplicaFailure(api: ControlPlaneApi): Promise<MeshError | undefined> {
   try {
     // This call needs no permission, so it adds no denial to the audit log.

@@ -24,7 +24,6 @@ const STARTING_INTERVAL_MS = 250;
 /** How long probes that cannot be sent for lack of a socket are ignored. After that, they count as failures. */
 const UNSENT_GRACE_MS = 10_000;
 
-/** How one local instance is probed. */
 export interface ProbePlan {
   readonly target: ProbeTarget;
   /** From the start of a probe to the start of the next one. */
@@ -86,7 +85,7 @@ export class HealthMonitor {
     this.#probe(instanceKey, watched);
   }
 
-  /** Stops probing an instance. A running probe is cancelled. */
+  /** Cancels a running probe. */
   remove(instanceKey: string): void {
     const watched = this.#watched.get(instanceKey);
     if (watched === undefined) return;
@@ -100,7 +99,6 @@ export class HealthMonitor {
     return healthIn(this.#watched.get(instanceKey)?.state ?? UNPROVEN_PROBE_STATE);
   }
 
-  /** Stops all probes. */
   stop(): void {
     for (const instanceKey of [...this.#watched.keys()]) this.remove(instanceKey);
   }

@@ -21,7 +21,6 @@ export interface InstanceLocatorOptions {
   readonly log: Log;
 }
 
-/** One instance whose address is being determined. */
 interface Search {
   readonly signal: AbortSignal;
   readonly located: (local: LocalInstance) => void;
@@ -115,10 +114,7 @@ export class InstanceLocator {
     });
   }
 
-  /**
-   * Moves the instance to `host`.
-   * @returns `undefined` if its address is configured, or is meant for other machines
-   */
+  /** @returns `undefined` if the instance's address is configured, or is meant for other machines */
   #moved(local: LocalInstance, host: string): LocalInstance | undefined {
     const { programHost, addressChoice, instance, sourceAddress = host } = local;
     // Health checks would pass at an address that the source address cannot connect to.

@@ -4,7 +4,6 @@ import type { ServiceDefaults } from "../shared/core/instance.ts";
 import type { DeliveredResource, ResourcesPosition } from "../shared/core/resource.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 
-/** An agent's last known state of a service. */
 export interface SavedService {
   readonly namespace: string;
   readonly service: string;
@@ -15,7 +14,6 @@ export interface SavedService {
   readonly resume: ResumeToken;
 }
 
-/** An agent's last known state of all services. */
 export interface AgentKnownState {
   readonly services: readonly SavedService[];
   /** The replication positions that this state reflects. The agent's next replica must not be behind them. */

@@ -25,7 +25,6 @@ export type RegistrationStatus =
   | "superseded"
   | "evicted";
 
-/** A local instance and the state of its registration. */
 export interface LocalRegistration {
   local: LocalInstance;
   registrationId: RegistrationId;
@@ -44,7 +43,6 @@ export interface LocalRegistration {
   warnings: readonly RegistrationWarning[];
 }
 
-/** State of a local instance's registration, as admin pages and programs see it. */
 export interface RegistrationView {
   readonly key: string;
   readonly registrationId: string;
@@ -130,7 +128,6 @@ export function registrationOf(registration: LocalRegistration, nowMs: number): 
   };
 }
 
-/** Log messages for registrations that ended: what happened, and what to do. */
 export const REGISTRATION_END_MESSAGES = {
   superseded:
     "another process registered this instance's id and holds it now; this one gets no requests until that one is gone: if both should run, give one of them another id",

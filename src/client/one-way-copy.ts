@@ -17,7 +17,6 @@ export interface CopyTarget {
   remove(name: string): Promise<void>;
 }
 
-/** Brings a target up to date with one source. */
 export class OneWayCopy {
   readonly #target: CopyTarget;
   readonly #clock: Clock;
@@ -28,7 +27,6 @@ export class OneWayCopy {
   #isAtWork = false;
   #scope: Scope = "known";
 
-  /** @param mirror computes the writes and removals */
   constructor(target: CopyTarget, mirror: OneWayMirror, clock: Clock, log: Log) {
     this.#target = target;
     this.#mirror = mirror;
@@ -40,10 +38,7 @@ export class OneWayCopy {
     this.#mirror.list(wanted, isGapless);
   }
 
-  /**
-   * Records a change of one source entry.
-   * @param text `undefined` if the entry was removed
-   */
+  /** @param text `undefined` if the entry was removed */
   change(name: string, text: string | undefined): void {
     this.#mirror.change(name, text);
   }

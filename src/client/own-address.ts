@@ -13,10 +13,7 @@ export const LOOPBACK = "127.0.0.1";
  */
 export type AddressChoice = "auto" | "default";
 
-/**
- * Chooses this machine's address from its route to the control plane.
- * @throws MeshError INVALID_ARGUMENT if there is no route
- */
+/** Derives the address from the route to the control plane. @throws MeshError INVALID_ARGUMENT without a route */
 export async function chooseOwnAddress(
   choice: AddressChoice,
   controlPlanes: readonly string[],

@@ -5,14 +5,12 @@ import type {
   TcpProbeTarget,
 } from "../shared/probe/prober.ts";
 
-/** One prober for each kind of target. */
 export interface Probers {
   readonly http: Prober<HttpProbeTarget>;
   readonly tcp: Prober<TcpProbeTarget>;
   readonly grpc: Prober<GrpcProbeTarget>;
 }
 
-/** Returns a prober that dispatches each target to the prober for its kind. */
 export function proberByKind(probers: Probers): Prober {
   return {
     probe(target, timeoutMs, signal) {

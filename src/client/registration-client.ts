@@ -149,7 +149,7 @@ export class RegistrationClient {
     if (leases.length > 0) await this.#deregister(leases);
   }
 
-  /** Records a change of health. An instance's first probe result triggers its registration. */
+  /** An instance's first probe result triggers its registration. */
   healthChanged(key: string, health: Health, detail: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -273,7 +273,7 @@ export class RegistrationClient {
     this.#announcements.forget(entry);
   }
 
-  /** Registers all instances that are `away`. Each attempt increments the generation. */
+  /** Each attempt increments the generation. */
   #registerAway(): void {
     const session = this.#session;
     if (session === undefined || this.#isStopping) return;
@@ -282,7 +282,7 @@ export class RegistrationClient {
     this.#send(session, away);
   }
 
-  /** Retries superseded instances. The server accepts them once the process that holds their id has left. */
+  /** The server accepts a superseded instance once the process that holds its id has left. */
   #registerSuperseded(): void {
     this.#cancelAsking = undefined;
     const superseded = [...this.#entries.values()].filter(({ status }) => status === "superseded");
@@ -424,7 +424,6 @@ export class RegistrationClient {
 
   #become(entry: LocalRegistration, status: RegistrationStatus): void {
     entry.status = status;
-    // Removed instances are not reported.
     if (this.#entries.get(entry.local.key) === entry)
       this.#options.onChange?.(toRegistrationView(entry));
   }

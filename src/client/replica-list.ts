@@ -49,7 +49,6 @@ export class ReplicaList {
     for (const name of configured) this.#add(name, true);
   }
 
-  /** The number of known replicas. */
   get size(): number {
     const targets = this.#targets();
     return new Set(targets.map(({ replicaId, name, address }) => replicaId || `${name} ${address}`))
@@ -127,7 +126,7 @@ export class ReplicaList {
     }
   }
 
-  /** Replaces the addresses of a name. Known addresses keep their failure history. */
+  /** Known addresses keep their failure history. */
   resolved(name: string, hosts: readonly string[]): void {
     const entry = this.#names.get(name);
     if (entry === undefined || hosts.length === 0) return;
@@ -163,7 +162,6 @@ export function hostToResolve(name: string): string | undefined {
   return hostOf(name);
 }
 
-/** Formats a destination for display, as its name and the address in use. */
 export function formatDestination({ name, address }: Destination): string {
   return name === address ? name : `${name} (${address})`;
 }

@@ -11,10 +11,7 @@ import { grpcAttachSource } from "./grpc/attach-client.ts";
 import { grpcWatchSource } from "./grpc/watch-client.ts";
 import { controlPlaneAccess } from "./open-control-plane-access.ts";
 
-/**
- * Creates the gRPC-based dependencies of a control plane client. @throws MeshError INVALID_ARGUMENT for unusable
- * credentials
- */
+/** @throws MeshError INVALID_ARGUMENT for unusable credentials */
 export function clientDependencies(
   settings: ControlPlaneAccessSettings,
   softwareVersion: string,

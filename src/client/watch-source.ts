@@ -40,7 +40,6 @@ export interface WatchWelcome {
 
 export type ServiceName = Pick<ServiceSubscription, "namespace" | "service">;
 
-/** One service to watch, and the state that the agent already has. */
 export interface ServiceSubscription {
   readonly namespace: string;
   readonly service: string;
@@ -72,7 +71,7 @@ export interface WatchListener {
 export interface WatchStream {
   /** At most 1,000 subscriptions per call. */
   subscribe(all: boolean, subscriptions: readonly ServiceSubscription[]): void;
-  /** Ends subscriptions: at most 1,000 per call. */
+  /** At most 1,000 services per call. */
   unsubscribe(services: readonly ServiceName[]): void;
   acknowledge(acks: readonly ResourceAck[]): void;
   reportInFlight(reports: readonly InFlightReport[]): void;
@@ -82,7 +81,7 @@ export interface WatchStream {
   heartbeat(sequence: number): void;
   /** Announces that this agent sends no more requests, so that drains stop waiting for it; `end` follows. */
   goodbye(): void;
-  /** Closes the stream and its connection. */
+  /** Also closes the connection. */
   close(): void;
 }
 

@@ -30,7 +30,6 @@ export function usePolled<Page extends keyof Pages>(
   return latest.path === path ? latest : { answer: undefined, problem: undefined };
 }
 
-/** Polls `path` and passes each response or error to the callback, until the signal aborts. */
 export async function poll(
   path: string,
   everyMs: number,

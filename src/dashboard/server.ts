@@ -3,7 +3,7 @@ import type { Change } from "./model/command-line.ts";
 /** The key of the token in `sessionStorage`, which the browser clears when the tab closes. */
 const TOKEN = "weir-token";
 
-/** A failed request to the admin port. `status` is 0 if the server was unreachable. */
+/** `status` is 0 if the server was unreachable. */
 export class RequestError extends Error {
   readonly status: number;
 
@@ -13,7 +13,7 @@ export class RequestError extends Error {
   }
 }
 
-/** Stores the bearer token for later requests. An empty string removes the token. */
+/** An empty string removes the token. */
 export function storeToken(token: string): void {
   if (token === "") sessionStorage.removeItem(TOKEN);
   else sessionStorage.setItem(TOKEN, token);

@@ -54,7 +54,6 @@ const OF_ALARMS_ONLY: readonly Rule[] = [
   ...GATEWAY_RULES,
 ];
 
-/** All diagnosis rules. */
 export const CATALOGUE: readonly Rule[] = [...OF_SHARED_FACTS, ...OF_ALARMS_ONLY];
 
 /** The rules for `weir check` and the dashboard. Alarm-only rules report their findings even before they fire. */

@@ -16,7 +16,7 @@ const RENEW =
 const COMPARE_CLOCKS =
   "date -u    # compare the clocks of this machine and the replica. Replicas renew their certificates automatically, so a clock is probably wrong";
 
-/** Names the finding's subject. Uses the address if a rejected certificate left the replica's id unknown. */
+/** Uses the address if a rejected certificate left the replica's id unknown. */
 function subjectOf(facts: MeshFacts): string {
   return facts.server === undefined
     ? `certificate of ${facts.target.address}`

@@ -13,7 +13,6 @@ export interface CheckProbe {
 /** How to verify a certificate; by default with the system's CAs and the host in the address. */
 export interface ProbeTrust {
   readonly caFile: string | undefined;
-  /** The name to expect in the certificate. */
   readonly serverName: string | undefined;
 }
 
@@ -32,11 +31,10 @@ export interface PortAnswer {
     | "tls"
     | "other"
     | "silent";
-  /** A human-readable description. */
   readonly detail: string;
 }
 
-/** The details of a port's certificate. Times are in milliseconds since 1970. */
+/** Times are in milliseconds since 1970. */
 export interface CertificateFacts {
   /** The common name, or else the first subject alternative name. */
   readonly subject: string;

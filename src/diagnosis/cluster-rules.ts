@@ -23,13 +23,12 @@ const FAR_BEHIND = 1_000;
 
 type ClusterCheck = (cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
-/** Builds a check of the replicas. The check finds nothing for a standalone server. */
+/** The check finds nothing for a standalone server. */
 function ofCluster(find: ClusterCheck): Rule["find"] {
   return (facts) =>
     facts.cluster && (facts.cluster.members.length === 0 ? [] : find(facts.cluster, facts));
 }
 
-/** Builds a check that runs for each of the other replicas. */
 function ofOthers(
   find: (member: ClusterMember, facts: MeshFacts) => Omit<RuleViolation, "subject"> | undefined,
 ): Rule["find"] {
@@ -268,7 +267,6 @@ export const CLUSTER_RULES: readonly Rule[] = [
 
 const isLocal = ({ address }: ClusterMember): boolean => isThisMachine(withoutPort(address));
 
-/** The higher of two versions, compared number by number. */
 function newerOf(a: string, b: string): string {
   return a.localeCompare(b, "en", { numeric: true }) > 0 ? a : b;
 }

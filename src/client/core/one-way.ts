@@ -17,7 +17,6 @@ export type DesiredEntries = ReadonlyMap<string, string | undefined>;
 /** Which entries are compared: all, or only those known to differ. */
 export type Scope = "all" | "known";
 
-/** The names of the entries to write to and remove from the target. */
 export interface MirrorSteps {
   readonly writes: readonly string[];
   readonly removals: readonly string[];
@@ -68,7 +67,7 @@ export class OneWayMirror {
     this.#wanted = new Map(wanted);
   }
 
-  /** Applies an incremental change of one entry. @param text `undefined` if the entry was removed */
+  /** @param text `undefined` if the entry was removed */
   change(name: string, text: string | undefined): void {
     if (this.#wanted.get(name) === text) return;
     if (text === undefined) this.#wanted.delete(name);

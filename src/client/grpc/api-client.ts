@@ -16,7 +16,7 @@ const CHANNEL: ClientOptions = {
   "grpc.max_receive_message_length": 64 * 1024 * 1024,
 };
 
-/** The control plane's API over gRPC. Connects with the first call. @param address `host:port`. */
+/** Connects with the first call. @param address `host:port` */
 export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS): ControlPlaneApi {
   const client = new Client(address, access.credentials(), CHANNEL);
   const plain = createUnaryCaller(client, address, access);

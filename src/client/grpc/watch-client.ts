@@ -27,7 +27,7 @@ import type { AgentHello, WatchListener, WatchSource, WatchStream } from "../wat
 /** The heartbeat interval if the server specifies none. Matches the server's default. */
 const DEFAULT_HEARTBEAT_MS = 10_000;
 
-/** Watch streams over gRPC. @param access is read for each stream, so certificates and tokens can change. */
+/** @param access is read for each stream, so certificates and tokens can change */
 export function grpcWatchSource(access: ChannelAccess = PLAIN_ACCESS): WatchSource {
   return {
     open: (destination, hello, listener) => openWatch(access, destination, hello, listener),
@@ -133,7 +133,7 @@ function receive(
   }
 }
 
-/** Decodes a message. An invalid message ends the stream, because skipping it would leave the agent's state wrong. */
+/** An invalid message ends the stream, because skipping it would leave the agent's state wrong. */
 function translated<T>(translate: () => T, stream: StreamClient<WatchRequest>): T | undefined {
   try {
     return translate();

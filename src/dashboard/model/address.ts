@@ -7,7 +7,6 @@ export interface Address {
   readonly query: Readonly<Record<string, string>>;
 }
 
-/** Parses the value of `location.hash`. */
 export function parseAddress(hash: string): Address {
   const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
   return {
@@ -16,7 +15,7 @@ export function parseAddress(hash: string): Address {
   };
 }
 
-/** Builds the URL fragment of a view. Omits query parameters with an empty value. */
+/** Omits query parameters with an empty value. */
 export function addressOf(path: readonly string[], query: Record<string, string> = {}): string {
   const given = Object.entries(query).filter(([, value]) => value !== "");
   const search = given.length === 0 ? "" : `?${new URLSearchParams(given)}`;
@@ -27,7 +26,7 @@ export function serviceAddress({ namespace, name }: ServiceName): string {
   return addressOf(["services", namespace, name]);
 }
 
-/** Decodes a path segment. Returns a malformed segment unchanged, because users may type the URL. */
+/** Returns a malformed segment unchanged, because users may type the URL. */
 function decodePart(part: string): string {
   try {
     return decodeURIComponent(part);

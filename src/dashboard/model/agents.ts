@@ -8,7 +8,6 @@ export type Member = Pages["members"]["members"][number];
 /** An agent counts as behind after this lag. Updates normally arrive within milliseconds. */
 const LATE_MS = 2_000;
 
-/** Describes whether an agent is up to date, and the reason if it is not. */
 export function agentState({ state, lagMs, versionsBehind, lastRejection }: Agent): StateText {
   const isOnItsWay = state === "stale" && lagMs < LATE_MS;
   if (state === "synced" || isOnItsWay) return { urgency: "fine", word: "Up to date", why: "" };
@@ -32,7 +31,6 @@ export function agentState({ state, lagMs, versionsBehind, lastRejection }: Agen
 
 const ORDER: readonly Urgency[] = ["error", "warning", "notice", "fine"];
 
-/** Sorts agents by urgency, the most urgent first, and then by id. */
 export function sortedAgents(agents: readonly Agent[]): Agent[] {
   return [...agents].sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1));
 }

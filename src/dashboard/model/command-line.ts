@@ -1,4 +1,3 @@
-/** A request to drain, undrain or evict an instance. */
 interface InstanceChange {
   readonly verb: "drain" | "undrain" | "evict";
   readonly namespace: string;
@@ -31,7 +30,7 @@ export type Change = InstanceChange | PolicyChange | WeightChange;
 /** The address that `weir` commands use without `--server`. */
 const DEFAULT_SERVER = "127.0.0.1:7400";
 
-/** Returns the equivalent `weir` command. `server` is the gRPC address, or `""` if unknown. */
+/** @param server the gRPC address, or `""` if unknown */
 export function commandFor(change: Change, server: string): string {
   const { namespace, service } = change;
   const name = namespace === "default" ? service : `${namespace}/${service}`;
@@ -48,7 +47,7 @@ export function commandFor(change: Change, server: string): string {
   return `echo ${policy} | weir policy apply -f /dev/stdin${at}`;
 }
 
-/** Quotes text for a shell, because registered names are untrusted input. */
+/** Registered names are untrusted input. */
 function shellQuote(text: string): string {
   return /^[\w.:/@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

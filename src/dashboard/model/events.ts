@@ -27,7 +27,6 @@ const TEXTS: Readonly<Record<string, EventText>> = {
   thawed: { urgency: "fine", word: "Expiry resumed", cause: "lease expiry has resumed" },
 };
 
-/** Returns the urgency, label and cause to display for an event. */
 export function eventText({ kind, address, leaseMs, reason }: MeshEvent): EventText {
   if (kind === "joined") {
     return { urgency: "fine", word: "Registered", cause: `the instance registered at ${address}` };

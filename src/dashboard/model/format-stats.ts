@@ -17,7 +17,7 @@ export function formatRate(perSecond: number | undefined): string {
   return perSecond === 0 ? "0" : formatNumber(perSecond);
 }
 
-/** Formats the percentage of successful requests. Rounds down, so 100 means that no request failed. */
+/** Rounds down, so 100 % means that no request failed. */
 export function formatSuccess({ perSecond = 0, failedShare = 0 }: Partial<Stats>): string {
   if (perSecond === 0) return NO_VALUE;
   if (failedShare === 0) return "100";
@@ -48,7 +48,6 @@ export function formatCount(count: number, one: string, many = `${one}s`): strin
   return `${whole.format(count)} ${count === 1 ? one : many}`;
 }
 
-/** Formats the percentage of responses that have a 4xx status. */
 export function format4xxShare({ perSecond = 0, refusedShare = 0 }: Partial<Stats>): string {
   if (perSecond === 0) return NO_VALUE;
   return refusedShare === 0 ? "0" : formatNumber(refusedShare * 100);

@@ -2,7 +2,7 @@ import { Graph, layout } from "@dagrejs/dagre";
 import { type ConnectionLoad, sumOfLoads } from "./connections.ts";
 import { type Service, type Stats, serviceKey, shortName } from "./mesh.ts";
 
-/** The size of a service's box on the map, in pixels. */
+/** In pixels. */
 export const NODE_SIZE = { width: 176, height: 40 };
 
 /** The space for an edge's text and lock icon. Every edge reserves it, so the layout is stable when calls fail. */
@@ -13,7 +13,6 @@ const SPACE = { nodesep: 12, edgesep: 2, ranksep: 40, marginx: 8, marginy: 12 };
 /** The node key for callers that are not a mesh service, because their agent serves no service or several. */
 export const OTHER_CLIENTS = "";
 
-/** The calls from one service to another. */
 export type Edge = Pick<Stats, "perSecond" | "failedShare" | "p99Ms"> & {
   readonly from: string;
   readonly to: string;
@@ -39,7 +38,6 @@ export function edgeKey({ from, to }: Pick<Edge, "from" | "to">): string {
   return `${from} ${to}`;
 }
 
-/** Returns the display name of a node. */
 export function nodeName(key: string): string {
   if (key === OTHER_CLIENTS) return "Other clients";
   return isGroup(key) ? key : shortName(key);
@@ -57,7 +55,6 @@ export function namespaceOf(key: string): string {
 /** A map with more services does not fit on a screen. */
 const MAX_UNGROUPED = 40;
 
-/** Whether the map is large enough to be grouped by namespace by default. */
 export function needsGroups({ keys }: CallGraph): boolean {
   return keys.length > MAX_UNGROUPED && namespacesOf(keys).length > 1;
 }
@@ -94,10 +91,7 @@ function sumOf(a: Edge, b: Edge): Edge {
   return { ...a, perSecond, failedShare, p99Ms, isEncrypted, connections };
 }
 
-/**
- * Builds the graph of all services that make or receive calls.
- * @param focus if not empty, the graph has only the service with this key, its callers and its callees
- */
+/** @param focus if not empty, the graph has only the service with this key, its callers and its callees */
 export function callGraph(services: readonly Service[], focus: string): CallGraph {
   const all = services.flatMap((service) =>
     service.callers.map(({ source, ...stats }) => ({
@@ -112,7 +106,7 @@ export function callGraph(services: readonly Service[], focus: string): CallGrap
   return { keys: [...keys].sort(), edges };
 }
 
-/** Computes the positions of nodes and edges, with callers to the left of their callees. */
+/** Places callers to the left of their callees. */
 export function layOutGraph({ keys, edges }: CallGraph): GraphLayout {
   const graph = new Graph();
   // For 200 services, this ranker takes a third of the time of dagre's default, with a similar result.

@@ -17,7 +17,7 @@ export function serviceKey({ namespace, name }: ServiceName): string {
   return `${namespace}/${name}`;
 }
 
-/** Returns the display name for a service key, which omits the `default` namespace. */
+/** Omits the `default` namespace. */
 export function shortName(key: string): string {
   return key.replace(/^default\//, "");
 }

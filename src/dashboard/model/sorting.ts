@@ -4,7 +4,7 @@ export type SortValue = string | number | null | undefined;
 
 const names = new Intl.Collator("en", { numeric: true });
 
-/** Sorts rows by a value. The sort is stable, and rows without a value come last in both directions. */
+/** The sort is stable, and rows without a value come last in both directions. */
 export function sortedBy<Row>(
   rows: readonly Row[],
   value: (row: Row) => SortValue,
@@ -20,7 +20,7 @@ export function sortedBy<Row>(
   });
 }
 
-/** Returns the share of successful requests, or `undefined` if there are no requests. */
+/** `undefined` if there are no requests. */
 export function successShare({
   perSecond = 0,
   failedShare = 0,

@@ -5,7 +5,7 @@ type Request = TapBatch["requests"][number];
 
 /** The accumulated results of polling a tap, which samples live requests. */
 export interface TapState {
-  /** The requests, newest first. */
+  /** Newest first. */
   readonly rows: readonly (Request & { readonly number: number })[];
   /** The number of requests that were omitted because too many arrived, summed over all polls. */
   readonly leftOut: number;
@@ -13,7 +13,6 @@ export interface TapState {
   readonly agentIds: readonly string[];
   /** The last poll's warnings about requests that the tap cannot capture. */
   readonly gaps: readonly string[];
-  /** The time of the last poll. */
   readonly atMs?: number;
   /** The end of the latest period in which the tap may have missed requests. */
   readonly missedUntilMs?: number | undefined;

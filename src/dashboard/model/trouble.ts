@@ -2,7 +2,6 @@ import { droppedShare } from "./connections.ts";
 import { formatCount, formatFailures } from "./format-stats.ts";
 import { type Instance, type Service, type Stats, serviceKey } from "./mesh.ts";
 
-/** The severity with which the dashboard displays a state. */
 export type Urgency = "error" | "warning" | "notice" | "fine";
 export type Trouble = { readonly urgency: Urgency; readonly text: string };
 export type StateText = { readonly urgency: Urgency; readonly word: string; readonly why: string };
@@ -19,7 +18,7 @@ const SOME_ABANDONED = 0.1;
 /** The default threshold of the alarm for dropped connections. */
 const SOME_DROPPED = 0.1;
 
-/** Summarizes the problems of a service, the most urgent first. */
+/** The most urgent problem comes first. */
 export function troubleOf(service: Service): Trouble {
   const seen = [
     ...instanceTroubles(service),
@@ -32,7 +31,6 @@ export function troubleOf(service: Service): Trouble {
   return { urgency, text: found.map(({ text }) => text).join(", ") };
 }
 
-/** Summarizes how many of a namespace's services have an error or a warning. */
 export function groupTrouble(services: readonly Service[]): Trouble {
   const troubles = services
     .map(troubleOf)
@@ -102,7 +100,6 @@ function byUrgency(a: Trouble, b: Trouble): number {
   return ORDER.indexOf(a.urgency) - ORDER.indexOf(b.urgency);
 }
 
-/** Returns the urgency, label and reason to display for an instance's state. */
 export function instanceState(
   { state, weight, leaseMs }: Pick<Instance, "state" | "weight" | "leaseMs">,
   { ejectedBy = 0 }: Partial<Stats>,

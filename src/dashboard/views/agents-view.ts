@@ -27,7 +27,6 @@ const REPLICA_TITLES = [
   ["Version"],
 ] as const;
 
-/** Shows whether each agent is up to date, and the state of each control plane replica. */
 export function AgentsView() {
   const { answer: agents, problem } = usePolled("agents", REFRESH_MS);
   const members = usePolled("members", REFRESH_MS).answer?.members;

@@ -6,7 +6,6 @@ import { FindingItem } from "./check-view.ts";
 
 export type AlarmReport = Pages["alarms"];
 
-/** The firing alarms, errors first, and the channels that deliver them. */
 export function AlarmsView({ report }: { report: AlarmReport | undefined }) {
   const title = h("div", { class: "bar" }, h("h1", {}, "Alarms"));
   if (report === undefined)

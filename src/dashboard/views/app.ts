@@ -28,7 +28,7 @@ const VIEWS = [
   ["check", "Check"],
 ] as const;
 
-/** The root component. Entering a new token remounts the page. */
+/** Entering a new token remounts the page. */
 export function App() {
   const [tokens, setTokens] = useState(0);
   const tokenGiven = (token: string) => {

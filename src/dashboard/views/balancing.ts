@@ -20,7 +20,6 @@ const POLICIES = [
 
 type BalancingProps = { service: Service; query: string; ask: (change: Change) => void };
 
-/** Shows a service's balancing policy, and a form to change the policy. */
 export function Balancing({ service, query, ask }: BalancingProps) {
   const policy = usePolled("policy?", REFRESH_MS, query).answer;
   const present = policy?.balancing ?? "";
@@ -77,7 +76,7 @@ export function Balancing({ service, query, ask }: BalancingProps) {
   ]);
 }
 
-/** Describes the policy in effect. An operator's `policy` overrides the `registered` default. */
+/** An operator's `policy` overrides the `registered` default. */
 function describe(policy: string, registered: string) {
   if (policy !== "") return ["An operator set the policy ", h("code", {}, policy), "."];
   if (registered !== "")

@@ -26,7 +26,6 @@ const MEANINGS = {
 
 type ChangeDialogProps = { change: Change; server: string; close: () => void };
 
-/** A dialog that explains a change, shows the equivalent command, and applies the change on confirmation. */
 export function ChangeDialog({ change: asked, server, close }: ChangeDialogProps) {
   const [weight, setWeight] = useState<number | null>(null);
   const change = asked.verb === "weight" ? { ...asked, weight } : asked;

@@ -17,7 +17,6 @@ const SEVERITIES: Readonly<Record<string, readonly [Urgency, string]>> = {
 
 type Finding = Pages["findings"][number];
 
-/** Shows the findings of `weir check`, each with its problem, impact and fix. */
 export function CheckView() {
   const { answer, problem } = usePolled("findings", REFRESH_MS);
   return [

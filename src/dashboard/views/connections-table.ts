@@ -20,7 +20,6 @@ const TITLES = [
   ["Closed/s"],
 ] as const;
 
-/** The TCP connections and WebSockets to each instance of a service. */
 export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["endpoints"] }) {
   const rows = endpoints
     .flatMap(({ id, connections }) => (connections ? [{ id, ...connections }] : []))
@@ -50,7 +49,6 @@ export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["end
   ]);
 }
 
-/** A table cell with the request rate, or with the byte rate if the traffic flows over long-lived connections. */
 export function RateCell({ row }: { row: Activity }) {
   if (row.connections === undefined || !isConnectionTraffic(row))
     return h(NumericCell, { label: "Requests", unit: "/s" }, formatRate(row.perSecond));

@@ -1,7 +1,6 @@
 import { h } from "preact";
 import { useState } from "preact/hooks";
 
-/** A command, with a button that copies it. */
 export function CopyableText({ text }: { text: string }) {
   const [isCopied, setIsCopied] = useState(false);
   const copy = async () => {

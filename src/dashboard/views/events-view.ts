@@ -14,7 +14,6 @@ const TROUBLE = "trouble";
 
 const TITLES = [["Time"], ["Event"], ["Service"], ["Instance"], ["Cause"]] as const;
 
-/** Lists instance events, newest first. */
 export function EventsView({ query }: { query: Address["query"] }) {
   const { q: search = "", only = "" } = query;
   const count = search === "" && only === "" ? "" : `count=${ALL}`;

@@ -36,7 +36,6 @@ interface InstancesTableProps {
   readonly ask: OpenDialog;
 }
 
-/** Lists a service's instances with the statistics that its clients report. */
 export function InstancesTable({ instances, endpoints, isLoading, ask }: InstancesTableProps) {
   if (isLoading) return h("p", { class: "quiet" }, "Loading…");
   if (instances.length === 0) {

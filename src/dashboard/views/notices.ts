@@ -1,7 +1,6 @@
 import { h } from "preact";
 import { type Status, shortName } from "../model/mesh.ts";
 
-/** Shows banners for mesh-wide conditions: a synchronizing or degraded server, and frozen lease expiry. */
 export function Notices({ status }: { status: Status }) {
   const { isSettled, frozen, degraded } = status;
   return h("div", { class: "notices" }, [

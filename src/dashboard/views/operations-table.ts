@@ -16,7 +16,6 @@ const COLUMNS: readonly Column<Operation & Partial<Stats>>[] = [
   ["Errors"],
 ];
 
-/** Lists the methods and paths of a service that have current traffic, failing operations first. */
 export function Operations({ operations }: { operations: readonly Operation[] }) {
   if (operations.length === 0) return null;
   return h("section", { class: "operations" }, [

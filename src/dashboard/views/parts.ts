@@ -10,7 +10,7 @@ const ICONS = {
   fine: "M8 3a5 5 0 110 10A5 5 0 018 3z",
 };
 
-/** An icon for an urgency. Screen readers skip the icon, because the adjacent text has the same meaning. */
+/** Screen readers skip the icon, because the adjacent text has the same meaning. */
 export function StatusIcon({ urgency }: { urgency: Urgency }) {
   return h(
     "svg",
@@ -21,7 +21,7 @@ export function StatusIcon({ urgency }: { urgency: Urgency }) {
 
 type NumericCellProps = { children?: ComponentChildren; label: string; unit?: string };
 
-/** A table cell for a number. Narrow screens hide the column titles and show `label` and `unit` instead. */
+/** Narrow screens hide the column titles and show `label` and `unit` instead. */
 export function NumericCell({ children, label, unit = "" }: NumericCellProps) {
   const shownUnit = children === NO_VALUE ? "" : unit;
   return h("td", { class: "figure", "data-label": label, "data-unit": shownUnit }, children);

@@ -8,7 +8,6 @@ interface ProblemBannerProps {
   readonly tokenGiven: (token: string) => void;
 }
 
-/** Explains why the latest request failed and how to fix it. Shows the token form after a 401. */
 export function ProblemBanner({ problem, hasAnswer, tokenGiven }: ProblemBannerProps) {
   if (problem === undefined) return null;
   if (problem.status === 401) return h(TokenForm, { refusal: problem.message, tokenGiven });

@@ -24,7 +24,6 @@ const VERSION_TITLES = [
 
 type Page = Pages["routes?"];
 
-/** Shows a service's rollout, and its traffic by rule and backend. Renders nothing if neither exists. */
 export function Routes({ query }: { query: string }) {
   const {
     rollout,

@@ -48,7 +48,6 @@ const LATENCIES = [
 
 type ServiceViewProps = ServiceName & Omit<KnownServiceProps, "service">;
 
-/** Shows one service's traffic, instances, callers and callees. */
 export function ServiceView({ namespace, name, ...props }: ServiceViewProps) {
   const service = props.services.find((one) => one.namespace === namespace && one.name === name);
   if (service === undefined) return h(UnknownService, { namespace, name });

@@ -34,7 +34,6 @@ const COLUMNS: readonly Column<ReturnType<typeof sortByTrouble>[number]>[] = [
 
 type ServicesViewProps = { services: readonly Service[]; search: string };
 
-/** Lists all services, starting with those that have problems. */
 export function ServicesView({ services, search }: ServicesViewProps) {
   const trends = usePolled("trends", TRENDS_MS).answer;
   const all = useMemo(() => sortByTrouble(services), [services]);

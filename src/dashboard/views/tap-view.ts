@@ -27,7 +27,6 @@ const TITLES = [
 
 type TapViewProps = { namespace: string; name: string; query: Address["query"] };
 
-/** Shows the live requests to one service that pass through agents, newest first. */
 export function TapView({ namespace, name, query }: TapViewProps) {
   const { only = "", agent = "" } = query;
   const [isPaused, setPaused] = useState(false);
@@ -76,7 +75,7 @@ export function TapView({ namespace, name, query }: TapViewProps) {
   ];
 }
 
-/** Polls the live requests that match `filter`. Changing the filter clears the list. */
+/** Changing the filter clears the list. */
 function useTap(filter: string, isPaused: boolean) {
   const empty = useMemo(
     () => ({ filter, tapped: EMPTY_TAP, problem: undefined as string | undefined }),
@@ -121,7 +120,6 @@ function AgentChoice({ agent, ids, choose }: AgentChoiceProps) {
 
 type CoverageProps = { tapped: TapState; problem: string | undefined; isPaused: boolean };
 
-/** Shows how many agents are tapped, and warns about requests that may be missing. */
 function Coverage({ tapped, problem, isPaused }: CoverageProps) {
   const warnings = problem === undefined ? tapped.gaps : [`Cannot show live requests: ${problem}`];
   return h("div", { class: "coverage" }, [

@@ -4,7 +4,7 @@ const canvas = document.createElement("canvas").getContext("2d");
 
 let family = "";
 
-/** Returns the width of the text in pixels. `font` is a CSS weight and size, such as `600 14px`. */
+/** In pixels. `font` is a CSS weight and size, such as `600 14px`. */
 export function textWidth(text: string, font: string): number {
   if (canvas === null) return text.length * 10;
   family ||= getComputedStyle(document.body).fontFamily;
@@ -12,7 +12,7 @@ export function textWidth(text: string, font: string): number {
   return canvas.measureText(text).width;
 }
 
-/** Shortens the text with an ellipsis until it fits into `width` pixels. */
+/** @param width in pixels */
 export function truncateText(text: string, width: number, font: string): string {
   let shown = text;
   for (let length = text.length - 1; length > 0 && textWidth(shown, font) > width; length--)

@@ -40,7 +40,6 @@ interface TopologyViewProps {
   readonly group: string;
 }
 
-/** Shows the calls between services as a map and as a table. */
 export function TopologyView({ services, focus, namespace, group }: TopologyViewProps) {
   /** The text in the search field, until it matches a service name. */
   const [typed, setTyped] = useState<string | undefined>(undefined);
@@ -130,7 +129,7 @@ function NoCalls({ focus }: { focus: string }) {
   ]);
 }
 
-/** Lists the map's edges in a table, as a text alternative to the map. */
+/** A text alternative to the map. */
 function Calls({ graph, isOpen }: { graph: CallGraph; isOpen: boolean }) {
   const rows = [...graph.edges].sort((a, b) => (edgeKey(a) < edgeKey(b) ? -1 : 1));
   return h("details", { open: isOpen }, [

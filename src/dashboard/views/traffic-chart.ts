@@ -10,7 +10,7 @@ const SHORT_GAP = 24;
 /** A fixed width that fits `10,000`, so that stacked charts are aligned. */
 const AXIS_WIDTH = 56;
 
-/** A line of a chart. `colour` is the name of a CSS custom property in page.css. */
+/** `colour` is the name of a CSS custom property in page.css. */
 type Line = {
   readonly label: string;
   readonly colour: string;
@@ -29,7 +29,7 @@ interface ChartProps {
   readonly unit: string;
 }
 
-/** A time series chart. Screen readers announce its latest values. */
+/** Screen readers announce the chart's latest values. */
 export function TrafficChart(props: ChartProps) {
   const { title, lines, columns, unit, format } = props;
   const place = useRef<HTMLDivElement>(null);
@@ -167,7 +167,6 @@ function timesOf({ columns, spanSeconds }: ChartProps): [number, number] {
   return [end - spanSeconds, end];
 }
 
-/** Formats an axis label. Omits the seconds if the chart spans more than ten minutes. */
 function timeOf(seconds: number, { spanSeconds }: ChartProps): string {
   return spanSeconds > 600 ? clock(seconds).slice(0, 5) : clock(seconds);
 }
@@ -177,7 +176,6 @@ function clock(seconds: number): string {
   return new Date(seconds * 1_000).toLocaleTimeString("en-GB");
 }
 
-/** A uPlot plugin that shows the values at the cursor. */
 function tooltip(latest: { readonly current: ChartProps }): uPlot.Plugin {
   const box = document.createElement("div");
   box.className = "tooltip";
