@@ -33,7 +33,8 @@ import { natsShape, natsViolations } from "./nats-fields.ts";
 const DEFAULT_PORT = 7400;
 const LISTEN = "<host:port> listen address for the gRPC API";
 const REPLICA_ID = "<id> unique ID of this control plane replica";
-const STATE_DIR = "<dir> directory in which registrations and other state persist across restarts";
+const STATE_DIR =
+  "<dir> directory in which registrations and other state persist across restarts; a replica that runs its own NATS server uses .weir/server by default";
 
 export const schema = z.object({
   listen: setting(address.default(`127.0.0.1:${DEFAULT_PORT}`), LISTEN),

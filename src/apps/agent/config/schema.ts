@@ -61,7 +61,7 @@ export const proxyShape = {
   ),
   stateDir: setting(
     z.string().min(1).default(".weir/agent"),
-    "<dir> directory in which the agent caches the last known endpoints",
+    "<dir> directory for the last known endpoints and the identity of the agent; with --port, the default is .weir/agent-PORT",
   ),
   // Proxies on this machine are trusted, because other machines cannot use a loopback address.
   trustForwardedFor: setting(

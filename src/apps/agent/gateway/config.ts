@@ -46,7 +46,7 @@ export const gatewaySchema = z.strictObject({
   ),
   stateDir: setting(
     z.string().min(1).default(".weir/gateway"),
-    "<dir> directory in which the gateway caches the last known routes and endpoints",
+    "<dir> directory for the last known routes and endpoints, the identity and the ACME certificates of the gateway",
   ),
   // Empty by default, because clients of a public port may claim any address.
   trustForwardedFor: setting(
