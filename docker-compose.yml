@@ -123,6 +123,8 @@ x-secure-member: &secure-member
 x-secure-echo: &secure-echo
   <<: *secure-member
   command: [echo, agent, --service, echo, --port, "8080", --health, /, --, node, /srv/echo.mjs]
+  # The agent also waits up to 45 s for its command to stop.
+  stop_grace_period: 90s
   environment: { ECHO_HOST: 127.0.0.1 }
 
 services:
