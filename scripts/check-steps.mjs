@@ -83,7 +83,7 @@ function compareTrees(fresh, committed) {
 const PERSON_WORDS = /\b(who|whoever|whom|nobody|somebody|everybody|anybody|he|him|his)\b/gi;
 
 /** Those that are there, about operators and callers. May only fall. */
-const PERSON_WORDS_LEFT = 7;
+const PERSON_WORDS_LEFT = 5;
 
 async function plainWords() {
   const { stdout } = await runCommand("git", [
