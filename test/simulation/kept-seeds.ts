@@ -49,4 +49,5 @@ export const REGRESSION_SEEDS: readonly { readonly seed: number; readonly found:
   { seed: 4285, found: "a write filled the store while another one released the reserve" },
   { seed: 4546, found: "a drain did not wait for a replica that was unheard since the start" },
   { seed: 50032, found: "an undrain lowered the content version that an agent remembered" },
+  { seed: 50105, found: "replicas that lost their disks in a partition gave out the whole rate" },
 ];

@@ -53,7 +53,7 @@ export const LIMITS: Feature<"shift_demand"> = {
       }),
     );
     world.eachSecond(() => {
-      for (const caller of callers) sendRequests(caller, world.timeline.nowMs);
+      for (const caller of callers) sendRequests(caller, world);
       checkExcess(world, callers);
     });
     return {
@@ -78,12 +78,20 @@ function fairShare({ perSecond }: Caller, all: readonly Caller[]): number {
   return perSecond / all.reduce((sum, one) => sum + one.perSecond, 0);
 }
 
-function sendRequests(caller: Caller, nowMs: number): void {
+/** A replica that lost its disk during a partition cannot know that there are replicas on the other side. */
+function hasUnawareReplica({ fired, replicas }: World): boolean {
+  const isUnaware = ({ plane }: (typeof replicas)[number]): boolean =>
+    (plane?.admin.cluster()?.members.length ?? replicas.length) < replicas.length;
+  return fired.has("lost_disk") && replicas.some(isUnaware);
+}
+
+function sendRequests(caller: Caller, world: World): void {
   const { plane, process } = caller.agent;
   const allowance = plane?.limitsOf(SERVICE)?.rates[0]?.limiter.allowanceOf("");
   if (allowance === undefined || !process.isRunning) return;
   allowance.count += caller.perSecond;
-  if (allowance.share > 1.1 * caller.share) caller.roseAtMs = nowMs;
+  if (allowance.share > 1.1 * caller.share)
+    caller.roseAtMs = hasUnawareReplica(world) ? Number.POSITIVE_INFINITY : world.timeline.nowMs;
   caller.share = allowance.share;
 }
 
