@@ -168,7 +168,7 @@ export interface Exchange {
   readonly traceparent?: string;
   /** The `grpc-status` header of a non-gRPC response, which gRPC-Web sends with HTTP status 200. */
   readonly webStatus?: number | undefined;
-  /** Whether the response declares its length, and is therefore not a stream. Default: `false`. */
+  /** Whether the response declares its length, and is therefore not a stream. */
   readonly hasLength: boolean;
   /**
    * The time since an HTTP/1.1 client half-closed before the response. It may have disconnected or just finished
@@ -195,8 +195,7 @@ export interface Exchange {
   header(name: string): string;
 
   /**
-   * Adds a header, once per value, to the next attempt's response, replacing any header added earlier. Not implemented
-   * where the client would not see headers.
+   * Adds a header, once per value, to the next attempt's response, replacing any header added earlier.
    * @param name in lower case.
    */
   addHeader(name: string, values: readonly string[]): void;
@@ -230,7 +229,7 @@ export interface Exchange {
 
   /** Aborts a request whose access was revoked, ending its attempt as `client-gone`. Only inbound traffic needs this. */
   revoke?(message: string): void;
-  /** Ends the exchange with a response that appears to come from the service. Not implemented for TCP connections. */
+  /** Ends the exchange with a response that appears to come from the service. */
   respond(response: OwnResponse): void;
 
   /**

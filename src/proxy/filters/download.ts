@@ -4,7 +4,7 @@ import type { TokenTools } from "./filter-dependencies.ts";
 
 export const download: TokenTools["download"] = async (uri, { timeoutMs, maxBodyBytes }) => {
   try {
-    const response = await sendRequest(uri, { timeoutMs, maxBodyBytes, agent: "environment" });
+    const response = await sendRequest(uri, { timeoutMs, maxBodyBytes, usesProxy: true });
     const headers = Object.entries(response.headers).map(
       ([name, value]) => [name, String(value)] as const,
     );

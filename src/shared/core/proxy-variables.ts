@@ -1,4 +1,4 @@
-type Environment = Readonly<Record<string, string | undefined>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Loopback hosts, and cloud metadata services, which respond only to direct requests from the machine. */
 const NEVER_PROXIED = [

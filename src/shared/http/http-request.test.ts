@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
-import { gzipSync } from "node:zlib";
-import { expect, onTestFinished, test } from "vitest";
+import { type AddressInfo, connect } from "node:net";
+import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { sendRequest } from "./http-request.ts";
 
 const LIMITS = { timeoutMs: 30_000, maxBodyBytes: 100 };
@@ -33,6 +33,7 @@ test.each([
 test.each<[string, RequestListener]>([
   ["the headers", () => undefined],
   ["the body", (_, response) => void response.write("a")],
+  ["a body without a length", ({ socket }) => void socket.write("HTTP/1.1 200 OK\r\n\r\na")],
 ])("the timeout covers a server that stalls before the end of %s", async (_, listener) => {
   const request = sendRequest(await serve(listener), { ...LIMITS, timeoutMs: 50 });
   await expect(request).rejects.toThrow("no response within 50 ms");
@@ -41,4 +42,67 @@ test.each<[string, RequestListener]>([
 test("a response that breaks off is an error", async () => {
   const url = await serve((_, response) => response.write("a", () => response.destroy()));
   await expect(sendRequest(url, LIMITS)).rejects.toThrow("aborted");
+});
+
+test.each([
+  ["GZIP", gzipSync("text"), "text"],
+  ["deflate", deflateSync("text"), "text"],
+  ["br", brotliCompressSync("text"), "text"],
+  ["gzip", "", ""],
+  ["br", "", ""],
+])("a body with the coding %s is decompressed (case %#)", async (coding, body, text) => {
+  const url = await serve((_, response) =>
+    response.writeHead(200, { "content-encoding": coding }).end(body),
+  );
+  expect(String((await sendRequest(url, LIMITS)).body)).toBe(text);
+});
+
+test("a DELETE request declares the length of its body", async () => {
+  const url = await serve((request, response) => request.pipe(response));
+  expect(String((await sendRequest(url, { ...LIMITS, method: "DELETE", body: "ä" })).body)).toBe(
+    "ä",
+  );
+});
+
+test("a protocol switch fails the request at once", async () => {
+  const head = "HTTP/1.1 101 Switching\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n";
+  const url = await serve(({ socket }) => socket.write(head));
+  await expect(sendRequest(url, LIMITS)).rejects.toThrow("the server switched protocols");
+});
+
+test("a request follows Node's proxy variables, and its errors hide the proxy's password", async () => {
+  const url = await serve((_, response) => response.end("ok"));
+  const tunnels: (string | undefined)[] = [];
+  const proxy = createServer().listen(0, "127.0.0.1");
+  proxy.on("connect", (request, socket) => {
+    tunnels.push(request.url);
+    if (request.url !== new URL(url).host) return void socket.end("HTTP/1.1 403 No\r\n\r\n");
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    const target = connect(Number(new URL(url).port), "127.0.0.1");
+    socket
+      .on("error", () => undefined)
+      .pipe(target.on("error", () => undefined))
+      .pipe(socket);
+  });
+  await once(proxy, "listening");
+  onTestFinished(() => void proxy.close());
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const address = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const variables = {
+    NODE_USE_ENV_PROXY: "1",
+    http_proxy: `http://bob:secret@${address}`,
+    https_proxy: "",
+    no_proxy: "",
+  };
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  const options = { ...LIMITS, usesProxy: true };
+
+  expect(String((await sendRequest(url, options)).body)).toBe("ok");
+  await expect(sendRequest("https://localhost:1/", options)).rejects.toThrow(
+    new Error(`the proxy ${address}: it responded HTTP/1.1 403 No`),
+  );
+  await sendRequest(url, LIMITS);
+  vi.stubEnv("no_proxy", "example.test 127.0.0.1");
+  await sendRequest(url, options);
+  expect(tunnels).toEqual([new URL(url).host, "localhost:1"]);
 });

@@ -1,9 +1,17 @@
-import { once } from "node:events";
+import { addAbortListener, once } from "node:events";
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { request as requestWithTls } from "node:https";
-import { pipeline } from "node:stream";
-import { createSecureContext, getCACertificates, type SecureContext } from "node:tls";
-import { createGunzip } from "node:zlib";
+import { pipeline, type Readable } from "node:stream";
+import {
+  connect as connectTls,
+  createSecureContext,
+  getCACertificates,
+  type SecureContext,
+} from "node:tls";
+import { constants, createBrotliDecompress, createUnzip } from "node:zlib";
+import { withoutBrackets } from "../core/host-port.ts";
+import { serverIdentity } from "../listener/tls-options.ts";
+import { connectThroughProxy, nodeProxyFor } from "../network/proxy-tunnel.ts";
 import type { ClientCertificate } from "../tls/certificates.ts";
 import { request as requestInPlaintext } from "./node-http.ts";
 
@@ -22,11 +30,12 @@ export interface HttpRequest {
     readonly servername?: string;
     readonly rejectUnauthorized?: boolean;
   };
-  /**
-   * The connection pool. By default, the request uses its own direct connection. `"environment"` also
-   * follows Node's proxy variables (`NODE_USE_ENV_PROXY`).
-   */
-  readonly agent?: Agent | "environment";
+  /** The connection pool. By default, the request uses its own connection. */
+  readonly agent?: Agent;
+  /** Whether the request follows Node's proxy variables (`NODE_USE_ENV_PROXY`). */
+  readonly usesProxy?: boolean;
+  /** Replaces the URL's host, which cannot have an IPv6 zone. */
+  readonly hostname?: string;
   readonly signal?: AbortSignal;
 }
 
@@ -50,36 +59,82 @@ export function trustContext({ ca, cert, key }: Partial<ClientCertificate> = {})
 
 /** Sends one request and reads its response. It follows no redirect, and rejects only if no complete response arrives. */
 export async function sendRequest(url: string, options: HttpRequest): Promise<HttpResponse> {
-  const { method = "GET", timeoutMs, agent = false, tls } = options;
-  const isTls = new URL(url).protocol === "https:";
-  // The timer of `AbortSignal.timeout` would outlive the request.
-  const deadline = new AbortController();
-  const timer = setTimeout(() => deadline.abort(), timeoutMs).unref();
-  const signals = [deadline.signal, ...(options.signal ? [options.signal] : [])];
+  const { timeoutMs, signal } = options;
+  signal?.throwIfAborted();
+  // The timer of `AbortSignal.timeout` would outlive the request, and `AbortSignal.any` leaks in Node 22.
+  const ending = new AbortController();
+  const timeOut = (): void => ending.abort(new Error(`no response within ${timeoutMs} ms`));
+  const timer = setTimeout(timeOut, timeoutMs).unref();
+  const listener = signal && addAbortListener(signal, () => ending.abort(signal.reason));
   try {
-    const request = (isTls ? requestWithTls : requestInPlaintext)(url, {
-      method,
-      // A server may close an idle connection just as a rare request reuses it.
-      headers: {
-        "user-agent": "weir",
-        accept: "*/*",
-        ...(agent === "environment" && { connection: "close" }),
-        ...options.headers,
-      },
-      signal: AbortSignal.any(signals),
-      ...(agent !== "environment" && { agent }),
-      ...(isTls && { ...tls, secureContext: tls?.secureContext ?? trustContext() }),
-    });
-    // An error after the response headers also fails the response, which reports it.
-    request.on("error", () => undefined).end(options.body);
-    const [response] = await once(request, "response", { signal: deadline.signal });
-    const { statusCode: status = 0, headers } = response as IncomingMessage;
-    return { status, headers, body: await readBody(response, options) };
+    const response = await startRequest(new URL(url), options, ending.signal);
+    const body = await readBody(response, options);
+    // An abort looks like the regular end of a body that has no declared length.
+    ending.signal.throwIfAborted();
+    return { status: response.statusCode ?? 0, headers: response.headers, body };
   } catch (error) {
-    throw deadline.signal.aborted ? new Error(`no response within ${timeoutMs} ms`) : error;
+    throw ending.signal.aborted ? ending.signal.reason : error;
   } finally {
     clearTimeout(timer);
+    listener?.[Symbol.dispose]();
   }
+}
+
+async function startRequest(
+  url: URL,
+  options: HttpRequest,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  const { method = "GET", body, agent = false, hostname = withoutBrackets(url.hostname) } = options;
+  const tls = url.protocol === "https:" && {
+    secureContext: options.tls?.secureContext ?? trustContext(),
+    ...options.tls,
+  };
+  // biome-ignore lint/style/noProcessEnv: Node's proxy variables apply to the whole process, as they do for `fetch`.
+  const proxy = options.usesProxy && nodeProxyFor(url, process.env, process.execArgv);
+  const defaultPort = tls ? 443 : 80;
+  const target = { host: hostname, port: Number(url.port || defaultPort) };
+  const tunnel = proxy && (await connectThroughProxy(proxy, target, signal));
+  const request = (tls ? requestWithTls : requestInPlaintext)(url, {
+    method,
+    hostname,
+    defaultPort,
+    headers: {
+      "user-agent": "weir",
+      accept: "*/*",
+      "accept-encoding": "identity",
+      ...(body !== undefined && { "content-length": Buffer.byteLength(body) }),
+      ...options.headers,
+    },
+    signal,
+    ...tls,
+    ...(tunnel
+      ? {
+          createConnection: () =>
+            tls ? connectTls({ socket: tunnel, ...serverIdentity(hostname), ...tls }) : tunnel,
+        }
+      : { agent }),
+  });
+  // An error after the response headers also fails the response, which reports it.
+  request.on("error", () => undefined).end(body);
+  request.on("upgrade", (_, socket) => {
+    socket.destroy();
+    request.emit("error", new Error("the server switched protocols"));
+  });
+  const [response] = await once(request, "response", { signal });
+  return response;
+}
+
+/** Object stores send a compressed file as it was stored, whatever the client accepts. */
+function decompressed(response: IncomingMessage): Readable {
+  const coding = response.headers["content-encoding"]?.toLowerCase() ?? "";
+  if (!["gzip", "x-gzip", "deflate", "br"].includes(coding)) return response;
+  // These flush modes accept an empty body.
+  const decoder =
+    coding === "br"
+      ? createBrotliDecompress({ finishFlush: constants.BROTLI_OPERATION_FLUSH })
+      : createUnzip({ finishFlush: constants.Z_SYNC_FLUSH });
+  return pipeline(response, decoder, () => undefined);
 }
 
 async function readBody(
@@ -88,11 +143,7 @@ async function readBody(
 ): Promise<Buffer> {
   const parts: Buffer[] = [];
   let length = 0;
-  // Object stores send a compressed file as it was stored, whatever the client accepts.
-  const isCompressed = response.headers["content-encoding"] === "gzip";
-  for await (const part of isCompressed
-    ? pipeline(response, createGunzip(), () => undefined)
-    : response) {
+  for await (const part of decompressed(response)) {
     parts.push(part);
     length += part.length;
     if (length <= maxBodyBytes) continue;

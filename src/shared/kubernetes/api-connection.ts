@@ -4,11 +4,11 @@ import { text } from "node:stream/consumers";
 import { MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
 import { shortened } from "../core/text.ts";
 import { errorText } from "../network/error-text.ts";
+import { connectThroughProxy } from "../network/proxy-tunnel.ts";
 import type { Clock } from "../timing/clock.ts";
 import type { KubernetesKind } from "./core/object.ts";
 import type { ClusterAccess, Credential } from "./credentials.ts";
 import type { ObjectFilter } from "./kubernetes-api-types.ts";
-import { connectThroughProxy } from "./proxy-tunnel.ts";
 
 /** The default idle timeout of a request: half of the API server's own limit. A page takes well under a second. */
 const SILENCE_MS = 30_000;

@@ -5,6 +5,7 @@ import { parse } from "yaml";
 import { z } from "zod";
 import { joinHostPort } from "../core/host-port.ts";
 import { MeshError } from "../core/mesh-error.ts";
+import { PROXY_PORTS, proxyFromEnvironment } from "../network/proxy-tunnel.ts";
 import {
   type ClusterAccess,
   type CredentialSource,
@@ -12,7 +13,6 @@ import {
   pluginCredentials,
   readCredentialFile,
 } from "./credentials.ts";
-import { PROXY_PORTS, proxyFromEnvironment } from "./proxy-tunnel.ts";
 
 const ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 

@@ -5,7 +5,8 @@ export class SerialQueue {
   run<Result>(task: () => Result | Promise<Result>): Promise<Result> {
     const result = this.#last.then(task);
     this.#last = result.then(ignore, ignore);
-    return result;
+    // A derived promise, so that a rejection which the caller ignores is still reported as unhandled.
+    return result.then((value) => value);
   }
 
   /** Resolves when the tasks queued so far have ended. Never rejects. */

@@ -37,6 +37,7 @@ export interface RequestSum extends LatencySum {
   readonly results: ResultCount[];
 }
 
+/** @param sums cover the requests that ended within the last `seconds` */
 export function requestStatsOf(sums: readonly RequestSum[], seconds: number): RequestStats {
   const results = mergedResults(sums.flatMap((sum) => sum.results));
   const times: LatencySum = { latency: [], latencySumMs: 0 };

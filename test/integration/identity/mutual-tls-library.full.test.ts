@@ -9,7 +9,7 @@ import { echoServers } from "../../support/proxy/echo-server.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
 
 // Mocked so that the tests control when a certificate is renewed.
-vi.mock("../../../src/identity/joined-identity.ts", () => ({ joinedIdentity: vi.fn() }));
+vi.mock("../../../src/identity/joined-identity.ts", () => ({ openJoinedIdentity: vi.fn() }));
 
 async function joinedLibraries() {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");

@@ -9,7 +9,7 @@ import type { TLSSocket } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { KubernetesObject } from "../../../src/shared/kubernetes/core/object.ts";
 import { openKubernetes } from "../../../src/shared/kubernetes/kubernetes-api.ts";
-import { proxyFromEnvironment } from "../../../src/shared/kubernetes/proxy-tunnel.ts";
+import { proxyFromEnvironment } from "../../../src/shared/network/proxy-tunnel.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";

@@ -178,7 +178,8 @@ async function page(
   path: string,
 ): Promise<{ status: number; body: string } | undefined> {
   const get = (scheme: string): Promise<HttpResponse> =>
-    sendRequest(`${scheme}://${address}${path}`, {
+    sendRequest(`${scheme}://${address.replace(/%.*]/, "]")}${path}`, {
+      hostname: splitHostPort(address).host,
       timeoutMs: PAGE_TIMEOUT_MS,
       maxBodyBytes: MAX_PAGE_BYTES,
       tls: { rejectUnauthorized: false },

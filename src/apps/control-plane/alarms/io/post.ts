@@ -46,14 +46,15 @@ export async function post({ body, secret, ...more }: Post): Promise<SendResult>
       timeoutMs: TIMEOUT_MS,
       maxBodyBytes: MAX_ANSWER,
       truncatesBody: true,
-      agent: "environment",
+      usesProxy: true,
     });
     const answer = response.body.toString();
     const { status } = response;
     if (status >= 300 && status < 400) {
       return failed(`redirects (${status}); use the address that it redirects to`);
     }
-    if (status >= 400) return failed(`responded with ${status}`, retryAfterMs(response));
+    if (status < 200 || status >= 400)
+      return failed(`responded with ${status}`, retryAfterMs(response));
     const problem = problemIn(answer);
     return problem === ""
       ? { isSent: true, response: shown(answer) }

@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import { Agent as TlsAgent } from "node:https";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import {
@@ -50,6 +51,7 @@ export class RegistryClient {
 
   constructor(access: RegistryAccess) {
     this.#access = access;
+    setMaxListeners(0, this.#closed.signal);
     const pool = { keepAlive: true, maxSockets: MAX_CONNECTIONS, timeout: IDLE_MS };
     const isTls = new URL(access.url).protocol === "https:";
     this.#connections = isTls ? new TlsAgent(pool) : new Agent(pool);
@@ -96,7 +98,7 @@ export class RegistryClient {
       const fix = /CERT|SIGNATURE/.test(code) ? "; name its CA with --from-ca" : "";
       throw this.#error("UNREACHABLE", `does not answer: ${message}${fix}`);
     });
-    const [statusCode, text] = [answer.status, answer.body.toString()];
+    const [statusCode, text] = [answer.status, new TextDecoder().decode(answer.body)];
     if (statusCode >= 200 && statusCode < 300)
       return { headers: answer.headers, json: parsed(text) };
     const why = `answers ${statusCode}: ${text.trim().slice(0, QUOTED_CHARACTERS)}`;

@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { BlockList, connect, isIP, type Socket } from "node:net";
+import { addAbortSignal } from "node:stream";
 import { connect as connectTls } from "node:tls";
 import { type HostPort, joinHostPort, withoutBrackets } from "../core/host-port.ts";
 import { isThisMachine } from "../core/loopback.ts";
-import { findNoProxyEntry } from "../core/proxy-variables.ts";
-import { errorText } from "../network/error-text.ts";
-import type { Environment } from "./credentials.ts";
+import { type Environment, findNoProxyEntry } from "../core/proxy-variables.ts";
+import { errorText } from "./error-text.ts";
 
 /** The schemes that kubectl accepts, with their default ports. */
 export const PROXY_PORTS: Readonly<Record<string, number>> = {
@@ -31,6 +31,24 @@ export function proxyFromEnvironment(server: string, env: Environment): string |
   return proxy.includes("://") ? proxy : `http://${proxy}`;
 }
 
+/** The proxy that Node's `fetch` would take from the environment for this URL. */
+export function nodeProxyFor(
+  url: URL,
+  env: Environment,
+  nodeFlags: readonly string[],
+): URL | undefined {
+  const flags = [...nodeFlags, env["NODE_OPTIONS"]].join(" ");
+  if (env["NODE_USE_ENV_PROXY"] !== "1" && !flags.includes("--use-env-proxy")) return undefined;
+  const forTls = url.protocol === "https:" && (env["https_proxy"] ?? env["HTTPS_PROXY"]);
+  const proxy = forTls || (env["http_proxy"] ?? env["HTTP_PROXY"]);
+  const names = [
+    withoutBrackets(url.hostname),
+    url.hostname,
+    `${url.hostname}:${url.port || PROXY_PORTS[url.protocol]}`,
+  ];
+  return proxy && findNoProxyEntry(env, names) === undefined ? new URL(proxy) : undefined;
+}
+
 function isInNetwork(host: string, network: string): boolean {
   const [, address = "", bits = ""] = /^(.+)\/(\d+)$/.exec(network) ?? [];
   const version = isIP(host);
@@ -42,13 +60,18 @@ function isInNetwork(host: string, network: string): boolean {
 }
 
 /** Connects to `target` through a proxy. @throws Error that names the proxy, without its password */
-export async function connectThroughProxy(proxy: URL, target: HostPort): Promise<Socket> {
+export async function connectThroughProxy(
+  proxy: URL,
+  target: HostPort,
+  signal?: AbortSignal,
+): Promise<Socket> {
   const host = withoutBrackets(proxy.hostname);
   const port = Number(proxy.port || PROXY_PORTS[proxy.protocol]);
   const socket: Socket =
     proxy.protocol === "https:"
       ? connectTls({ host, port, servername: isIP(host) === 0 ? host : "" })
       : connect({ host, port });
+  if (signal !== undefined) addAbortSignal(signal, socket);
   const giveUp = (): void => void socket.destroy(new Error("it did not respond"));
   const timer = setTimeout(giveUp, HANDSHAKE_MS).unref();
   const login = [proxy.username, proxy.password].map(decodeURIComponent);
