@@ -56,7 +56,7 @@ const OF_ALARMS_ONLY: readonly Rule[] = [
 
 export const CATALOGUE: readonly Rule[] = [...OF_SHARED_FACTS, ...OF_ALARMS_ONLY];
 
-/** The rules for `weir check` and the dashboard. Alarm-only rules report their findings even before they fire. */
+/** The rules for `weir check` and the dashboard. Alarm-only rules list their alarms, even those not yet firing. */
 export const FINDING_RULES: readonly Rule[] = [
   ...OF_SHARED_FACTS,
   ...OF_ALARMS_ONLY.map(

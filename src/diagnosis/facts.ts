@@ -39,7 +39,7 @@ export interface MeshFacts {
   readonly ca?: CaExpiryStatus | undefined;
   readonly rollouts?: readonly RolloutFacts[];
   readonly gatewayCertificates?: readonly GatewayCertificateFacts[];
-  /** Routes in which one rule captures requests that a guarded rule should handle. */
+  /** Routes in which another rule matches requests that should reach a rule with an authorization filter. */
   readonly bypassedRoutes?: MeshFacts["failingRoutes"];
   readonly failingRoutes?: readonly {
     readonly name: string;

@@ -152,7 +152,7 @@ export const FLEET_RULES: readonly Rule[] = [
     why: "Registered instances receive no requests through the mesh.",
     find: ofAgents((agents, facts) =>
       findingIf(
-        // Agents of other replicas are not listed here.
+        // `agents` omits the agents of other replicas, so this rule applies only without other replicas.
         agents.every(({ isDataPlane }) => !isDataPlane) && !hasOthers(facts),
         () => ({
           subject: "agents",

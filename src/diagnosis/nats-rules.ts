@@ -24,7 +24,7 @@ const RTT_WARNING_MS = 50;
 /** Heartbeats are sent every second, so at this round-trip time their sender is soon suspected. */
 const RTT_ERROR_MS = 1_000;
 
-/** This many reconnects, the latest within five minutes, are more than one NATS restart explains. */
+/** One NATS restart cannot explain this many reconnects. Reported only if the latest was within five minutes. */
 const FLAPS = 3;
 const A_MOMENT_MS = 5 * 60_000;
 
@@ -62,7 +62,7 @@ function hostAndPort({ server }: BusSummary): string {
   return url === null ? "HOST 4222" : `${url.hostname} ${url.port || "4222"}`;
 }
 
-/** One finding per version, because a server can be known by both its client port and its monitoring port. */
+/** Reports one finding per NATS version, because a server may be listed under both its client and monitoring port. */
 function outdatedServers({ cluster, natsServers = [] }: MeshFacts): RuleViolation[] | undefined {
   if (cluster?.bus === undefined) return cluster && [];
   const { server, serverVersion } = cluster.bus;

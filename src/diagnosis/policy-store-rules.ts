@@ -3,7 +3,7 @@ import type { PolicyProblemKind, PolicyStoreState } from "../shared/nats/policy-
 import type { MeshFacts } from "./facts.ts";
 import { findingIf, isWithoutNats, type Rule, type RuleViolation, toSentence } from "./rule.ts";
 
-/** Three copies keep a majority when one is lost. */
+/** With three JetStream replicas, a majority survives the loss of one. */
 const COPIES = 3;
 
 /** The storage usage that triggers a warning. It leaves time to act, as policies need only a few hundred kilobytes. */

@@ -30,7 +30,7 @@ export interface Rule<Facts = MeshFacts> {
   readonly title: string;
   /** Why the fault matters, in one sentence. */
   readonly why: string;
-  /** Makes the rule an alarm with the same severity. Its subjects must be stable: replicas and settings refer to them. */
+  /** Makes the rule an alarm of the same severity. Replicas and settings refer to subjects, so keep subjects stable. */
   readonly alarm?: AlarmTerms;
   /** The id of a more general rule whose alarm this rule raises. */
   readonly raises?: string;

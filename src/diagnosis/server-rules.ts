@@ -234,7 +234,7 @@ export const SERVER_RULES: readonly Rule[] = [
   },
 ];
 
-/** Whether a degradation is an unwritable or replaced NATS policy store, which the policy store rules report. */
+/** Whether the problem `what` is an unwritable or replaced NATS policy store, which other rules report. */
 function isOfNats(what: string, store: ServerState["policyStore"]): boolean {
   return (
     store?.kind === "nats" &&

@@ -9,7 +9,7 @@ import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
 import { kubectlFor } from "./pods.ts";
 import { abbreviateList, type Rule, type RuleViolation, weirCommand } from "./rule.ts";
 
-/** Omits the default namespace. */
+/** Formats a service name for the command line, omitting the default namespace. */
 export function cliServiceName({ namespace, name }: { namespace: string; name: string }): string {
   return namespace === DEFAULT_NAMESPACE ? name : `${namespace}/${name}`;
 }

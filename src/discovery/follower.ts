@@ -10,7 +10,7 @@ export interface Follower {
   /**
    * Called once for each new version of a service, after the view is updated.
    * @param before the previous endpoints version, or the current version if only the defaults changed
-   * @returns whether any agent follows the service; if not, the next change can be delayed longer
+   * @returns whether any agent follows the service; if none does, the next change may be delayed longer
    */
   changed(view: ServiceView, before: number): boolean;
   /** Called when `isComplete` becomes true, after which an unlisted service is known not to exist. */

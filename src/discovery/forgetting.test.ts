@@ -44,7 +44,7 @@ test("a service without instances is removed after the retention period, with it
   expect(sizes()).toEqual([0, 0, 0]);
 });
 
-test("a watcher of all services is notified of a removed service, does not pin it, and receives it when it returns", async () => {
+test("a removed service is announced to a watcher of all services, freed, and sent again when it returns", async () => {
   const { clock, plane, comeAndGo } = aMesh();
   clock.advance(10);
   const agent = new TestAgent(plane, "gateway", false);

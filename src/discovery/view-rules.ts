@@ -26,7 +26,7 @@ export function rulesOf(view: ServiceView): Compiled {
 
 const guardless = new WeakMap<ServiceRules, ServiceRules>();
 
-/** The rules for clients that apply no filters. */
+/** Returns a service's routing rules for clients that cannot run route filters. */
 export function guardlessRulesOf(view: ServiceView): ServiceRules | undefined {
   const { rules } = rulesOf(view);
   if (rules?.isGuarded !== true) return rules;

@@ -171,7 +171,7 @@ export class DrainWaits {
     return drainVerdict({ ...own, pending }, polls.reports());
   }
 
-  /** For an ended registration that the view has dropped, returns the newest version, which excludes it. */
+  /** Returns `newestVersion` if the registration has ended and the view has dropped it; otherwise `undefined`. */
   #endedSince(question: DrainQuestion, newestVersion: number): number | undefined {
     const { tombstones } = this.#options.registry;
     const { service, instanceId, registrationId } = question;

@@ -2,7 +2,7 @@ import type { Trust } from "../shared/core/trust.ts";
 
 /** A client of an inbound port with mutual TLS. */
 export interface Caller {
-  /** Its verified SPIFFE ID; `""` without a valid certificate. */
+  /** The caller's verified SPIFFE ID; `""` without a valid certificate. */
   readonly id: string;
   /** The reason to reject the caller regardless of access rules; `undefined` if the caller is trusted. */
   readonly distrust: string | undefined;

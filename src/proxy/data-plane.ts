@@ -210,7 +210,7 @@ export class DataPlane {
     this.security?.start();
     this.#watch.start();
     this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
-      // Drain the counts even while disconnected: later, they could not be matched with the callers' reports.
+      // Reset the counts even while disconnected, because old counts cannot be matched with callers' reports.
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
       const sent = () =>
@@ -363,7 +363,7 @@ export class DataPlane {
     if (probe === undefined) this.#monitor.remove(key);
     else if (changed === undefined) this.#monitor.add(key, probe, state);
     else {
-      // Keep the host at which the application was located.
+      // Keep the original probe's host, where the application was found.
       const target = { ...changed.target, host: probe.target.host };
       this.#monitor.add(key, { ...probe, ...changed, target }, state);
     }

@@ -30,8 +30,8 @@ export interface AttemptListener {
   reported(report: LoadReport): void;
 
   /**
-   * Set when the endpoint's agent reports load on its behalf, so that the endpoint is not asked. Called when the
-   * response begins, if the client requested a report.
+   * Returns the load report that an agent makes for its endpoint; if set, the endpoint is not asked for a report.
+   * Called when the response begins, if the client requested a report.
    * @param status the response status, as for `attemptEnded`
    */
   readonly ownReport?: ((status: number) => ServedReport) | undefined;
@@ -108,7 +108,7 @@ export type ReasonFlag =
   | "FI"
   /** A rule redirects the request. */
   | "RD"
-  /** A limit of rate or concurrency was reached. */
+  /** A rate limit or concurrency limit was reached. */
   | "RL"
   /** The request is invalid. */
   | "BR";

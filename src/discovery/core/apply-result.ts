@@ -6,7 +6,7 @@ export interface ApplyResult {
    * - `applied`: the set is at the update's version; acknowledge it.
    * - `collected`: the snapshot is not complete yet; acknowledge this chunk.
    * - `kept`: the server does not know the service yet (`pending`); acknowledge it.
-   * - `out-of-step`: the update does not follow the held version; subscribe again with the resume token.
+   * - `out-of-step`: the update does not follow the set's version; subscribe again with the resume token.
    */
   readonly outcome: "applied" | "collected" | "kept" | "out-of-step";
   /** True when `endpoints()` changed. */

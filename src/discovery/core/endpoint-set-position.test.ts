@@ -67,7 +67,7 @@ describe("chunked snapshots", () => {
     { name: "a chunk is missing", updates: [first, { ...second, chunk: 2 }] },
     { name: "the beginning is missing", updates: [second] },
     { name: "two versions mix", updates: [first, { ...second, version: 6 }] },
-  ])("a chunked snapshot is out-of-step and changes nothing when $name", ({ updates }) => {
+  ])("the endpoint set rejects a chunked snapshot and stays unchanged when $name", ({ updates }) => {
     const set = endpointSetOf(C);
     const outcomes = updates.map((update) => set.apply(update, EPOCH).outcome);
     expect(outcomes.at(-1)).toBe("out-of-step");
@@ -112,7 +112,7 @@ test("a removal deletes the endpoint with that id, even if the removed process w
   expect(set.resumeToken()?.digest).toEqual(digestOf([B]));
 });
 
-test("removing a different process with the same id does not delete a held endpoint", () => {
+test("an endpoint that an unsettled server omitted survives the removal of another process with the same id", () => {
   const set = endpointSetOf(A, B);
   set.apply(snapshot([B], { version: 5, settled: false }), EPOCH + 1);
   const removals = [removal("a", "deregistered", "a-0")];

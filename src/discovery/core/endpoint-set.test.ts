@@ -83,7 +83,7 @@ describe("unsettled updates are merged into the set", () => {
     { settles: { ...EMPTY_SNAPSHOT, kind: "resumed" as const, version: 2 }, by: "resumed" },
     { settles: snapshot([C], { version: 3 }), by: "a snapshot" },
     { settles: delta(2, [C], {}), by: "a delta" },
-  ])("held endpoints are removed by a settled update: $by", ({ settles }) => {
+  ])("a settled update ($by) removes the endpoints that an unsettled update omitted", ({ settles }) => {
     const set = endpointSetOf(A, B);
     set.apply(snapshot([C], { version: 2, settled: false }), EPOCH);
     expect(set.heldCount).toBe(2);
@@ -132,7 +132,7 @@ describe("stale updates do not restore old state", () => {
     { reason: "superseded" as const, left: [] },
     { reason: "expired" as const, left: ["a"] },
   ])(
-    "a process is removed as $reason and then listed again, and the set holds $left",
+    "after a removal as $reason, a stale snapshot that lists the process leaves the set with $left",
     ({ reason, left }) => {
       const set = endpointSetOf(A);
       set.apply(delta(1, [], { removals: [removal("a", reason)] }), EPOCH);
@@ -173,7 +173,7 @@ describe("stale updates do not restore old state", () => {
       expect(set.heldCount).toBe(0);
     });
 
-    test("a newer process is no longer held once the lagging replica lists it", () => {
+    test("the set stops marking a newer process as unconfirmed once the lagging replica lists it", () => {
       const set = endpointSetOf(newer);
       set.apply(snapshot([older], behind), EPOCH + 1);
       const more = { upserts: [newer], settled: false };
@@ -213,7 +213,7 @@ describe("stale updates do not restore old state", () => {
       expect(endpointIds(set)).toEqual(["a:draining"]);
     });
 
-    test("the set remembers that the drain of an id's older process was undone", () => {
+    test("an old process whose drain was undone is not treated as draining when it is listed again", () => {
       const set = endpointSetOf(newer);
       const drained = endpoint("a", { process: "a-1", since: 1, state: "draining", revision: 1 });
       const undrained = endpoint("a", { process: "a-1", since: 1, revision: 2 });

@@ -171,7 +171,7 @@ export class EndpointSet {
     this.#digest = digestAdd(this.#digest, endpoint.hash);
     const isOutdated = isKept && content?.registrationId === endpoint.registrationId;
     if (content !== endpoint && !isOutdated) this.#retired.saw(endpoint);
-    // The server waits for a report on each draining endpoint, even if it is not routed to.
+    // The server waits for an in-flight report on each draining endpoint, even one that the agent does not use.
     noteDraining(content?.state === "draining" ? content : endpoint, effects);
     if (content === former?.content) return;
     if (isOlderProcess(former?.content, endpoint)) this.#retire(former?.content);
@@ -180,7 +180,7 @@ export class EndpointSet {
     effects.urgent ||= content === undefined || (content.state === "draining" && !wasDraining);
   }
 
-  /** @returns the offered endpoint without stale state; `undefined` if this agent has since seen its process leave */
+  /** Strips stale state from an offered endpoint. @returns `undefined` if the agent has since seen the process leave */
   #newerPartOf(
     offered: Endpoint,
     known: Endpoint | undefined,

@@ -34,7 +34,7 @@ test("undoing a drain removes the registration from RetiredRegistrations", () =>
   expect(retired.size).toBe(0);
 });
 
-test("the end of a process never lowers the remembered operator revision", () => {
+test("removing a process never lowers the operator revision that the agent remembers for it", () => {
   const retired = new RetiredRegistrations();
   const at = (operatorRevision: number, state: string) =>
     ({ registrationId: "p1", operatorRevision, state }) as Parameters<

@@ -52,7 +52,7 @@ test("a drain with a higher revision gets a new version even if the undrain in b
   expect(outSince(3)).toBe(7);
 });
 
-test("a removed process counts as drained from its removal, until a successor takes its id", () => {
+test("a removed process counts as drained from its removal until a new process takes its instance id", () => {
   view.upsert(draining(1), 4);
   view.remove(removal("a"), 5);
   expect(outSince(1)).toBe(5);

@@ -49,7 +49,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   /** -1 before the first update. */
   sentVersion = -1;
   serviceSentVersion = -1;
-  /** The endpoints version; -1 before the first ACK. */
+  /** The last acknowledged endpoints version; -1 before the first ACK. */
   ackedVersion = -1;
   /**
    * Whether the last endpoints update was settled. `by-other-replica`: nothing was sent yet, but the agent received the

@@ -87,7 +87,7 @@ test("a service that is unsubscribed while the replica catches up receives no fu
   const agent = agentThatSaw(SEEN);
   agent.session.unsubscribe([{ namespace: "default", service: "orders", resume: undefined }]);
   await asked[0]?.answer(true);
-  // The held subscribe and unsubscribe have both run, so no further update follows.
+  // The deferred subscribe and unsubscribe have both run, so no further update follows.
   const count = agent.updateLines.length;
   plane.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
   expect(agent.updateLines).toHaveLength(count);

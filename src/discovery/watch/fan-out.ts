@@ -131,7 +131,7 @@ export class FanOut {
   }
 
   unsubscribe(watcher: Watcher, key: ServiceKey): void {
-    // Ignored for a watcher of all services, which would otherwise miss the service's creation.
+    // A watcher of all services stays subscribed, because it would otherwise miss the service's creation.
     if (this.#all.has(watcher)) return;
     const subscription = watcher.subscriptions.get(key);
     if (subscription !== undefined) this.#drop(watcher, subscription);
@@ -206,7 +206,7 @@ export class FanOut {
     else if (!isOurs) this.#resumeFromElsewhere(subscription, resume);
   }
 
-  /** Resumes by digest, because a set from another replica usually equals a recent version of this replica. */
+  /** Finds the version by digest, because endpoints from another replica usually match a recent local version. */
   #resumeFromElsewhere(subscription: StreamSubscription, { digest }: ResumeToken): void {
     const version = subscription.view.versionOf(digest);
     if (version === undefined) return;
@@ -248,7 +248,7 @@ interface Step {
   readonly nowMs: number;
 }
 
-/** Sends one message that brings a watcher closer to the present version. @returns false when it is up to date. */
+/** Sends a subscription's next message. @returns false if the subscription is already up to date */
 function sendNext(step: Step): boolean {
   const { subscription } = step;
   const { view } = step.service;

@@ -119,7 +119,7 @@ test("every update carries the replica's position in each origin's changes at th
   expect(agent.updates.map((update) => update.positions?.[0]?.sequence)).toEqual([3, 4]);
 });
 
-test("an agent whose set matches a recent version of the replica resumes from that version with a delta", () => {
+test("an agent whose endpoint set matches a recent version at the replica resumes with a delta", () => {
   for (const plane of [here, there]) {
     register(plane, "a");
     register(plane, "b");

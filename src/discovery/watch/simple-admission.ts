@@ -19,7 +19,7 @@ export interface ReplicaFreshness {
 
 /** Decides whether a replica's lists may replace those that a client in simple mode received elsewhere. */
 export class SimpleModeAdmission {
-  /** When this replica first lagged at each set of positions. Kept here because a rejected stream is closed. */
+  /** When this replica first lagged behind a client, keyed by replication positions. Outlives rejected streams. */
   readonly #behindSinceMs = new Map<string, number>();
 
   /** @returns `undefined` if the client may receive lists */
@@ -41,7 +41,7 @@ export class SimpleModeAdmission {
     const sinceMs = this.#behindSinceMs.get(key) ?? nowMs;
     if (this.#behindSinceMs.size >= MAX_REMEMBERED) this.#behindSinceMs.clear();
     this.#behindSinceMs.set(key, sinceMs);
-    // Give up on changes stuck at a failed replica, because waiting would withhold all newer changes from the client.
+    // Stop waiting for changes that only a failed replica has. Otherwise the client would get no newer changes.
     const silentMs =
       behind.length === 0
         ? 0

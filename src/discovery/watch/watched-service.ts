@@ -26,7 +26,7 @@ type NoticeKind = "pending" | "resumed" | "absent";
 export class WatchedService {
   readonly view: ServiceView;
   readonly subscribers = new Set<StreamSubscription>();
-  /** Whether the streams that watch all services have been subscribed. False while the service does not exist. */
+  /** Whether the watchers of all services are subscribed to this service. False while the service does not exist. */
   isJoinedByAll = false;
   readonly #encoder: UpdateEncoder;
   #deltas = new Map<number, Uint8Array | undefined>();

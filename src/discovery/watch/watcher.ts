@@ -58,7 +58,7 @@ export class Watcher extends WatcherState {
     if (this.#dirty?.size === 0) this.#dirty = undefined;
   }
 
-  /** The lagging subscription to serve next: deltas (which carry drains and removals) before snapshots. */
+  /** Returns the next subscription to update. Deltas go before snapshots, because they carry drains and removals. */
   nextDirty(): StreamSubscription | undefined {
     let first: StreamSubscription | undefined;
     for (const subscription of this.#dirty ?? []) {

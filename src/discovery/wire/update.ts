@@ -238,7 +238,7 @@ function nonceToWire(nonce: Nonce): NonceMessage {
   return { type, namespace, service, version: BigInt(nonce.version), chunk };
 }
 
-/** @throws MeshError PROTOCOL_VIOLATION when it is missing or has an unknown type. */
+/** @throws MeshError PROTOCOL_VIOLATION if the nonce is missing or has an unknown type. */
 export function nonceFromWire(message: NonceMessage | undefined): Nonce {
   if (message === undefined) {
     throw new MeshError(

@@ -61,7 +61,7 @@ interface Answered {
   readonly answer: PendingAnswer;
 }
 
-/** Whether the peer's agents can still block a drain: it is live, or has been silent for less than `LOST_AGENT_MS`. */
+/** Whether the peer's agents can block a drain. True if the peer is live, or silent for less than `LOST_AGENT_MS`. */
 function mayHaveAgents({ state, silentMs }: PeerReport): boolean {
   return isLive(state) || silentMs < LOST_AGENT_MS + LAST_BEAT_MS;
 }

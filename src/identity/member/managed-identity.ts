@@ -52,7 +52,7 @@ export class ManagedIdentity implements MeshIdentity {
     this.#saved = saved;
     this.#svids = svidsOf(saved);
     const { folder, log, clock, save = saveIdentity } = options;
-    // Without `keepFresh`, nothing stops the retries, which would keep a command running.
+    // Retry only after `keepFresh` was called. Otherwise nothing stops the retries, and a command never exits.
     const after: Clock["after"] = (delayMs, task) =>
       this.#isKeptFresh ? clock.after(delayMs, task) : () => undefined;
     const onFailure = (error: Error): void => log.warn({}, error.message);

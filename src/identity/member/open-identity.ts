@@ -80,7 +80,7 @@ export async function openIdentity(source: IdentitySource): Promise<OpenIdentity
   const saved = token && readIdentity(folder);
   const isOwn = token?.isAccount === true && saved !== undefined && stemsFrom(saved, token);
   const name = saved === undefined || isOwn ? undefined : idAndHolderOf(saved).id;
-  // Protects an operator's identity: programs started from the operator's shell inherit WEIR_IDENTITY.
+  // Never replace an operator's identity. Programs started from the operator's shell inherit WEIR_IDENTITY.
   if (name !== undefined && parseSpiffeId(name)?.role !== "service") {
     const message = `${folder} holds ${name}, which a join would replace; choose another folder with --identity or WEIR_IDENTITY`;
     throw new MeshError("INVALID_ARGUMENT", message);

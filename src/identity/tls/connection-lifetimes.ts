@@ -12,7 +12,7 @@ const CUT_AFTER_MS = 7_000;
 
 export interface MeshConnection {
   readonly socket: TLSSocket;
-  /** The certificate that this side presented last, at the handshake or in a renewal. */
+  /** The certificate that this process presented most recently, at the handshake or in a renewal. */
   own: Svid;
   /** The certificate that the peer presented last; `undefined` if the peer was rejected at the handshake. */
   peer: VerifiedPeer | undefined;

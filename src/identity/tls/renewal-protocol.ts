@@ -12,7 +12,7 @@ import { systemClock } from "../../shared/timing/system-clock.ts";
 /** The ALPN protocol of a renewal. An agent that supports it never forwards such a connection to its application. */
 export const RENEWAL_PROTOCOL = "weir-renew";
 
-/** Bounds the line that a peer can make an agent buffer. Further connections are renewed by another handshake. */
+/** Limits the channel bindings that an agent buffers per renewal. Further connections need another handshake. */
 export const MAX_BINDINGS = 4_000;
 
 /** Generous, because both sides may be busy, and no request waits for a renewal. */
@@ -54,7 +54,7 @@ export async function requestRenewal(
   return confirmed;
 }
 
-/** Runs the server side of a renewal. @param renew returns the bindings of the connections that it renewed */
+/** Runs the server side of a renewal. @param renew returns the channel bindings of the renewed connections */
 export async function answerRenewal(
   socket: TLSSocket,
   renew: (bindings: ReadonlySet<string>) => readonly string[],
@@ -63,7 +63,7 @@ export async function answerRenewal(
   if (socket.writable) socket.end(`${renew(bindings).join(" ")}\n`);
 }
 
-/** Reads one line of bindings, and closes the connection after `TIMEOUT_MS`. Never rejects. */
+/** Reads one line of channel bindings, and closes the connection after `TIMEOUT_MS`. Never rejects. */
 function readBindings(socket: TLSSocket): Promise<ReadonlySet<string>> {
   const cancelTimeout = peerTimeout(systemClock, TIMEOUT_MS, () => socket.destroy());
   let line = "";

@@ -45,7 +45,7 @@ export interface RequestCarrier {
   doubt(): void;
   /** The endpoint switched to another protocol, so the connection belongs to one client until it closes. */
   upgraded?(): void;
-  /** A response without a length has begun, which may be a stream that lasts for hours. */
+  /** Called when a response without a content length begins. Such a response may be a stream that lasts for hours. */
   streamBegan?(isEventStream: boolean): void;
   /** Closes the connection at once, without further events for its user. */
   destroy(): void;
@@ -54,7 +54,7 @@ export interface RequestCarrier {
 export interface ConnectionOwner {
   /** Incremented by the pool's connections at each read, which shows whether the endpoint is alive. */
   readCount?: number;
-  /** If this count grows during a connect timeout, the accept queue was full. */
+  /** Counts the pool's opened connections. Growth during a connect timeout means that the accept queue was full. */
   readonly openedCount?: number;
   connected(connection: EndpointConnection): void;
   upgraded?(connection: EndpointConnection): void;
@@ -145,7 +145,7 @@ export class EndpointConnection implements RequestCarrier {
       ? readFrom(stream, received)
       : openEndpointSocket(target, { tls, isTunnel, localPort, received });
     if (target.sourceAddress !== undefined) SOURCE_PORTS.follow(target.sourceAddress, this.socket);
-    // A stream gets a longer timeout, because the remote agent accepts it rather than the kernel.
+    // A multiplexed stream gets a longer timeout, because the remote agent accepts it, not the kernel.
     this.#cancelTimeout = this.startOpenTimeout(
       connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
       "no connection",

@@ -25,7 +25,7 @@ interface SocketOptions {
   readonly tls: PoolTls | undefined;
   /** Whether the socket tunnels one client's TCP connection. */
   readonly isTunnel: boolean;
-  /** For a target with a source address; 0 lets the system choose. */
+  /** The local port for a target with a source address; 0 lets the system choose. */
   readonly localPort: number;
   /** @param bytes may be overwritten after the call. @returns `false` to pause */
   readonly received: (bytes: Buffer) => boolean;

@@ -9,7 +9,7 @@ export interface WaitedPool {
 }
 
 /**
- * Decides whether an attempt keeps waiting for a connection. It may only while the pool is full or making progress.
+ * Decides whether an attempt keeps waiting for a connection. The pool must be full or still opening connections.
  * @param openedBefore the pool's `openedCount` when this wait began
  * @param hasTime whether the attempt's own timeout is still running
  */

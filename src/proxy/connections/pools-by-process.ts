@@ -41,7 +41,7 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
     const known = this.#pools.get(target.key);
     if (known !== undefined) {
       for (const pool of known) if (isSameConnectionTarget(pool.target, target)) return pool;
-      // An endpoint may move without a new registration id; then its connections lead to the old address.
+      // An endpoint can change its address and keep its registration id. Retire the connections to the old address.
       if (known.some((pool) => pool.target.address.value !== target.address.value)) {
         this.retire(target.key);
       }
@@ -52,8 +52,8 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
   }
 
   /**
-   * Closes the connections of an endpoint that drains or has left: idle ones at once, busy ones after their
-   * request. A later request would open new ones.
+   * Closes the connections to a draining or removed endpoint: idle ones at once, busy ones after their request. Later
+   * requests open new connections.
    */
   retire(key: string): void {
     const pools = this.#pools.get(key) ?? [];

@@ -25,7 +25,7 @@ test("full TLS records are buffered until a short record follows", () => {
   expect(pieces).toEqual([`${"a".repeat(FULL)}${"b".repeat(FULL)}c`]);
 });
 
-test("gathered TLS records reach only their own connection by the end of the turn, and respect backpressure", async () => {
+test("buffered TLS records are delivered to their own connection by the end of the event loop turn", async () => {
   const [one, other] = [aGatherer(false), aGatherer()];
   one.add("a");
   for (let i = 0; i < 9; i++) other.add("b");

@@ -1,7 +1,7 @@
 /** The maximum plaintext size of a TLS record. Source: RFC 8446, 5.1. */
 const RECORD_BYTES = 16 * 1024;
 
-/** The shared buffer for joined records. Its size leaves room for a head in the buffer of `writeBorrowedBytes`. */
+/** The shared buffer for joined records. Small enough to fit into the `writeBorrowedBytes` buffer with HTTP headers. */
 const GATHERED = Buffer.allocUnsafeSlow(7 * RECORD_BYTES);
 
 /** The only connection with bytes in `GATHERED`. `length` is the number of those bytes. */

@@ -67,7 +67,7 @@ test("this Node version lets accepted sockets read into one shared buffer", asyn
   expect(buffers[0]).toBe(buffers[1]);
 });
 
-test("bytes stay in order across a pause and a change of reader, and a paused socket detects a reset", async () => {
+test("a socket reader keeps bytes in order across a pause and a handover, and detects a reset while paused", async () => {
   const { client, accepted } = await connected();
   let text = "";
   const stop = readBorrowedBytes(accepted, (bytes) => {

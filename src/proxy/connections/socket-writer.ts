@@ -86,7 +86,7 @@ function join(head: string, part: Buffer, from: number): number {
 /** Returns the descriptor of an open plaintext socket with nothing queued; otherwise -1, as always on Windows. */
 function idleDescriptor(socket: Socket & { readonly _handle?: Handle | null }): number {
   const isIdle = socket.writableLength === 0 && socket.writable && !socket.connecting;
-  // Only the stream's own writes restart its timeout.
+  // Skip sockets with a timeout, because direct writes to the descriptor would not restart the timeout.
   const handle = isIdle && !socket.timeout && !("encrypted" in socket) ? socket._handle : null;
   if (!handle) return -1;
   handle[DESCRIPTOR] ??= handle.fd ?? -1;

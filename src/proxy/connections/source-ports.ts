@@ -2,9 +2,9 @@ import type { Socket } from "node:net";
 import { errorParts } from "../../shared/network/error-text.ts";
 
 /**
- * Chooses the local ports of connections from a source address. Node binds such a socket before it connects, and Linux then
- * withholds the port from all other programs until a minute after the close. Linux does let a socket that names the port reuse it
- * at once, so the number of ports in use follows the open connections instead of the rate of new ones.
+ * Chooses local ports for connections with a source address. Node binds such a socket before connecting, so Linux
+ * reserves the port until a minute after the close. A socket that binds the port explicitly can reuse it at once, so
+ * port usage depends on the number of open connections, not on the rate of new ones.
  */
 export class SourcePorts {
   /** Free ports by source address. The oldest is reused first, because its peer has had the most time to close. */

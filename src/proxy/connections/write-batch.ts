@@ -2,7 +2,7 @@ export interface DeferredWrite {
   flush(): void;
 }
 
-/** A full batch is sent at once, so that the endpoints work while this process reads further requests. */
+/** A batch of this size is sent at once, so that endpoints can work while this process reads more requests. */
 const FULL = 32;
 
 /** The minimum useful batch size. After a smaller batch, the next writes skip batching. */

@@ -16,7 +16,7 @@ test.each([
   [8, 0, "new"],
   [8, 5_000, "old"],
 ])(
-  "after %d abandoned long waits and %d ms, the %s request goes first",
+  "after %d requests give up waiting and %d ms pass, the pool serves the %s request first",
   (losses, laterMs, name) => {
     let nowMs = 0;
     const waiters = new PoolWaiters<{ name?: string; yieldsToNewer?(): boolean }>(() => nowMs);

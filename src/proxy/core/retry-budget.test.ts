@@ -36,7 +36,7 @@ describe("retry budget", () => {
     expect(budget.tryWithdraw(1_000)).toBe(false);
   });
 
-  test("the retry budget works from any start time, and when time stands still or jumps ahead", () => {
+  test("the retry budget works with a large start time, and refills after the clock jumps ahead", () => {
     const budget = new RetryBudget({ percent: 20, minPerSecond: 10, ttlMs: 10_000 });
     budget.deposit(5e9);
     expect(withdrawAll(budget, 5e9)).toBe(100);

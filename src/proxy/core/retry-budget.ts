@@ -29,7 +29,7 @@ export class RetryBudget {
   /** Deposits minus withdrawals by slice of time, in hundredths of a retry. */
   readonly #slices = new Float64Array(SLICES);
   #sum = 0;
-  /** Number of the newest slice; negative until first used. */
+  /** The index of the newest time slice; negative before the first use. */
   #newest = -1;
 
   constructor(options: RetryBudgetOptions = DEFAULT_RETRY_BUDGET) {

@@ -19,7 +19,7 @@ test.each([
   [{ exp: 70 }, "has expired"],
   [{ nbf: 131 }, "is not valid yet"],
   [{ nbf: "0" }, "is not valid yet"],
-])("validates a token with the claims %o at second 100, with 30 s of skew", (claims, why) => {
+])("a token with the claims %o is checked at second 100 with 30 s of allowed clock skew", (claims, why) => {
   expect(whyTokenInvalid({ ...GOOD, ...claims }, RULE, 100_000, 30_000)).toBe(why);
 });
 
@@ -45,6 +45,6 @@ test.each([
   ["roles", [["a"]], "a", false],
   ["verified", true, "true", true],
   ["verified", undefined, "undefined", false],
-])("the claim %s with the value %j meets %j: %s", (name, value, required, isMet) => {
+])("the claim %s with the value %j satisfies the requirement %j: %s", (name, value, required, isMet) => {
   expect(hasRequiredClaim({ [name]: value }, name, required)).toBe(isMet);
 });

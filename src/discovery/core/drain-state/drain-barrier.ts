@@ -11,7 +11,7 @@ export type PendingKind =
   | "not-settled"
   | "last-endpoint"
   | "replica-unreachable"
-  /** Does not block the drain; records an assumption on which the safe verdict relies. */
+  /** Does not block the drain. The agent is only assumed to be idle, and the result reports that assumption. */
   | "assumed-idle";
 
 /** A protocol-independent view of an agent that sends requests to a service. */
@@ -50,7 +50,7 @@ export interface BarrierInput {
   readonly outSince: number | undefined;
   /** Whether the instance is no longer listed. Agents then report on it only while they have requests in flight. */
   readonly hasEnded: boolean;
-  /** The version since which agents know another usable endpoint; `undefined` if there is none. */
+  /** The first version that lists another usable endpoint; `undefined` if there is none. */
   readonly otherSince: number | undefined;
   /** All agents that may send to the service. */
   readonly agents: readonly ServiceAgent[];

@@ -13,7 +13,7 @@ test("sinceMs returns when a version or a later version was first applied", () =
   ]);
 });
 
-test("under churn, sinceMs is at most two seconds late, never early, and old versions stay expired", () => {
+test("with frequent updates, a version's recorded apply time is never early, and about 2 s late at most while it matters", () => {
   const versions = new AppliedVersions();
   for (let nowMs = 0; nowMs <= 60_000; nowMs += 100) versions.applied(nowMs / 100, nowMs);
   for (let version = 0; version <= 600; version += 7) {

@@ -47,7 +47,7 @@ export function detectsOutliers(client: XdsClientKind): boolean {
 export interface BalancingDeviation {
   /** A description, such as `maxLoad is ignored: a key stays at its instance under any load`. */
   readonly text: string;
-  /** True if a parameter has no effect; false if the client behaves similarly. */
+  /** True if the client ignores a parameter; false if the client approximates the requested behaviour. */
   readonly isIgnored: boolean;
 }
 
