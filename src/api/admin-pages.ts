@@ -74,7 +74,7 @@ export type Stats<Of = TrafficStats> = {
   readonly [K in keyof Of]: undefined extends Of[K] ? number | null : number;
 };
 
-/** Statistics per request, as callers experienced it. The enclosing row counts individual attempts instead. */
+/** Statistics per request, as seen by callers. `TrafficStatsRow` counts individual attempts instead. */
 export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
   readonly causes: readonly (RequestStats["causes"][number] & { readonly text: string })[];
 }

@@ -164,7 +164,7 @@ export interface RegistryService {
   ): Promise<Catalog>;
   /**
    * Long-polls a service: resolves once its version differs from `version`, or when `signal` aborts.
-   * @param version `newestVersion` of the last response; -1 for a response that includes all earlier registrations
+   * @param version `newestVersion` of the last response; with -1, the response includes all earlier registrations
    */
   changedSince(
     caller: Principal,

@@ -21,7 +21,7 @@ export interface ServiceExplanation {
   readonly endpoints: readonly EndpointExplanation[];
 }
 
-/** Where the list of endpoints comes from, with their states, weights and priorities. */
+/** The source and freshness of the endpoint list. */
 export interface ListSource {
   /** `disk`: the agent's saved file, used until the control plane responds. */
   readonly source: "replica" | "disk";
@@ -45,7 +45,7 @@ export interface EndpointExplanation {
   readonly priority: number;
   /** The probability (0 to 1) of receiving the next request. For round-robin policies, the endpoint's share. */
   readonly probability: number;
-  /** Why the endpoint is avoided, or would be if a better endpoint existed; `null` if it is not. See `Reason` in core. */
+  /** Why the balancer avoids the endpoint whenever it has a better one; `null` if it does not. See `Reason` in core. */
   readonly reason: { readonly by: string; readonly why: string } | null;
   readonly ejection: {
     readonly why: string;

@@ -51,7 +51,7 @@ export function ejectionView({ why, sinceMs, untilMs }: Ejection, nowMs: number)
   return { why, forMs: Math.round(nowMs - sinceMs), endsInMs };
 }
 
-/** Sets the probability to 0, because a Route's fallback service takes precedence over ejected endpoints. */
+/** Marks an endpoint as receiving no requests, because a Route prefers its fallback service to ejected endpoints. */
 function bypassed(endpoint: ExplainedEndpoint): ExplainedEndpoint {
   const { load, reason } = endpoint;
   if (load.ejection === undefined || reason === undefined) return { ...endpoint, probability: 0 };

@@ -18,6 +18,6 @@ test.each<[Partial<RegistrationView>, string[]]>([
   [{ status: "refused" }, ["default/orders/o-1 is refused"]],
   [{ health: "unhealthy" }, ["default/orders/o-1 is unhealthy"]],
   [{ isAnnounced: false }, ["default/orders/o-1 has not reached the other replicas yet"]],
-])("for an instance with %j, the reasons that block a deploy are %j", (change, reasons) => {
+])("whyNotServing for an instance with %j returns %j", (change, reasons) => {
   expect(whyNotServing([{ ...SERVING, ...change }])).toEqual(reasons);
 });

@@ -27,7 +27,7 @@ test.each([
   [{ controlPlane: "cp:7400", address: "127.0.0.1" }, "127.0.0.1", "127.0.0.1:0"],
   [{ address: "203.0.113.7" }, "203.0.113.7", "0.0.0.0:0"],
   [{ address: "web-1" }, "web-1", "0.0.0.0:0"],
-])("with %j the instance is at %s, and the agent listens on %s", async (flags, value, inbound) => {
+])("with the flags %j, the instance is registered at %s and its inbound listener binds %s", async (flags, value, inbound) => {
   expect(await instanceOf(flags)).toMatchObject({
     inbound,
     instance: { address: { value } },

@@ -60,7 +60,7 @@ export async function openApplication(
   const { hasCommand = false, choosePorts = configuredPorts, traits } = options;
   let current = first;
   let upstreams: Upstreams | undefined;
-  // Registered before the proxy, because open connections need the capture rules until they end.
+  // Deferred first so that it runs after the proxy has closed: open connections still need the capture rules.
   cleanup.defer(() => upstreams?.stop());
   const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
   const servicePorts = new ServicePorts(

@@ -172,7 +172,7 @@ async function openProgram(
     cleanup,
   );
 
-  /** A new token replaces the certificates of a running entry, for example after a revocation. */
+  /** Joins with a new token to replace the certificates of a running program, for example after a revocation. */
   const prepareJoin = async (
     wanted: ProgramConfig,
     identity: ServiceIdentity,

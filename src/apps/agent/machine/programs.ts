@@ -17,7 +17,7 @@ export interface Program {
   /** `undefined` while the entry has not started. */
   running: RunningProgram | undefined;
   problem: unknown;
-  /** The error with which this entry made the last reload fail. */
+  /** The error that this entry caused in the last reload, which therefore failed. */
   notApplied: unknown;
   /** Whether the entry was configured when the process started with `--take-over`. */
   readonly takeOver: boolean;
@@ -166,17 +166,17 @@ export class Programs {
     }
     if (program.running === undefined) return { applied: [], needRestart: [] };
     const { application, reload } = program.running;
-    // An id derived at startup is kept, even if `listen` is added or removed.
+    // Keeps the default agent id that was derived at startup, even if `listen` is added or removed.
     const isDerived = ({ id }: { readonly id: string }): boolean =>
       id === "" || id === idOfProgram(config.program);
     const { id } = isDerived(config) && isDerived(application.config) ? application.config : config;
     return reload({ ...config, id }, withEntryErrors(change));
   }
 
-  /** Never rejects. The join runs outside the change queue, so that a slow control plane blocks nothing else. */
+  /** Never rejects. Joins the cluster outside the `ChangeQueue`, so that a slow control plane blocks no reload. */
   async #tryStart(program: Program, signal: AbortSignal | undefined): Promise<void> {
     const { config, takeOver } = program;
-    // A reload may change or remove the entry during the attempt.
+    // A reload may change or remove the `programs` entry during this start attempt.
     const isWanted = (): boolean =>
       !this.#isStopped &&
       program.running === undefined &&
@@ -206,7 +206,7 @@ export class Programs {
   }
 
   async #open(config: ProgramConfig, cleanup: CleanupStack): Promise<RunningProgram> {
-    // Avoids a duplicate id: an entry that started on this port keeps the id and upstream addresses derived from it.
+    // Another entry that started on this port still has the id derived from the port, so this entry needs another id.
     const isTaken = this.#programs.some(({ running }) => running?.firstListen === config.listen);
     const id = config.id === "" && isTaken ? idOfProgram(config.program) : config.id;
     return {

@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import type { Trust } from "../../../shared/core/trust.ts";
 
-/** One service's view of an identity that may cover several services. A new join can replace the source identity. */
+/** Exposes only one service's certificate from an identity that may cover several. `use` replaces that identity. */
 export class ServiceIdentity implements MeshIdentity {
   readonly #service: ServiceKey;
   readonly #listeners = new Set<() => void>();

@@ -8,7 +8,7 @@ import type { BindOptions, ListenerSpec } from "../../../shared/listener/listene
  */
 export interface Change {
   readonly bind: BindOptions;
-  /** Whether this change starts the proxy, instead of reloading it. */
+  /** Whether this is the proxy's startup, and not a reload. */
   readonly isStart: boolean;
   /** Registers a step that may fail, such as binding a port. It runs after all parts have offered their ports. */
   onPrepare(step: () => unknown): void;
@@ -32,8 +32,8 @@ export interface PortOffer {
   /** The address as configured and as bound, which differ for a host name. */
   readonly addresses: readonly string[];
   /**
-   * Set for an inbound listener. Callers use its port until its instance has drained, so the listener keeps the port until then,
-   * and only an instance of the same service may inherit it.
+   * The service of an inbound listener. Callers use the port until the instance has drained, so the listener stays open
+   * until then. Only an instance of the same service may inherit the port.
    */
   readonly inboundOf: string | undefined;
   /** Stops the listener. Called at the commit if its port was inherited, unless it is an inbound listener. */

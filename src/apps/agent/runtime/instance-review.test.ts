@@ -10,7 +10,7 @@ test.each([
   ["127.0.0.1", "", true, 0],
   ["127.0.0.1", "sourceAddress: 10.0.0.7", false, 0],
 ])(
-  "a TCP service at %s, with the settings %j and access rules: %s, gets %i loopback warnings",
+  "a TCP service at %s (settings: %j, has access rules: %s) gets %i loopback warnings",
   (programHost, more, hasRules, count) => {
     const fileText = `instances: [{ service: db, port: 5432, inbound: auto, defaults: { protocol: tcp }, ${more} }]`;
     const [local = expect.unreachable()] = agentConfigFrom({

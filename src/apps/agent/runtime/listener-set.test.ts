@@ -26,7 +26,7 @@ function fixture() {
   return { events, spec, changes, one, apply };
 }
 
-test("a change opens new listeners, serves them after the commit, and leaves unchanged ones alone", async () => {
+test("a reload opens new listeners, serves them after the commit, and keeps unchanged listeners", async () => {
   const { events, spec, apply } = fixture();
   await apply([spec("a", 1), spec("b", 2)]);
   await apply([spec("a", 1), spec("c", 3)]);
@@ -41,7 +41,7 @@ test("a change that fails closes only what it has opened", async () => {
   expect([...one.addresses.keys()]).toEqual(["a"]);
 });
 
-test("two listener sets can swap their ports in one change", async () => {
+test("two listener sets can swap their ports in one reload", async () => {
   const { events, spec, apply } = fixture();
   await apply([spec("a", 1)], [spec("b", 2)]);
   await apply([spec("a", 2)], [spec("b", 1)]);

@@ -31,7 +31,7 @@ export interface ProxyDependencies
     InstanceDependencies,
     TraceDependencies {
   readonly processStats: () => ProcessStats;
-  /** Replaces the proxy's own tap in a worker process. */
+  /** In a worker process, the tap to use instead of the proxy's own tap. */
   readonly tap?: Tap;
   /** Set in the primary process of an agent with workers. */
   readonly workers?: TappedWorkers | undefined;
@@ -52,7 +52,7 @@ export class MeshProxy {
   readonly tap: RequestTap;
   readonly traces: TraceExport;
   readonly instances: LocalInstances;
-  /** The listeners for the role's requests. The port of the first one is part of the default agent id. */
+  /** The listeners for proxied requests. The port of the first listener is part of the default agent id. */
   readonly listeners = new ListenerSet(() => this.#config.closeTimeout);
   /** The admin listeners. The addresses under the keys `admin` and `metrics` are reported to the control plane. */
   readonly adminListeners = new ListenerSet();
@@ -63,7 +63,7 @@ export class MeshProxy {
   #id = "";
   #closed: Promise<void> | undefined;
 
-  /** Opens no port and no connection. The first committed change starts the proxy. */
+  /** Opens no port and no connection. The proxy starts when its first configuration is committed. */
   constructor(config: ProxyConfig, traits: ProxyTraits, deps: ProxyDependencies) {
     const { clock, log, workers } = deps;
     this.#config = config;

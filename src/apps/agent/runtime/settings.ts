@@ -30,7 +30,7 @@ export interface ProxyPlan {
   readonly instances?: readonly InboundInstance[];
 }
 
-/** The behaviour that a role chooses for the lifetime of a proxy. See `DataPlaneOptions` for each field. */
+/** The options that a role (such as gateway) fixes for a proxy's lifetime. See `DataPlaneOptions` for each field. */
 export interface ProxyTraits {
   readonly passesOutside?: boolean;
   readonly isInPod?: boolean;
@@ -49,7 +49,7 @@ export function perProcessConfig(config: ProxyConfig): DataPlaneConfig {
   };
 }
 
-/** Returns how many processes share a limit: all workers if the setting is explicit, otherwise 1. */
+/** Returns how many processes share a limit: all workers if the user set the limit, otherwise 1. */
 export function processesSharingLimit(config: ProxyConfig, name: string): number {
   return isSet(config, name) ? config.workers : 1;
 }

@@ -119,7 +119,7 @@ it.each([
   [["ready", "unknown"], true],
   [["unavailable"], true],
 ])(
-  "a pod with an exec probe and the stale kubelet results %j is healthy: %s",
+  "with an exec probe and the stale kubelet results %j, the pod's health is %s",
   async (states, is) => {
     const { hear, isHealthyAfter } = aPod([PORT], true);
     for (const state of states) hear(state, false);
@@ -142,7 +142,7 @@ it.each([
   ["/broken", false],
   ["/ready", false],
   ["https://login.example.com/", true],
-])("a pod whose probe redirects to %s is healthy: %s", async (location, is) => {
+])("if a pod's probe is redirected to %s, the pod's health is %s", async (location, is) => {
   const { hear, program, isHealthyAfter } = aPod([READY]);
   program.pages["/ready"] = location;
   hear("unavailable", false);
@@ -164,7 +164,7 @@ it("an application without a probe is unhealthy after a restart until its port i
   ]);
 });
 
-it("a pod may become ready with an unhealthy instance if it waits for a gate or its port stays closed", async () => {
+it("a pod with an unhealthy instance may become ready if it waits for a readiness gate or its port stays closed", async () => {
   const { hear, health, program, isHealthyAfter } = aPod([READY]);
   hear("gated");
   expect([await isHealthyAfter(0), health.isHeldBack]).toEqual([false, true]);

@@ -48,10 +48,7 @@ export class PodHealth implements Prober {
     return this.#markedUntilMs !== undefined;
   }
 
-  /**
-   * Whether the pod may become ready despite an unhealthy instance: it is unselected, gated, or ready with a closed
-   * port.
-   */
+  /** Whether the pod may become ready although unhealthy: it is unselected, gated, or ready with a closed port. */
   get isHeldBack(): boolean {
     if (this.#unselected || (this.#heard?.current && this.#heard.state === "gated")) return true;
     const { probes = [], needsKubelet = false } = this.#settings;

@@ -12,7 +12,7 @@ export interface SidecarOptions {
   readonly clock: Clock;
   readonly isReady: () => boolean;
   readonly isConnected: () => boolean;
-  /** The startup steps that the pod has completed. They are persisted, so an agent restart needs no control plane. */
+  /** The startup steps that the pod has completed. They are saved, so that a restarted agent needs no control plane. */
   readonly steps: { has(step: string): boolean; add(step: string): void };
   /** Whether callers can reach all of the pod's instances. */
   readonly isServing: () => boolean;
@@ -22,8 +22,8 @@ export interface SidecarOptions {
 }
 
 /**
- * Creates the pages for the kubelet's probes and hooks. The kubelet calls without credentials, so the pages change and
- * reveal nothing. The request to drain comes from within the agent's container.
+ * Creates the pages for the kubelet's probes and hooks. The kubelet has no credentials, so the pages are read-only and
+ * expose no data. A drain can be requested only from inside the agent's container.
  */
 export function startSidecar(options: SidecarOptions): { pages: AdminRoutes; stop(): void } {
   const { clock, isReady, isConnected, isServing, isAskedToLeave, leave, steps } = options;

@@ -69,7 +69,7 @@ export class Upstreams {
   async place(config: ApplicationConfig, change: Change): Promise<PlacedUpstream[]> {
     const placing = placingOf(config, this.#salt);
     const own = new Set(this.placed.map(({ listen }) => listen));
-    // Skips the bind test for this process's own ports, which the reload may release. Otherwise the later bind fails.
+    // This process's own ports need no test bind: the reload may release them. If it does not, the real bind fails.
     const isOwn = (listen = ""): boolean =>
       own.has(listen) || (!change.isStart && isHeldByThisProcess(listen));
     const untried = placeUpstreams(config.upstream, placing).filter(({ listen }) => !isOwn(listen));
@@ -116,7 +116,7 @@ export class Upstreams {
     });
   }
 
-  /** Stops restoring the capture rules, because the proxy was removed and another one may take its place. */
+  /** Stops restoring the capture rules. Called when the proxy is removed, because a new proxy may set its own rules. */
   retire(): void {
     this.#capture.stopChecking();
   }
@@ -143,10 +143,7 @@ export class Upstreams {
       log.warn({}, OWN_NAME);
   }
 
-  /**
-   * Writes the hosts file for an application that a supervisor starts. @returns advice for the warning about unresolved
-   * names
-   */
+  /** Writes the hosts file for a supervisor's application. @returns advice to add to the unresolved-names warning */
   #saveHosts(placed: readonly PlacedUpstream[], change: Change): string {
     const { cache, log } = this.#options;
     const path = hostsPathIn(cache);
@@ -209,9 +206,10 @@ function saltOf(config: ApplicationConfig, hasCommand: boolean, isInPod: boolean
   const { id, listen, capture: isCaptured, upstream } = config;
   if (isInPod) return "";
   if (id !== "") return id;
-  // Jobs without an id may run side by side, and only their own hosts file contains their addresses.
+  // Commands without an id may run in parallel. The pid is safe to use, because each command has its own hosts file.
   if (!isCaptured) return hasCommand ? String(process.pid) : listen;
-  // Capture rules outlast a crash, and must differ between agents that all have the default `listen`.
+  // Capture rules outlast a crash, so the salt must be stable. Ports are added as agents may share the default
+  // `listen`.
   const ownPorts = ownPortsOf(config);
   return [
     listen,

@@ -15,7 +15,7 @@ import type { ProcessDemand } from "./core/process-shares.ts";
 export interface ServiceChange {
   readonly type: "service";
   readonly key: ServiceKey;
-  /** Counts the changes that were sent to this worker. */
+  /** The number of this update among all service updates sent to the worker. */
   readonly sequence: number;
   readonly record: Pick<ServiceUpdate, "defaults" | "resources"> | undefined;
   readonly exists: boolean;

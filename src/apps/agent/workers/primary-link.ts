@@ -7,10 +7,7 @@ import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/co
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import type { ServiceChange, ToPrimary } from "./messages.ts";
 
-/**
- * A worker's source of endpoints. The primary has checked versions and digests, so each change is applied as a settled
- * snapshot.
- */
+/** A worker's source of endpoints. Applies each update as a settled snapshot, because the primary has verified it. */
 export class PrimaryLink implements Uplink {
   readonly state: ConnectionState = { isConnected: true, address: "", replicaId: "", problem: "" };
   readonly lastHeardAtMs = undefined;

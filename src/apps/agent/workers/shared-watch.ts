@@ -75,7 +75,7 @@ export class SharedWatch {
     if (message.type === "subscribe") {
       const { namespace, service } = splitServiceKey(message.key);
       const entry = table.subscribe(namespace, service);
-      // The no-op follower keeps the service from being removed from the table.
+      // Following the service with an empty callback keeps it from being removed from the table.
       if (entry !== undefined)
         view.follow(
           entry,

@@ -8,7 +8,7 @@ import type { AgentPages, CheckRule, LocalAgentFacts } from "./facts.ts";
 /** The minimum number of refused retries for their ratio to be meaningful. */
 const MIN_REFUSED = 10;
 
-/** Above this share of refused retries, the retry budget is exhausted permanently and not only during spikes. */
+/** Above this share of refused retries, the retry budget counts as constantly exhausted, not just by a spike. */
 const REFUSED_SHARE = 0.1;
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;

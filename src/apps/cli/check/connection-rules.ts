@@ -6,7 +6,7 @@ import type { MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_SERVER } from "../connection.ts";
 import type { CheckFacts, CheckRule, TargetFacts } from "./facts.ts";
 
-/** Certificates tolerate 2 s; at 30 s, timestamps in logs contradict each other. */
+/** Certificates tolerate a clock offset of 2 s. At an offset of 30 s, timestamps in logs contradict each other. */
 const CLOCK_WARNING_MS = 2_000;
 const CLOCK_ERROR_MS = 30_000;
 

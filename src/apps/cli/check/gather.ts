@@ -254,7 +254,7 @@ async function gatherTarget(
     },
     port: port && shown ? { ...port, kind: "tls" } : port,
     httpVersionPage: page?.status === 200 ? page.body : "",
-    // Without TLS flags the user named no CA, so an unknown CA is not reported.
+    // An unknown CA is reported only if the user passed TLS flags, because otherwise no CA was named.
     certificate: shown && (usesTls ? shown : { ...shown, trustProblem: "" }),
   };
 }

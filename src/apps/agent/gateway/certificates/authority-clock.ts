@@ -7,7 +7,7 @@ import { orderBackoffMs } from "./core/turns.ts";
 /** The time is resynchronized this often, because the monotonic clock stops while a machine is suspended. */
 const ASK_EVERY_MS = 3_600_000;
 
-/** A gateway claims an order only if the CA responded this recently, so cut-off gateways leave orders to others. */
+/** A gateway may claim an order only if the CA responded within this time. Otherwise other gateways order. */
 const FRESH_MS = 30_000;
 
 const NOTABLE_SKEW_MS = 300_000;

@@ -205,7 +205,7 @@ test("hosts with a certificate file get no order, and ineligible hosts report th
   ]);
 });
 
-test("the backoff after rejected orders allows at most five per hour, and every delay is capped", () => {
+test("the backoff after rejected orders is capped, and allows at most five orders per hour", () => {
   const minutes = [1, 2, 3, 4, 5, 5_000].map((count) => orderBackoffMs("refused", count) / 60_000);
   expect(minutes).toEqual([1, 3, 9, 27, 81, 360]);
   expect(orderBackoffMs("limited", 1, YEAR_MS)).toBe(48 * 3_600_000);

@@ -18,7 +18,7 @@ const MAX_ORDERS = 5;
 const PRESENT_MS = 20_000;
 const PRESENT_POLL_MS = 100;
 
-/** How long readiness waits for news of peers' newer certificates, if this gateway already has some. */
+/** How long a gateway that already has certificates delays readiness to learn whether its peers have newer ones. */
 const CONNECT_MS = 5_000;
 
 export interface CertificateManagerDependencies extends SiteDependencies {
@@ -249,7 +249,7 @@ export class CertificateManager {
   async #present(challenge: Challenge): Promise<void> {
     this.#serve();
     const { clock } = this.#deps;
-    // Waits at least one more round, so that the workers also receive the challenge.
+    // Waits at least one more coordination round, so that the workers also receive the challenge.
     const [untilMs, round] = [clock.nowMs() + PRESENT_MS, this.#roundCount];
     const isServed = () => this.#roundCount > round && this.#peers.allServe(challenge.token);
     while (!isServed() && clock.nowMs() < untilMs && this.#gateway !== undefined)

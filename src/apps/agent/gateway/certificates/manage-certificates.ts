@@ -36,7 +36,6 @@ export interface GatewayCertificateService {
   start(): void;
   states(): CertificateState[];
   whyNotReady(): string[];
-  /** Does not wait for the backoff of failed orders. */
   retryNow(): void;
   stop(): Promise<void>;
 }

@@ -18,7 +18,7 @@ import { Site } from "./site.ts";
 const HOST = "shop.example.com";
 const ISSUED = { value: { cert: expect.stringContaining("BEGIN CERTIFICATE") } };
 
-/** Every attempt starts from the state directory alone, like a restarted gateway. Waits take no real time. */
+/** Creates an ACME client and a mock CA. Each attempt starts from disk, as after a restart. The clock is fake. */
 async function aCustomer() {
   const folder = scratchFolder();
   const mock = await BoulderMock.start(folder);
@@ -110,7 +110,7 @@ test.each<[string, Reply]>([
 test.each([
   ["has expired", 1],
   ["was saved by an earlier release and has been deleted", undefined],
-])("an order that %s is replaced", async (_, expiresAtMs) => {
+])("an ACME order that %s is replaced by a new order", async (_, expiresAtMs) => {
   const { mock, store, time, attempt } = await aCustomer();
   const { directory } = mock;
   await store.write({
@@ -152,7 +152,7 @@ test("a rejected nonce is replaced by the one in the error response", async () =
   expect([await attempt(), mock.count("nonce")]).toMatchObject([ISSUED, 1]);
 });
 
-test("a chain is accepted in any order, but not with a key in it", async () => {
+test("an issued certificate chain is accepted in any order, but rejected if it contains a private key", async () => {
   const { mock, attempt } = await aCustomer();
   let first = mock.ca.pem.trim();
   mock.after = async (step, reply) => (step === "certificate" ? [200, first + reply[1]] : reply);
@@ -166,7 +166,7 @@ test("a chain is accepted in any order, but not with a key in it", async () => {
 });
 
 test.each(["open", "finalize"])(
-  "a gateway that stops during the step %s keeps its successor's certificate",
+  "a gateway that stops during the ACME step %s does not overwrite its successor's certificate",
   async (last) => {
     const { mock, gateway, store, attempt } = await aCustomer();
     const saved = { host: HOST, certificate: { directory: mock.directory, cert: "c", key: "k" } };

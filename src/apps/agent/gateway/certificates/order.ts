@@ -12,7 +12,7 @@ import type {
 } from "./acme.ts";
 import type { Site } from "./site.ts";
 
-/** An order takes seconds, so the polling interval starts at this value and grows by it. */
+/** The initial polling interval, and the amount added after each poll. It is short because an order takes seconds. */
 const POLL_STEP_MS = 250;
 
 /** After this time, an unfinished order makes room for other hosts, and is resumed later. */
@@ -173,7 +173,7 @@ class OrderAttempt {
     return failure.isPremature ? undefined : failure;
   }
 
-  /** Ends a timed-out attempt. An order that was never found counts as deleted, as no CA replica lags that long. */
+  /** Ends a timed-out attempt. Drops the order if the CA never found it, because replica lag cannot last that long. */
   async #postpone(retryAfterMs: number): AuthorityResult<PemCertificatePair> {
     if (!this.#wasFound) return this.#drop(this.#obstacle.problem);
     const isStuck =
@@ -181,7 +181,7 @@ class OrderAttempt {
       this.#accepted.has("validation") &&
       isValidating(this.#site);
     if (!isStuck) return { ...this.#obstacle, retryAfterMs };
-    // Boulder never restarts a validation whose result it lost, but the account of another gateway gets a new one.
+    // Boulder never restarts a validation whose result it lost. Give up, so that another gateway's account can try.
     await this.#save({ isRejected: true });
     return { ...this.#obstacle, kind: "refused", retryAfterMs };
   }

@@ -4,10 +4,10 @@ import type { OrderDecisionInput } from "./core/turns.ts";
 import { type GatewayPeerNote, type Peer, parsePeerNote } from "./note.ts";
 import type { Site, SiteDependencies } from "./site.ts";
 
-/** The limit on certificates per note, in characters: a third of the note limit, or about twenty certificates. */
+/** The characters that certificates may take in a note to peers: a third of the note, or about twenty certificates. */
 const MAX_PARCELS_SIZE = 80_000;
 
-/** The other gateways of a Route, as of the last round. */
+/** The state of the other gateways of a Route, as reported in the last coordination round. */
 export class Peers {
   readonly #runId: string;
   readonly #deps: SiteDependencies;

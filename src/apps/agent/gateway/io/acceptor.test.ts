@@ -49,7 +49,7 @@ test.each([
   expect(await visit(offered)).toMatchObject({ name });
 });
 
-test("handshakes that had to wait for admission complete", async () => {
+test("TLS handshakes complete after waiting in the admission queue", async () => {
   const visit = await aPublicPort();
   const tryStart = vi.spyOn(AdmissionQueue.prototype, "tryStart").mockReturnValue(false);
   onTestFinished(() => tryStart.mockRestore());

@@ -25,7 +25,7 @@ export interface PublicListenersOptions {
   readonly log: Log;
   /** The number of processes that share each port's connection limit. */
   readonly workers: number;
-  /** The bound address of a listener that the current change has opened or kept. */
+  /** Returns the bound address of a listener that the current start or reload has opened or kept. */
   readonly addressOf: (key: string) => string | undefined;
 }
 
@@ -95,7 +95,7 @@ export class PublicListeners {
     });
     const certificatesFor = (name: string) => {
       const index = this.#keys.indexOf(key);
-      // Connections may still wait for their handshakes when a reload has replaced this listener.
+      // A reload may have replaced this listener while connections wait for a handshake. Then match by address.
       return this.certificates.selectCertificates(
         index >= 0 ? index : this.#addresses.indexOf(listen),
         name,

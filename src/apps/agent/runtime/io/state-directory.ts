@@ -5,7 +5,7 @@ import { isHeldByAnother, lockFolder } from "../../../../shared/files/folder-loc
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 
-/** How often an agent checks whether the agent whose files it shares has exited. */
+/** The interval at which an agent checks whether another agent that uses the same files has exited. */
 const RETRY_MS = 1_000;
 
 /** The directory for the files that an agent derives from its settings: the endpoint cache and the hosts file. */
@@ -98,7 +98,7 @@ export function hasHostsFile(cache: CacheDirectory): boolean {
   return existsSync(hostsPathIn(cache));
 }
 
-/** Removes an unused subdirectory, so that a failed start does not move the agent there permanently. */
+/** Removes an unused subdirectory. Otherwise an agent whose start failed would keep using it after a restart. */
 function removeIfEmpty(folder: string): void {
   try {
     rmdirSync(folder);

@@ -30,7 +30,7 @@ export function watchPodReadiness(
     hear(readiness);
     cancel = clock.after(backoff.nextMs(), start);
   };
-  /** @returns the response of a replica that cannot provide the readiness, so that the next replica is tried */
+  /** Polls the next replica until it cannot provide the pod's readiness. @returns that replica's last response */
   const follow = async (): Promise<PodReadiness> => {
     connection = dial(addresses[turn++ % addresses.length] ?? "");
     for (let known: PodReadiness | undefined; ; backoff.reset()) {

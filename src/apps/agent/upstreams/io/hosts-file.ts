@@ -129,7 +129,7 @@ function wrapperFor(file: string): string[] {
   return ["unshare", "--map-current-user", "--keep-caps", ...mount, ...dropping];
 }
 
-/** Rejects privileged ports, because in a user namespace no capability applies to the host network. */
+/** Rejects privileged ports, because a process in a user namespace cannot bind them on the host network. */
 function checkPorts(ports: readonly number[]): void {
   if (process.getuid?.() === 0) return;
   const firstFree = existsSync(FIRST_FREE_PORT)

@@ -9,7 +9,7 @@ test.each([
   ["above the rate, by demand", [300, 100], undefined, [0.75, 0.25]],
   ["below it, each has its demand and half of the rest", [60, 20], undefined, [0.7, 0.3]],
   ["of a shared rate, only the agent's part", [300, 100], 0.4, [0.3, 0.1]],
-])("rate limit shares of processes: %s", (_, perSeconds, part, expected) => {
+])("a rate limit is divided among an agent's processes: %s", (_, perSeconds, part, expected) => {
   const all = perSeconds.map((perSecond) => [{ ...NAME, perSecond, rate: 100, isShared: true }]);
   const parts = new Map(part === undefined ? [] : [[rateLimitKey(NAME), part]]);
   const shares = all.map((own) => processShares(own, agentDemand(all), parts)[0]?.share);

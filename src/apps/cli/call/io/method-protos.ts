@@ -92,7 +92,7 @@ function addImport(file: FileDescriptorProto, used: FileDescriptorProto | undefi
   file.dependency.push(used.name);
 }
 
-/** Appends `Entry` to map entry types, because proto-loader ambiguously names that of `map<string, Order> order` Order. */
+/** Appends `Entry` to the names of map entry types. proto-loader's own names can clash with the map's value type. */
 function nameMapEntries({ field: fields, nestedType }: DescriptorProto): void {
   for (const entry of nestedType) {
     if (entry.options?.mapEntry !== true) continue;

@@ -16,7 +16,7 @@ export function hostsOf({ rules = [] }: RouteSpec): string[] {
   return [...new Set(hosts.map((host) => host.toLowerCase()))].sort();
 }
 
-/** @param isHeld selects the hosts that take precedence above `MAX_HOSTS` */
+/** @param isHeld whether a host takes precedence when there are more than `MAX_HOSTS` hosts */
 export function partitionOrderableHosts(
   hosts: readonly string[],
   isHeld: (host: string) => boolean,

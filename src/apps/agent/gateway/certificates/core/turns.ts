@@ -39,7 +39,7 @@ export function orderBackoffMs(kind: FailureKind, count: number, askedMs = 0): n
   return Math.min(MAX_WAIT_MS, Math.max(ownMs, askedMs));
 }
 
-/** Shortens a rejection's backoff for other gateways, so they retry first in case this gateway is at fault. */
+/** Shortens the backoff that peers see after a rejection. Peers then retry first, in case this gateway is at fault. */
 export function failureForPeers(failure: Failure | undefined): Failure | undefined {
   if (failure?.kind !== "refused") return failure;
   return { ...failure, waitMs: Math.max(0, failure.waitMs - HEAD_START_MS) };
@@ -83,7 +83,7 @@ export interface OrderDecisionInput {
   /** The number of consecutive rounds in which this gateway has announced its claim. */
   readonly claimedRounds: number;
   readonly others: readonly (HostNote & { readonly runId: string })[];
-  /** For how long `others` may have been incomplete; `undefined` while it is complete. */
+  /** How long the list `others` has been possibly incomplete; `undefined` while the list is known to be complete. */
   readonly unsureForMs: number | undefined;
 }
 
