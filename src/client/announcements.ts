@@ -1,7 +1,7 @@
 import type { Clock } from "../shared/timing/clock.ts";
 import type { LocalRegistration } from "./local-registration.ts";
 
-/** The interval of extra heartbeats while awaiting an announcement. Replicas confirm changes once a second. */
+/** The extra heartbeats' interval until all replicas confirm an instance. Replicas confirm once a second. */
 const ASK_EVERY_MS = 200;
 
 /** The maximum number of extra heartbeats. During an outage, the regular heartbeats are enough. */
@@ -35,7 +35,7 @@ export class AnnouncementTracker {
     this.#askIn(0);
   }
 
-  /** Handles an accepted registration. An entry that is already waiting became healthy after it was sent. */
+  /** Handles an accepted registration. Skips a waiting entry, whose health changed after the request was sent. */
   registered(entry: LocalRegistration, isUnannounced: boolean): void {
     if (entry.isAnnounced || entry.health !== "healthy" || this.#waiting.has(entry)) return;
     if (isUnannounced) this.expect(entry);

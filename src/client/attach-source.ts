@@ -43,7 +43,7 @@ export type RegistrationResult =
 export interface AttachNotice {
   readonly lease: LeaseName;
   readonly kind: "superseded" | "reattach" | "evicted";
-  /** For example, which registration holds the id. */
+  /** Details of the notice, such as the registration that now has the instance id. */
   readonly detail: string;
 }
 

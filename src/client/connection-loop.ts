@@ -37,7 +37,7 @@ const PASSED_OVER =
 export interface ConnectionEvents {
   /** The server accepted the stream. It lists all replicas, and sends a message at least every `lifeEveryMs`. */
   welcomed(replicaId: string, lifeEveryMs: number, replicas: readonly ReplicaAddress[]): void;
-  /** Any message arrived. */
+  /** Called for every message from the server. */
   alive(): void;
   /** The server asks the client to move to another replica. @param moveTo the id of the replica to try first */
   drained(
@@ -107,7 +107,7 @@ export class ConnectionLoop {
   readonly #options: ConnectionLoopOptions;
   #destination: Destination;
   readonly #backoff: Backoff;
-  /** Consecutive attempts that were refused, and consecutive attempts that failed for any reason. */
+  /** The numbers of consecutive connection attempts that were refused, and that failed for any reason. */
   #refusedInARow = 0;
   #failedInARow = 0;
   #attempt = 0;
@@ -166,7 +166,7 @@ export class ConnectionLoop {
     this.#wait(0);
   }
 
-  /** Reconnects after a certificate renewal: the old stream would expire, and a rejected client may be accepted. */
+  /** Reconnects with a renewed certificate, since the old one will expire or may have caused a rejection. */
   #renewed(): void {
     if (this.isConnected || this.#refusedInARow > 0) this.reconnect();
   }

@@ -109,7 +109,7 @@ function leaseOf(
   { key, instance }: LocalInstance,
 ): LeaseName | undefined {
   const view = plane.instances().find((one) => one.key === key);
-  // An `away` instance has a generation and can still be drained: it is moving to another replica.
+  // An instance with the status `away` can still be drained, because it is only moving to another replica.
   if (view === undefined) return undefined;
   if (view.generation === 0) return plane.replacedLease?.(key);
   if (view.status === "superseded" || view.status === "evicted") return undefined;
@@ -129,7 +129,7 @@ async function isConnected(
   return plane.connection.isConnected;
 }
 
-/** Pending reasons that involve no request in flight. Waiting cannot clear them for a service's last endpoint. */
+/** Reasons for an unfinished drain that involve no request. For a service's last endpoint, waiting is useless. */
 const IDLE_REASONS: ReadonlySet<string> = new Set(["last-endpoint", "not-settled"]);
 
 /** Whether to stop waiting: the drain is safe, or the instance is the last endpoint and has no requests. */

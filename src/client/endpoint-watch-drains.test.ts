@@ -35,7 +35,7 @@ test("the watch applies a drain, then reports the in-flight count, then sends th
   expect(last.reports.map(({ count }) => count)).toEqual([1, 0]);
 });
 
-test("a new request to a draining endpoint that was reported idle is reported with the next update", () => {
+test("the watch reports a new request to an idle draining endpoint when the next update arrives", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A_DRAINING]));
@@ -82,7 +82,7 @@ test("an idle draining endpoint is reported idle at once, and again to each new 
   ]);
 });
 
-test("a drain applied before a reconnect is reported to the next server with its first change", () => {
+test("after a reconnect, the watch reports an earlier drain with the service's first update", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A_DRAINING, B]));

@@ -102,7 +102,7 @@ function removalOf({ id, registrationId }: typeof A) {
   return { id, registrationId, reason: "deregistered" as const };
 }
 
-test("an ACK names rejected endpoints, and reports endpoints that an unsettled server omits as held", () => {
+test("an ACK lists rejected endpoints, and says if the client kept endpoints that an unsettled server omitted", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(snapshot([A, B]));

@@ -326,7 +326,7 @@ export class EndpointWatch {
     const { positions, settled } = update;
     this.#seen.merge(positions, this.#options.clock.wallMs());
     if (settled) this.#seen.followStore(positions);
-    // A replica reuses encoded updates, whose positions can be older than those of an earlier update on the stream.
+    // The flag stays set: a replica reuses encoded updates, so a later update can carry older positions.
     this.#hasResources ||= !this.#seen.hasNewerResources(positions);
     return this.#hasResources ? update : { ...update, lacksResources: true };
   }
@@ -342,7 +342,7 @@ export class EndpointWatch {
     const nonce = { type: "endpoints" as const, namespace, service, version, chunk };
     const isUrgent = result.urgent || draining.length > 0 || rejected.length > 0 || digestMismatch;
     const reported = [...draining, ...this.#busyAgain(key, draining)];
-    // Report before the ACK: afterwards the server trusts its count, which could be stale from an earlier drain.
+    // Send the counts first: after the ACK, the server would trust a stale count from an earlier drain.
     if (reported.length > 0 && this.#hello.isDataPlane) this.#reportInFlight(key, reported);
     this.#acks.add({ nonce, rejected, digestMismatch, held }, isUrgent);
     if (rejected.length > 0) {
@@ -352,8 +352,8 @@ export class EndpointWatch {
   }
 
   /**
-   * Returns endpoints with requests in flight that the server considers idle: draining endpoints that were used as a
-   * last resort after being reported idle, and endpoints that were removed while busy.
+   * Returns busy endpoints that the server considers idle. These are draining endpoints that were used as a last resort
+   * after they were reported idle, and endpoints that were removed while busy.
    */
   #busyAgain(key: ServiceKey, told: readonly Endpoint[]): Endpoint[] {
     const draining = this.#reported.size > 0 ? this.#drainingOf(key) : [];

@@ -16,7 +16,7 @@ const IS_REPEATABLE: {
     listMembers: true,
     listTraffic: true,
   },
-  // Only the replica that created a backup has it.
+  // These calls are not repeated elsewhere, because a backup exists only on the replica that created it.
   backups: { createBackup: false, readBackup: false, repairStore: false },
   discovery: { explain: true, resolve: true },
   gateways: { reportGateway: true },

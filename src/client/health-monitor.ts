@@ -43,7 +43,7 @@ export interface HealthMonitorOptions {
    * not count as results. Until its first result, an instance is unhealthy and gets no requests.
    */
   readonly onChange: (instanceKey: string, health: Health, detail: string) => void;
-  /** Called with each result that agrees with the instance's health. */
+  /** Called with each probe result that matches the instance's current health state. */
   readonly onResult?: (result: ProbeResult) => void;
 }
 
@@ -141,7 +141,7 @@ export class HealthMonitor {
     this.#probeAgain(instanceKey, watched, startedAtMs, plan.intervalMs);
     if (watched.hasReported && result.ok === watched.state.isHealthy)
       this.#options.onResult?.(result);
-    // Last, because the listener may remove the instance.
+    // Call the listener last, because it may remove the instance.
     if (isNews) onChange(instanceKey, healthIn(watched.state), result.detail);
   }
 

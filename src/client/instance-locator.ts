@@ -7,7 +7,7 @@ import type { LocalInstance } from "./local-instance.ts";
 import { type AddressChoice, chooseOwnAddress, LOOPBACK } from "./own-address.ts";
 import { searchingProber } from "./searching-prober.ts";
 
-/** The retry interval for route lookups. The network or DNS may become available after this process starts. */
+/** The retry interval for finding a network route. The network or DNS may become available only after startup. */
 const ROUTE_RETRY_MS = 1_000;
 
 /** A short timeout is enough, because a local connection is accepted or refused immediately. */
@@ -114,10 +114,10 @@ export class InstanceLocator {
     });
   }
 
-  /** @returns `undefined` if the instance's address is configured, or is meant for other machines */
+  /** Relocates an instance to `host`. @returns `undefined` if its address is configured or meant for other machines */
   #moved(local: LocalInstance, host: string): LocalInstance | undefined {
     const { programHost, addressChoice, instance, sourceAddress = host } = local;
-    // Health checks would pass at an address that the source address cannot connect to.
+    // Reject a different IP family: health checks would pass, but the source address could not connect.
     if (sourceAddress.includes(":") !== host.includes(":")) return undefined;
     if (programHost !== undefined) return { ...probedAt(local, host), programHost: host };
     const isChosenLoopback = addressChoice !== undefined && isThisMachine(instance.address.value);

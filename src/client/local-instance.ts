@@ -13,7 +13,7 @@ export interface LocalInstance {
   readonly probe: ProbePlan | undefined;
   /** Set if the settings specify no fixed address. The address is 127.0.0.1 until it has been chosen. */
   readonly addressChoice?: AddressChoice;
-  /** The only machine on which the address is valid, as for loopback. Default: the address is valid everywhere. */
+  /** Set if the address is valid on one machine only, as a loopback address is. Identifies that machine. */
   readonly machine?: string;
   /** The host on which the program listens, if the instance's registered address belongs to its agent. */
   readonly programHost?: string;

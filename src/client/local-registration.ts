@@ -32,7 +32,6 @@ export interface LocalRegistration {
   leaseToken: Uint8Array;
   /** When the registration was first sent (monotonic clock). Cleared when a server accepts it. */
   unansweredSinceMs: number | undefined;
-  /** See `RegistrationView`. */
   isAnnounced: boolean;
   health: Health;
   status: RegistrationStatus;

@@ -57,8 +57,7 @@ function memberAccess(member: MeshIdentity, clock: Clock): ControlPlaneAccess {
     ...access,
     usesListedReplicas: true,
     metadata(address) {
-      // Fail locally with a retryable error. A server's rejection would make streams wait for an operator during
-      // renewal.
+      // Reject an expired certificate locally, with a retryable error. A server's rejection would count as permanent.
       if (member.svids()[0].expiresAtMs > clock.wallMs()) return access.metadata(address);
       throw new MeshError(
         "UNREACHABLE",

@@ -40,7 +40,7 @@ export async function chooseOwnAddress(
   );
 }
 
-/** An address that distinguishes this machine from others, even while the control plane is local or has no route. */
+/** Returns an address that identifies this machine, even if the control plane is local or unreachable. */
 export async function machineAddress(
   controlPlanes: readonly string[],
   network: LocalNetwork,

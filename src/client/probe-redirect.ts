@@ -1,7 +1,7 @@
 import { withoutBrackets } from "../shared/core/host-port.ts";
 import type { HttpProbeTarget } from "../shared/probe/prober.ts";
 
-/** As in Go's HTTP client, which Consul and the kubelet use. */
+/** The same redirect limit as in Go's HTTP client, which Consul and the kubelet use. */
 export const MAX_REDIRECTS = 10;
 const REDIRECTS = [301, 302, 303, 307, 308];
 

@@ -113,7 +113,7 @@ export class RegistrationClient {
     return Array.from(this.#entries.values(), toRegistrationView);
   }
 
-  /** Returns the previous registration, which gets the instance's traffic until the new process has registered. */
+  /** Returns an instance's previous registration, which gets the traffic until the new process has registered. */
   replacedLease(key: string): LeaseName | undefined {
     return this.#replaced.get(key)?.at(-1);
   }
@@ -273,7 +273,7 @@ export class RegistrationClient {
     this.#announcements.forget(entry);
   }
 
-  /** Each attempt increments the generation. */
+  /** Registers all instances with the status `away`. Each attempt increments their generation. */
   #registerAway(): void {
     const session = this.#session;
     if (session === undefined || this.#isStopping) return;

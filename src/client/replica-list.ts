@@ -22,7 +22,7 @@ interface Target extends Destination {
 /** A configured or discovered replica name, and its resolved addresses. */
 interface Name {
   readonly isConfigured: boolean;
-  /** The replica that servers list under this name; `""` for none. */
+  /** The id of the replica that servers list under this name; `""` for none. */
   listedId: string;
   targets: Target[];
 }
@@ -166,7 +166,7 @@ export function formatDestination({ name, address }: Destination): string {
   return name === address ? name : `${name} (${address})`;
 }
 
-/** The destination of an agent without any configured address. */
+/** The placeholder destination that is used when no replica address is configured. */
 const NOWHERE: Destination = { name: "", address: "" };
 
 function newTarget(name: string, address: string, order: number): Target {

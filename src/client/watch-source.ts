@@ -9,11 +9,11 @@ import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 
 /** The first message of an agent on a Watch stream. */
 export interface AgentHello {
-  /** Stable across reconnects and restarts; should be unique among the agents. */
+  /** The id is stable across reconnects and restarts, and should be unique among the agents. */
   readonly agentId: string;
   /** Unique to each run. Without it, drains treat all agents with the same id as a single agent. */
   readonly runId?: string;
-  /** The agent sends requests to endpoints, so drains wait for it. */
+  /** Whether the agent sends requests to endpoints. If so, drains wait for it. */
   readonly isDataPlane: boolean;
   readonly locality: Locality;
   readonly softwareVersion: string;
@@ -81,7 +81,6 @@ export interface WatchStream {
   heartbeat(sequence: number): void;
   /** Announces that this agent sends no more requests, so that drains stop waiting for it; `end` follows. */
   goodbye(): void;
-  /** Also closes the connection. */
   close(): void;
 }
 

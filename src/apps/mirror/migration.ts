@@ -29,7 +29,7 @@ export interface MigrationPlan {
   readonly services: readonly ServicePlan[];
   /** The source registry's services that cannot be migrated, each with the reason. */
   readonly left: ReadonlyMap<string, string>;
-  /** False if no control plane was reachable, so that the plan lacks Weir's instances. */
+  /** False if the control plane was unreachable. The plan then lacks Weir's instances. */
   readonly isWeirKnown: boolean;
 }
 
@@ -85,7 +85,7 @@ export class Migration {
       mirror.start();
       this.#mirrors = [...this.#mirrors, mirror];
     } else {
-      // The old and new mirrors have overlapped since the last poll, so stopping the old ones loses no updates.
+      // The new mirror has been running since the last poll, so stopping the old mirrors loses no updates.
       const former = this.#mirrors.slice(0, -1);
       this.#mirrors = this.#mirrors.slice(-1);
       await Promise.all(former.map((mirror) => mirror.stop()));
@@ -184,7 +184,7 @@ function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorT
   };
 }
 
-/** @throws MeshError UNREACHABLE */
+/** Lists the folders' entries once. @throws MeshError UNREACHABLE */
 function listOnce<Folder extends StoreFolder>(store: ServiceRegistry, folders: readonly Folder[]) {
   const all = new Map<StoreFolder, ReadonlyMap<string, string>>();
   if (folders.length === 0) return Promise.resolve(all);

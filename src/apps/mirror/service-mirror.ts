@@ -125,7 +125,7 @@ export class ServiceMirror {
     return (direction === "from" || inStore === 0) && (direction === "to" || inWeir === 0);
   }
 
-  /** `undefined` until both registries have listed the service. */
+  /** The service's migration progress; `undefined` until both registries have listed the service. */
   get move(): ServiceMigrationProgress | undefined {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
     return endpoints && entries && serviceMigrationProgress(this.mirrored, endpoints, entries);
@@ -168,7 +168,7 @@ export class ServiceMirror {
     return endpointsFromStore(this.mirrored, this.#endpoints ?? []);
   }
 
-  /** Returns `undefined` unless both sides are current, so that stale data never causes a write. */
+  /** Returns `present` only if both registries' data is current, so that stale data never causes a write. */
   #inReach<Present>(present: Present): Present | undefined {
     const isKnown = this.#endpoints !== undefined && this.#isCurrent;
     return isKnown && this.#options.registries.weir() !== undefined ? present : undefined;

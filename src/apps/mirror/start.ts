@@ -18,7 +18,7 @@ const CHECK_MS = 1_000;
 
 const REMOVED_CHECK_MS = 100;
 
-/** A fifth of the lease of a mirrored instance. */
+/** The renewal interval, which is a fifth of a mirrored instance's lease. */
 const RENEW_MS = 60_000;
 
 export interface MirrorDependencies extends ClientDependencies {
@@ -83,7 +83,7 @@ export class Mirror {
     ];
   }
 
-  /** `undefined` until both registries have listed all services. */
+  /** Returns each service's migration progress; `undefined` until both registries have listed all services. */
   moves(): readonly ServiceMigrationProgress[] | undefined {
     const moves = this.#services.map(({ move }) => move).filter((move) => move !== undefined);
     return moves.length === this.#services.length ? moves : undefined;

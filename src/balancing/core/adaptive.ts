@@ -9,15 +9,15 @@ import { ReportPool } from "./report-pool.ts";
 import { TwoChoices } from "./two-choices.ts";
 import { isOfSimilarWeight } from "./weights.ts";
 
-/** The minimum probability of trying a new endpoint. Low, because all clients at once would overload it. */
+/** The minimum probability of trying a new endpoint. Low, so that the clients together do not overload it. */
 const MIN_TRIED = 0.03;
 
 /** The window of the moving average `#silentShare`, in picks. */
 const TURNS = 50;
 
 /**
- * The probability that a reporting endpoint is compared with a non-reporting challenger. Below 1, because load does
- * less harm on an endpoint that reports it.
+ * The probability that a reporting endpoint is compared with a random endpoint that sends no reports. It is below 1,
+ * because extra load does less harm on an endpoint that reports its load.
  */
 const SILENT_CHALLENGES = 0.55;
 

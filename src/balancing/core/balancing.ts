@@ -31,7 +31,7 @@ const FIELD = /^(header|cookie):[!#$%'*+\-.^_`|~0-9A-Za-z]{1,64}$/;
 
 export const MAX_BALANCING_CHARACTERS = 256;
 
-/** Longer than most sessions, and short enough for a timer. */
+/** The limit is longer than most sessions, and short enough for a timer. */
 const MAX_SESSION_DRAIN_MS = 24 * 3_600_000;
 
 type Parameter = (value: string) => Partial<Balancing> | string;
@@ -53,7 +53,7 @@ const PARAMETERS: Readonly<Record<string, Parameter>> = {
   },
 };
 
-/** In the order in which they are written. */
+/** The parameter names, in the order in which they are written. */
 export const BALANCING_PARAMETERS = Object.keys(PARAMETERS);
 
 export function isHashOn(text: string): boolean {

@@ -9,7 +9,7 @@ export const FIRST_EJECTION_MS = 1_000;
  */
 export const LONGEST_EJECTION_MS = 30_000;
 
-/** Agents that saw the same machine die should not all connect to it in the same millisecond. */
+/** Varies the ejection time, so that agents do not all reconnect to a failed machine at the same moment. */
 const JITTER = 0.2;
 
 /** The time doubles with each failure. @param failures the number of consecutive failures, starting at 1 */

@@ -39,7 +39,7 @@ export class EndpointLoad {
   /** Moving average of the time to first byte, shown to operators. 0 means unknown. */
   ewmaMs = 0;
   ewmaAtMs = 0;
-  /** Of the times to first byte. */
+  /** The mean of the logarithms of the times to first byte. */
   readonly logTimes = new LogTimeMean();
   /** The error rate: each failure or refusal counts as 1, each success as 0. */
   readonly errors = new Mean();
@@ -54,7 +54,7 @@ export class EndpointLoad {
   isFailing = false;
   /** Recent turns that the endpoint lost to less loaded endpoints, minus the turns that it took from others. */
   owedTurns = 0;
-  /** The endpoint whose turn a pick gave to this endpoint. `owedTurns` is updated when the request begins. */
+  /** The endpoint from which this endpoint took a turn. `owedTurns` is updated when the request begins. */
   takenFrom: EndpointLoad | undefined;
   /** The share of recent responses that were not failures, 0 to 1. */
   successRate = 1;
@@ -74,7 +74,7 @@ export class EndpointLoad {
   isFar = false;
   /** Whether the ejection has expired and the endpoint may receive one trial request. */
   isOnTrial = false;
-  /** Whether the application has not responded since the last ejection. A failback must not rely on it then. */
+  /** True until the application responds after an ejection. Until then, connections to backups stay open. */
   isUnproven = false;
   /** When this agent last cut the endpoint's long-lived connections. Attempts begun earlier do not count as failures. */
   cutAtMs = Number.NEGATIVE_INFINITY;
@@ -92,7 +92,7 @@ export class EndpointLoad {
     this.respondedAtMs = nowMs;
   }
 
-  /** @param isPinned the attempt's upstream selects this instance */
+  /** Whether the attempt's connection was cut. @param isPinned the attempt's upstream is pinned to this instance */
   wasCut(beganAtMs: number, isPinned = false): boolean {
     return beganAtMs <= (isPinned ? this.pinnedCutAtMs : this.cutAtMs);
   }

@@ -85,7 +85,7 @@ describe("explain names the reason why an endpoint gets no requests", () => {
   });
 });
 
-test("of several reasons, explain reports the reason that does not also apply to the candidates", () => {
+test("if all endpoints are draining, explain reports an ejected endpoint as ejected, not as draining", () => {
   const loads = ["a", "b"].map((id) => new EndpointLoad(endpointNamed(id, { state: "draining" })));
   const [, second] = loads;
   if (second !== undefined) second.ejection = ejected();

@@ -83,7 +83,7 @@ function byId(a: EndpointLoad, b: EndpointLoad): number {
   return a.endpoint.id < b.endpoint.id ? -1 : 1;
 }
 
-/** Clears an expired ejection on the copy, as the next request would. */
+/** Copies an endpoint's load, and clears an expired ejection as the next request would. */
 function copyOf(load: EndpointLoad, nowMs: number): EndpointLoad {
   const copy = Object.assign(new EndpointLoad(load.endpoint), load);
   const untilMs = copy.ejection?.untilMs ?? Number.POSITIVE_INFINITY;

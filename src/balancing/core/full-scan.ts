@@ -28,7 +28,7 @@ export class FullScan implements Policy {
     return lead < 0.5 ? holder : passTurn(holder, least);
   }
 
-  /** Ties are broken randomly to spread out clients. */
+  /** Finds the least loaded endpoint of similar weight. Breaks ties randomly to spread out clients. */
   #leastLike(holder: EndpointLoad, random: Random): EndpointLoad {
     const candidates = this.#candidates;
     let least = holder;

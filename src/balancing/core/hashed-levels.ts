@@ -14,7 +14,7 @@ export class HashedLevels {
   /** Maps keys to the endpoints of the first level, including the failing endpoints. */
   readonly #owners = new Rendezvous();
   #failing: ReadonlySet<EndpointLoad | undefined> = new Set();
-  /** The share of keys whose endpoint is working; 0 if the first level lacks the capacity for all of those keys. */
+  /** The share of keys that map to a working endpoint; 0 if the first level lacks the capacity for those keys. */
   #keptShare = 0;
 
   update([first, second]: readonly Level[]): void {

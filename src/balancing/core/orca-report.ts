@@ -153,7 +153,7 @@ function inFlightAt(utilization: number | undefined): number | undefined {
   return busy / (1 - busy);
 }
 
-/** The inverse of `inFlightAt`. Other balancers divide the request rate by this value to get an instance's weight. */
+/** The inverse of `inFlightAt`. Other balancers weight an instance by its request rate divided by this value. */
 export function utilizationAt(inFlight: number): number {
   return inFlight / (1 + inFlight);
 }

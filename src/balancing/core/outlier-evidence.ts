@@ -4,7 +4,7 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 /** The number of consecutive failures that makes an endpoint an outlier. Source: Envoy, `consecutive_5xx`. */
 export const OUTLIER_FAILURES = 5;
 
-/** A failure streak is attributed to chance if the alternatives would have it with at least this probability. */
+/** A failure streak counts as chance if the other endpoints would produce it with at least this probability. */
 const MAX_CHANCE = { usual: 1e-3, drastic: 1e-6 };
 
 /** Caps the streak length. Otherwise a long streak would outweigh any failure rate of the alternatives. */
@@ -43,7 +43,7 @@ export function alternativesAmong(
   for (const load of usable) {
     const { failuresInARow: row, failedAtMs, successRate } = load;
     const ageMs = nowMs - failedAtMs;
-    // An outlier counts as failing until its trial request, unless no request arrives for a long time.
+    // An outlier that awaits its trial request counts as failing for longer, but not forever.
     const failingMs = load.isOnTrial ? 2 * FORGETTING_MS : FAILING_FOR_MS;
     if (load === except || (row >= OUTLIER_FAILURES && ageMs < failingMs)) continue;
     const kept = Math.exp(-ageMs / FORGETTING_MS);
@@ -70,7 +70,7 @@ export function failsUnusually(
   return chance < MAX_CHANCE[isDrastic ? "drastic" : "usual"];
 }
 
-/** Useless ejections also count as harmful. @param former the alternatives at the time of the first ejection */
+/** Whether the other endpoints now fail too. @param former their failure rates at the first ejection */
 export function isEjectionHarmful(
   former: AlternativeFailureRates,
   now: AlternativeFailureRates | undefined,

@@ -13,7 +13,7 @@ export function claimsOwedTurns({ unanswered, likelySpeed }: EndpointLoad): bool
   return unanswered < MAX_UNANSWERED && likelySpeed >= MIN_SPEED;
 }
 
-/** The number of owed turns that offsets one request in flight. */
+/** In load comparisons, this many `owedTurns` cancel out one request in flight. */
 export const TURNS_PER_REQUEST = 5;
 
 /** Gives a turn to a less loaded endpoint, and records that the turn is owed to its original holder. */

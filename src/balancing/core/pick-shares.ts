@@ -46,7 +46,7 @@ export function pickShares(
   const reports = unusedReports(candidates);
   const picker = policies.update(levels);
   const pick = (): EndpointLoad | undefined => {
-    // Restore the reports, because the previous pick consumed one.
+    // Put the load reports back, because the previous pick consumed one.
     for (const { load, report, atMs } of reports) policies.reported(load, report, atMs);
     return picker.pick(nowMs, random, Math.floor(random() * 2 ** 32));
   };

@@ -65,12 +65,12 @@ export class PolicyByLevel implements Picker {
     this.#policyOf.get(load)?.ended?.(outcome, startedAtMs, responseMs);
   }
 
-  /** Ignores removed endpoints, which the policy would pick again. */
+  /** Ignores reports from removed endpoints, because a report would make the policy pick them again. */
   reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
     this.#policyOf.get(load)?.reported?.(load, report, nowMs);
   }
 
-  /** Forgets the loads that may have left their level. @returns for each level, the loads that may be new to it */
+  /** Forgets endpoints that may have left their priority level. @returns each level's possibly new endpoints */
   #forgetLeft(levels: readonly Level[]): (readonly EndpointLoad[])[] {
     const arrivals = levels.map(({ loads }) => loads);
     for (const { priority, loads } of this.#levels) {

@@ -62,7 +62,7 @@ export function whyNoCandidate(
   return { by: "priority", why };
 }
 
-/** `undefined` for an ordinary candidate. */
+/** Explains why a candidate is used only as a last resort; `undefined` for an ordinary candidate. */
 export function whyLastResort(load: EndpointLoad, nowMs: number): Reason | undefined {
   const flaw = FLAWS.find(({ has }) => has(load));
   return flaw && { by: flaw.by, why: `${flaw.what(load, nowMs)}; no other endpoint is better` };

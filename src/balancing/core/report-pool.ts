@@ -13,7 +13,7 @@ const MIN_REPORTS = 2;
 /** Older reports are dropped: they are stale, and would keep a client on the few endpoints that it knows. */
 const MAX_AGE_MS = 1_000;
 
-/** The maximum report age if all endpoints fit in the pool. Longer, for clients with only two requests a second. */
+/** The maximum report age if all endpoints fit in the pool. It suits clients with only two requests a second. */
 const MAX_AGE_OF_ALL_MS = 10_000;
 
 /** The time over which a reported load decays to the typical load. */
@@ -41,7 +41,7 @@ const SLOWNESS_POWER = 0.65;
 /** Limits the benefit of reporting above-average speed, because a wrong claim would overload the endpoint. */
 const MIN_CLAIMED_SLOWNESS = 0.85;
 
-/** The owed turns that offset one request in flight. Higher than in two choices, since reports count all clients. */
+/** This many `owedTurns` cancel out one request. Higher than in `TwoChoices`, since reports count all clients. */
 const TURNS_PER_REQUEST = 20;
 
 /** A default report. Using `?.` instead would make V8 allocate each number that is read. */
@@ -113,7 +113,7 @@ export class ReportPool {
     return ((holder.report ?? NO_REPORT).inFlight + 1) * holder.reportedCost >= STRIKING_COST;
   }
 
-  /** @returns the least loaded endpoint of similar weight, or `holder` if it is probably just as good */
+  /** @returns the least loaded endpoint of similar weight, or `holder` (whose turn it is) if probably as good */
   take(holder: EndpointLoad, random: Random): EndpointLoad {
     const countsOwed = claimsOwedTurns(holder);
     const own = this.#loads.indexOf(holder);
@@ -150,7 +150,7 @@ export class ReportPool {
     const each = hasReport || stillFails ? load.reportedCost : 1;
     // This client's own measurements correct for an endpoint that falsely claims to be idle.
     const cost = (requests * each) / (load.reliability * Math.min(1, load.speed));
-    // Truncate to half requests, so that a few owed turns do not break ties.
+    // Round the owed turns toward 0 in steps of half a request, so that a few of them do not break a tie.
     const owed = countsOwed ? Math.trunc((2 * load.owedTurns) / TURNS_PER_REQUEST) / 2 : 0;
     return Math.min(MAX_COST, (cost - owed) * PARTS) | 0;
   }

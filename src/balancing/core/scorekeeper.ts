@@ -3,12 +3,12 @@ import { type EndpointLoad, LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import { excessOverTolerance, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
 import { weightOf } from "./weights.ts";
 
-/** The window of an endpoint's scores, in turns of that endpoint. */
+/** The window of an endpoint's scores, in requests that round robin would assign to the endpoint. */
 const TURNS = 32;
 
 /**
- * The minimum window of the service-wide averages, which otherwise span one visit per candidate. A longer window would
- * lag, and make every endpoint seem to deviate.
+ * The minimum window of the service-wide averages, in samples. The window is otherwise the number of candidates. A
+ * longer window would lag, and make every endpoint seem to deviate.
  */
 const MIN_VISITS = 6;
 
@@ -32,7 +32,7 @@ const SLOWNESS_POWER = 3;
 /** One slow response removes at most three quarters of the weight, so the endpoint still gets requests to recover. */
 const MIN_SPEED_PER_SAMPLE = 0.25;
 
-/** A longer error streak reduces the weight until the next success. The floor lets a recovery be detected soon. */
+/** More consecutive errors reduce an endpoint's weight. The minimum factor lets it show a recovery soon. */
 const HARMLESS_ROW = 3;
 const MIN_ROW_FACTOR = 1 / 8;
 
@@ -49,7 +49,7 @@ export class Scorekeeper {
   #candidates: readonly EndpointLoad[] = [];
   #meanWeight = 1;
   #visited = 0;
-  /** Service-wide averages per candidate. Averaged per request, an endpoint that fails fast would dominate them. */
+  /** Averages over the candidates, not over requests, which an endpoint that fails fast would dominate. */
   readonly #usualLogTime = new Mean();
   readonly #usualErrors = new Mean();
   /** The variance of one endpoint's log times. Starts high, because a few responses cannot prove low variance. */
@@ -111,7 +111,7 @@ export class Scorekeeper {
     load.ewmaAtMs = nowMs;
   }
 
-  /** Ages the samples of the next candidate. Called once per response, so each round ages every candidate in O(1) steps. */
+  /** Ages the samples of the next candidate. Each response ages only one candidate, which keeps the cost O(1). */
   #visitNext(): void {
     const candidates = this.#candidates;
     this.#visited = this.#visited + 1 < candidates.length ? this.#visited + 1 : 0;

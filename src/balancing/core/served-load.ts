@@ -38,7 +38,7 @@ interface Totals {
 export class ServedLoad {
   #inFlight = 0;
   #recentInFlight = 0;
-  /** The integral of requests in flight over milliseconds. Differences give the mean concurrency during a request. */
+  /** The time integral of the requests in flight. Its growth during a request gives the mean concurrency. */
   #load = 0;
   #changedAtMs: number;
   readonly #logIdleMs = new LogTimeMean();
@@ -78,9 +78,9 @@ export class ServedLoad {
   }
 
   /**
-   * @param answering the outcome of the still unfinished request whose response carries the report. The rates include
-   * it, because gRPC libraries give no weight to an instance with a rate of 0, and far too much to an instance with an
-   * unreported fast failure.
+   * @param answering the outcome of the unfinished request whose response carries the report. The rates include this
+   * request. Otherwise gRPC libraries would give no weight to an instance with a rate of 0, and far too much weight to
+   * an instance that fails fast.
    */
   report(nowMs: number, answering?: AttemptOutcome): ServedReport {
     this.#advance(nowMs);

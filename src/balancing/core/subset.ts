@@ -6,7 +6,7 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 export interface Subset {
   /** The maximum number of endpoints per priority level. */
   readonly size: number;
-  /** Differs between agents, so that together they use all endpoints. */
+  /** The seed differs between agents, so that together they use all endpoints. */
   readonly seed: number;
 }
 

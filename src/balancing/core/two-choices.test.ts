@@ -49,7 +49,7 @@ test.each<{ what: string; first: State; second: State; share: number }>([
   expect(shareOf(first, second)).toBeCloseTo(share, 1);
 });
 
-test("two choices by requests ignores the speed scores", () => {
+test("two choices ignores the speed scores when it compares by request count", () => {
   expect(shareOf({ likelySpeed: 0.2, speed: 0.2 }, {}, [100, 100], "requests")).toBe(0.5);
 });
 
@@ -58,7 +58,7 @@ test("a low-weight endpoint takes over from a high-weight endpoint that fails or
   expect(shareOf({}, { inFlight: 100, unanswered: 100 }, [5, 95])).toBe(1);
 });
 
-test("a passed turn is recorded as owed when its request begins", () => {
+test("when an idle endpoint takes a busy endpoint's turn, the start of the request updates both owedTurns", () => {
   const loads = loadsWeighing(100, 100);
   const [busy, idle] = loads as [EndpointLoad, EndpointLoad];
   busy.inFlight = 5;

@@ -62,7 +62,7 @@ export class TwoChoices implements Policy {
     const unit = Math.min(weightOf(holder), weightOf(challenger));
     const holderPart = unit / weightOf(holder);
     const challengerPart = unit / weightOf(challenger);
-    // One draw serves three decisions, because V8 would not inline more calls and would allocate their results.
+    // Reuse one random number for three decisions. V8 would not inline more calls, and would allocate their results.
     const draw = random();
     const rounding = draw * PARTS - Math.floor(draw * PARTS);
     const held = Math.floor(holder.inFlight * holderPart + rounding);
@@ -77,7 +77,7 @@ export class TwoChoices implements Policy {
     }
     if ((offered + 1) * quality > held + 1) return holder;
 
-    // Compensate for low-weight endpoints challenging high-weight ones more often. Source: Metropolis and Hastings.
+    // Correct a bias: low-weight endpoints challenge high-weight ones more often. Source: Metropolis and Hastings.
     const total = this.#totalWeight;
     const chance = Math.min(1, (total - weightOf(holder)) / (total - weightOf(challenger)));
     const weightLost = (1 - quality) * chance;

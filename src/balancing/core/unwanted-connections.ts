@@ -25,7 +25,7 @@ export function reasonToCloseConnections(
   occasions: readonly CloseOccasion[],
 ): string {
   const listed = service.loadOf(load.endpoint.id);
-  // After an agent takeover the same server has a new registration, whose state also applies to the old one.
+  // After an agent takeover, a server has a new registration. Its state also applies to the old registration.
   const now =
     listed !== undefined && isSameServer(listed.endpoint, load.endpoint) ? listed : undefined;
   if (occasions.includes("unhealthy")) {

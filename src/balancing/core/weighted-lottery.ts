@@ -54,7 +54,7 @@ export class WeightedLottery {
       // On average, at most half of the draws are repeated.
       return index === first ? this.drawOther(random, first) : index;
     }
-    // Draws from one slot fewer and skips `first`: distinct and unbiased without a loop.
+    // Draw from one slot fewer and skip `first`. This gives a different, unbiased index without a loop.
     const slot = Math.floor(random() * (this.#size - 1));
     return slot < first ? slot : slot + 1;
   }

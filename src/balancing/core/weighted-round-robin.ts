@@ -24,7 +24,7 @@ export class WeightedRoundRobin implements Policy {
   /** A random offset, so that agents started together do not all begin with the same endpoint. */
   #phase: number | undefined;
 
-  /** Remaining endpoints keep their turns, or frequent updates would favour the heaviest. */
+  /** Endpoints keep their place in the rotation. Otherwise frequent updates would favour the highest weight. */
   update(candidates: readonly EndpointLoad[]): void {
     const next = withoutZeroWeights(candidates);
     this.updateWeighted(next, weightsOf(next));

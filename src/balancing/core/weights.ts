@@ -6,7 +6,7 @@ export function withoutZeroWeights(candidates: readonly EndpointLoad[]): readonl
   return weighted.length === 0 ? [...candidates] : weighted;
 }
 
-/** At least 1, so that it can be a divisor. */
+/** Returns the endpoint's weight, but at least 1, so that it can be a divisor. */
 export function weightOf(load: EndpointLoad): number {
   return Math.max(1, load.endpoint.weight);
 }

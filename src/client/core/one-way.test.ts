@@ -29,7 +29,7 @@ test("an entry that the source excludes is removed immediately, whichever mirror
   expect(textOf(mirror.steps(listing("a=1"), 0, LIMIT))).toBe("-a");
 });
 
-test("differences that no source change explains are repaired after 30 s", () => {
+test("a mirror repairs outside changes to its target after 30 s", () => {
   const mirror = new OneWayMirror();
   mirror.list(listing("a=1 b=1"), true);
   expect(textOf(mirror.steps(listing("a=1 b=1 x=1"), 0, LIMIT))).toBe("");
@@ -49,7 +49,7 @@ test("an entry that is missing from the source after an interruption is removed 
   expect(textOf(mirror.steps(listing("a=1 b=1"), 30_000, LIMIT))).toBe("-b");
 });
 
-test("steps are limited per call, and a step that has no effect is retried after 2 s", () => {
+test("a mirror limits the writes per call, and retries a write that had no effect after 2 s", () => {
   const mirror = new OneWayMirror();
   mirror.list(listing("a=1 b=1 c=1"), true);
   expect(textOf(mirror.steps(listing(""), 0, 2))).toBe("+a +b");
@@ -70,7 +70,7 @@ test("single-entry changes are applied without comparing other entries, writes b
   expect(textOf(mirror.steps(listing("a=1 x=1"), 0, LIMIT, "known"))).toBe("-a");
 });
 
-test("a write that a newer change has superseded is corrected as soon as it appears in the target", () => {
+test("a mirror corrects an outdated write as soon as it appears in the target", () => {
   const mirror = new OneWayMirror();
   mirror.change("a", "2");
   expect(textOf(mirror.steps(listing("a=1"), 0, LIMIT))).toBe("+a");
@@ -79,7 +79,7 @@ test("a write that a newer change has superseded is corrected as soon as it appe
   expect(textOf(mirror.steps(listing("a=2"), 2, LIMIT))).toBe("+a");
 });
 
-test("leftover entries are removed after 2 s while the source's list is fresh", () => {
+test("a mirror removes leftover entries after only 2 s while the source's list cannot be stale", () => {
   const mirror = new OneWayMirror(undefined, 5_000);
   expect(textOf(mirror.steps(listing("x=1"), 0, LIMIT))).toBe("");
   expect(textOf(mirror.steps(listing("x=1"), 2_000, LIMIT))).toBe("-x");

@@ -29,7 +29,7 @@ interface Difference {
   readonly former?: string | undefined;
   /** Whether a repair was attempted and has not taken effect yet. */
   readonly isTried?: boolean;
-  /** Until this time, a superseded step may still take effect, so the difference is kept even if the target matches. */
+  /** Until this time, an outdated write or removal may still take effect, so the entry is still checked. */
   readonly overtakenUntilMs?: number | undefined;
 }
 
@@ -80,7 +80,7 @@ export class OneWayMirror {
     return this.#differences.has(name);
   }
 
-  /** Makes ineffective steps due immediately. Call when the target is reachable again. */
+  /** Makes all repairs that had no effect due immediately. Call it when the target is reachable again. */
   retry(): void {
     for (const [name, { isTried }] of this.#differences)
       if (isTried) this.#differences.set(name, { dueMs: 0 });
@@ -120,7 +120,7 @@ export class OneWayMirror {
   #isDue(name: string, present: string | undefined, nowMs: number): boolean {
     if (this.#wanted.get(name) === present) return false;
     const known = this.#differences.get(name);
-    // Another mirror has already written a successor of the removed entry.
+    // If the value differs from the one that the source removed, another mirror has written a newer entry.
     const isNewer = known?.former !== undefined && known.former !== present;
     if (known !== undefined && !isNewer) return known.dueMs <= nowMs;
     const waitMs = nowMs < this.#freshUntilMs ? RETRY_MS : this.#patienceMs;

@@ -10,7 +10,7 @@ export function endpointsToMirror(endpoints: readonly Endpoint[]): Endpoint[] {
   return usable.filter((endpoint) => rankOf(endpoint) === best);
 }
 
-/** Lower is better. As in agents, weight 0 serves only when no other instance can. */
+/** Ranks an endpoint; lower is better. As in agents, an endpoint with weight 0 is only a last resort. */
 function rankOf(endpoint: Endpoint): number {
   return endpointClass(endpoint) * 1_000 + endpoint.priority;
 }

@@ -36,10 +36,9 @@ const FILE_NAME = "last-known-good";
 
 /**
  * Opens the last-known-good file in a state directory. Creates the directory if it is missing.
- *
  * @param option the name of the directory's setting, for error messages.
- * @param member while its certificate is valid, the file never expires: the file holds the access rules, and the
- * certificate already bounds an outage.
+ * @param member the agent's identity. The file holds the access rules, so it never expires while the identity's
+ * certificate is valid. The certificate's lifetime already limits an outage.
  * @throws MeshError STORAGE_FAILED when the directory cannot be created.
  */
 export function openLastKnownGood(

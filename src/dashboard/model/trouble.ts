@@ -18,7 +18,7 @@ const SOME_ABANDONED = 0.1;
 /** The default threshold of the alarm for dropped connections. */
 const SOME_DROPPED = 0.1;
 
-/** The most urgent problem comes first. */
+/** Summarizes a service's problems, with the most urgent problem first. */
 export function troubleOf(service: Service): Trouble {
   const seen = [
     ...instanceTroubles(service),

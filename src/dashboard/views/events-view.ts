@@ -7,7 +7,7 @@ import { replaceAddress, Search, StatusIcon, Table } from "./parts.ts";
 
 const REFRESH_MS = 2_000;
 
-/** The number of events that the server retains. A filter requests all of them. */
+/** The number of events that the server retains. The view fetches all of them when a filter is set. */
 const ALL = 1_000;
 
 const TROUBLE = "trouble";

@@ -20,7 +20,7 @@ const FIRST_REPORT_MS = 10_000;
 
 /** The pause between blocking queries, so that a flapping check does not overload the Consul agent. */
 const PAUSE_MS = 200;
-/** How stale a response can be: more than `PAUSE_MS` plus one round trip. */
+/** The maximum age of a Consul response. Must exceed `PAUSE_MS` plus one round trip. */
 const OLD_ANSWERS_MS = 1_000;
 
 const WAIT = "60s";
@@ -176,7 +176,7 @@ function entryOf({ Node, Service, Checks }: HealthEntry): [name: string, text: s
     Meta: Service.Meta ?? {},
   };
   const isCritical = Checks.some(({ Status }) => Status === "critical");
-  // A mirrored entry whose TTL has expired then differs from the desired entry, so it is rewritten.
+  // Flag a mirrored entry whose TTL has expired. It then differs from the desired entry, and is rewritten.
   if (ID.startsWith(MIRROR_ENTRY_MARK))
     return [ID, serializeConsulInstance({ ...fields, ...(isCritical && { IsCritical: true }) })];
   const types = Checks.map(({ Type = "" }) => Type).filter(Boolean);

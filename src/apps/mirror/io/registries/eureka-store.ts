@@ -119,7 +119,7 @@ class EurekaSession implements StoreSession {
     for (const folder of this.#folders)
       for (const name of this.#entriesOf(folder).keys()) {
         if (!name.startsWith(folder.mark)) continue;
-        // An entry that the server has lost is missing from the next listing, and is then rewritten.
+        // If the server has lost the entry, forget the write. The next listing then causes a rewrite.
         await this.#client.send("PUT", pathOf(folder, name)).catch((error: unknown) => {
           if (isNotFound(error)) this.#writes.forget(folder, name);
         });

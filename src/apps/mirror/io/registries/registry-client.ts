@@ -30,10 +30,10 @@ export interface RegistryAnswer {
 /** Consul allows 200 connections per client, and two mirrors may briefly run at once. */
 export const MAX_CONNECTIONS = 80;
 
-/** Longer than any blocking query. */
+/** The response timeout, which is longer than any blocking query. */
 const ANSWER_MS = 90_000;
 
-/** Shorter than the idle timeouts of common servers, so that no request meets a closing connection. */
+/** The idle timeout is shorter than that of common servers, so that no request meets a closing connection. */
 const IDLE_MS = 4_000;
 
 /** Large enough for a list of 100,000 instances. */
