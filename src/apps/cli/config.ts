@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<Setting>[] = [
 
 const NAMES = ["server", "agent", "gateway", "kubernetes"] as const;
 
-/** Variables that operators often set in their shell to configure commands, not programs. */
+/** Variables that configure CLI commands rather than servers or agents. Operators often set them in their shell. */
 const COMMAND_VARIABLES: readonly string[] = ["WEIR_IDENTITY", "WEIR_SERVER"];
 
 /** Returns the settings of the program's systemd unit, unless the user passed flags or WEIR_ variables. */

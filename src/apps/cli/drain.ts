@@ -18,7 +18,7 @@ import type { CommandExitStatus } from "./verdict.ts";
 /** Matches the server's default deadline, which is twice a typical request timeout. */
 const DEFAULT_DEADLINE_MS = 30_000;
 
-/** The server's maximum. */
+/** The longest deadline that the server accepts. */
 const MAX_DEADLINE_MS = 600_000;
 
 interface DrainOptions extends ConnectionOptions {
@@ -95,7 +95,7 @@ function withInstance(command: Command): Command {
     );
 }
 
-/** If `--server` is missing, looks up the instance's control plane through the agents on this machine. */
+/** Without `--server`, asks the agents on this machine which control plane the instance is registered with. */
 async function withServer(
   context: CliContext,
   options: DrainOptions,

@@ -5,12 +5,12 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const SHELL = "/bin/sh";
 
-/** Carries variables with names such as `discovery.type` past the shell, which may drop them. */
+/** The variable that passes variables with names such as `discovery.type` through a shell, which may drop them. */
 const CARRIED = "WEIR_INIT_VARIABLES";
 
 const SIGNALS = ["SIGHUP", ...STOP_SIGNALS, ...FORWARDED_SIGNALS, ...JOB_CONTROL_SIGNALS];
 
-/** While a shell waits for one child, it reaps all others. A trap interrupts `wait`. */
+/** The init shell script. `wait` also reaps orphans, and is repeated because a trapped signal interrupts it. */
 const INIT = `exec 3<&0
 "$@" <&3 3<&- &
 agent=$!
@@ -21,10 +21,10 @@ while interrupted=; wait $agent; code=$?; [ -n "$interrupted" ]; do :; done
 exit $code`;
 
 /**
- * Process 1 inherits all orphans, and Node cannot reap processes that it did not start. So process 1 replaces itself with a
- * shell that runs the same command line as its child, forwards signals and reaps: then this function does not return.
- *
- * @returns whether orphans are reaped; `false` for process 1 in an image without a shell.
+ * Ensures that orphans are reaped. PID 1 inherits all orphans, but Node cannot reap processes that it did not start. As
+ * PID 1, this function therefore never returns: it replaces the process with a shell, which reruns the command line as
+ * a child, forwards signals and reaps orphans.
+ * @returns whether orphans are reaped; `false` for PID 1 in an image without a shell
  */
 export function ensureReaper(env: Environment): boolean {
   if (process.pid !== 1) return true;

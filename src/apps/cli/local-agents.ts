@@ -97,7 +97,7 @@ async function probeIfUnnamed(
   options: AccessOptions,
 ): Promise<CheckProbe | undefined> {
   if (configuredServers(context, options) !== undefined) return undefined;
-  // Any local user could pose as an agent and name a host that has a publicly trusted certificate.
+  // With system CAs, a local user could pose as an agent and name any host with a publicly trusted certificate.
   if (accessOf(context, options).ca === "system") return undefined;
   const probe = await context.checkProbe();
   return (await probe.port(DEFAULT_SERVER)).kind === "closed" ? probe : undefined;

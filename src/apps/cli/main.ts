@@ -85,7 +85,7 @@ async function client(addresses: readonly string[], settings: ControlPlaneAccess
   return new ControlPlaneClient(addresses, { ...dependencies, log: await log("silent") });
 }
 
-/** Joins the mesh like any program, so that the service's policy picks the endpoint and drains wait for the call. */
+/** Connects as a mesh client, so that the service's policy picks the endpoint and drains wait for the call. */
 async function openMethods(
   addresses: readonly string[],
   settings: ControlPlaneAccessSettings,

@@ -100,11 +100,11 @@ function redundancyLines({ redundancy }: ClusterSummary): string[] {
   const { survivesLoss, reason, toleratedFailures, faults } = redundancy;
   return [
     `would survive the loss of any one machine: ${survivesLoss ? "yes" : `no: ${reason}`}`,
-    // Older releases do not report this number.
+    // Omit the line for older releases, which do not report `toleratedFailures`.
     ...(survivesLoss && toleratedFailures === 0
       ? []
       : [`machine failures tolerated: ${toleratedFailures}`]),
-    // The reason already contains the first fault.
+    // If the cluster would not survive a loss, `reason` above already describes the first fault.
     ...faults.slice(survivesLoss ? 0 : 1).map(({ description, fix }) => `${description}; ${fix}`),
   ];
 }

@@ -100,7 +100,7 @@ function configOf(
   const { fromCa: ca, fromCert: cert, fromKey: key, remove, logFormat = "auto" } = options;
   const { env } = context;
   const from = new URL(options.from);
-  // Every user of the machine can read a command line.
+  // Reject a password in the URL, because every user of the machine can read a command line.
   if (from.password !== "")
     throw new UsageError("leave the password out of --from, and give it in EUREKA_PASSWORD");
   const user = decodeURIComponent(from.username);

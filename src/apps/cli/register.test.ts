@@ -27,7 +27,7 @@ describe("register", () => {
     ["10.0.0.7:7400", false],
     ["127.0.0.1:7400", false],
   ])(
-    "registering a loopback address with a control plane at %s prints a warning: %s",
+    "registering a loopback address warns only if the control plane is remote (server %s, warning: %s)",
     async (server, isWarned) => {
       expect(await cli.run(`register orders 127.0.0.1:8081 --once --server ${server}`)).toBe(0);
       expect(cli.said.includes("register auto:8081")).toBe(isWarned);

@@ -7,7 +7,7 @@ test.each([
   ["[::1]:80", "ip", "::1", 80],
   ["db.local:5432", "hostname", "db.local", 5432],
   ["unix:/run/x.sock", "unix", "/run/x.sock", 0],
-])("%s is an address of kind %s", (text, kind, value, port) => {
+])("parseTarget parses %s as an address of kind %s", (text, kind, value, port) => {
   expect(parseTarget(text)).toEqual({ address: { kind, value }, port });
 });
 

@@ -9,7 +9,7 @@ import { type WatchEvent, WatchView } from "./watch-view.ts";
 
 let view: { apply(update: EndpointsUpdate): WatchEvent[] };
 
-/** A view of the endpoints that the client holds after each update. */
+/** Creates a WatchView that is fed through an EndpointSet, as in the real client. */
 function viewOf(filter: Metadata): typeof view {
   const [set, shown] = [new EndpointSet(), new WatchView(filter)];
   return {
@@ -64,7 +64,7 @@ function update(changes: Partial<EndpointsUpdate>): EndpointsUpdate {
   };
 }
 
-/** `+a already registered`, `-b expired`. */
+/** Formats events as `+a already registered` or `-b expired`. */
 function notes(events: readonly WatchEvent[]): string[] {
   const signs = { added: "+", changed: "~", removed: "-" };
   return events.map(({ kind, endpoint: { id }, reason }) => `${signs[kind]}${id} ${reason}`);
@@ -74,7 +74,7 @@ function snapshot(...upserts: Endpoint[]): EndpointsUpdate {
   return update({ kind: "snapshot", upserts });
 }
 
-test("WatchView marks endpoints of the first snapshot as already registered, and later ones as registered", () => {
+test("WatchView reports endpoints in the first snapshot as \"already registered\", and later ones as \"registered\"", () => {
   expect(notes(view.apply(snapshot(endpoint("a"))))).toEqual(["+a already registered"]);
   expect(notes(view.apply(update({ upserts: [endpoint("b")] })))).toEqual(["+b registered"]);
 });

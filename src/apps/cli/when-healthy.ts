@@ -4,7 +4,7 @@ import { isTransient } from "../../shared/core/transient-error.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { pause } from "../../shared/timing/pause.ts";
 
-/** Most programs start and pass their first probe within seconds. */
+/** The maximum wait. Most programs start and pass their first probe within seconds. */
 const WAIT_MS = 60_000;
 const POLL_INTERVAL_MS = 250;
 

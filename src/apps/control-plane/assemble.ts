@@ -80,7 +80,7 @@ export interface ControlPlaneOptions {
   readonly whenCaughtUp?: WhenCaughtUp;
   /** Returns `undefined` if the cluster's trust was never initialised. Callers then have all rights. */
   readonly trust?: () => Trust | undefined;
-  /** The names of the readers that have the role `controller`. */
+  /** The names of the `reader` identities that have the role `controller`. */
   readonly controllers?: readonly string[];
   /** An additional check that can deny calls that the rights allow. */
   readonly authorizer?: Authorizer;
@@ -130,7 +130,7 @@ export function assembleReplica(
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const limits = limitsOf(options, discovery, () => others.hearsAll() && contact.hearsAll);
-  // Settling also waits for the longest restored lease, which can take five minutes and adds no instance.
+  // Do not wait until settled: that includes the longest restored lease (up to 5 min), which adds no instance.
   const reconnectedAtMs = clock.nowMs() + (options.settleAfterMs ?? DEFAULT_SETTLE_AFTER_MS);
   const hasKnownAll = (): boolean =>
     discovery.isSettled || (discovery.isRestored && clock.nowMs() >= reconnectedAtMs);

@@ -39,14 +39,14 @@ function findings(change: FactsChange): readonly Finding[] {
   return evaluateDiagnosisRules(ALL_RULES, change(healthyFacts())).findings;
 }
 
-test("nothing is found in a healthy mesh, and every rule was applied", () => {
+test("`weir check` applies every rule to a healthy mesh and finds nothing", () => {
   const { findings: found, notChecked } = evaluateDiagnosisRules(ALL_RULES, healthyFacts());
   expect(found).toEqual([]);
   expect(notChecked).toEqual([]);
 });
 
 test.each(FAULTS)(
-  "the rule $id reports its fault: $says",
+  "the rule $id detects its fault fixture: $says",
   ({ id, change, says, mends, severity }) => {
     const rule = ALL_RULES.find((one) => one.id === id);
     const found = findings(change).filter((finding) => finding.id === id);
@@ -73,7 +73,7 @@ describe("a fault triggers no other rule", () => {
     // The draining endpoint is the last usable endpoint because the other is unhealthy.
     "last-endpoint-draining": ["instance-unhealthy"],
   };
-  test.each(FAULTS)("the fault for $id triggers no unrelated rule: $says", ({ id, change }) => {
+  test.each(FAULTS)("the fault fixture for the rule $id triggers no unrelated rule: $says", ({ id, change }) => {
     const others = findings(change)
       .map((finding) => finding.id)
       .filter((other) => other !== id && !SEVERAL[id]?.includes(other));
@@ -81,7 +81,7 @@ describe("a fault triggers no other rule", () => {
   });
 });
 
-test("without facts, a rule counts as not checked", () => {
+test("a diagnosis rule that lacks its input data is reported as not checked", () => {
   const nothing: CheckFacts = {
     ...healthyFacts(),
     clock: undefined,
@@ -107,7 +107,7 @@ test("a slow observer is not reported as a stale agent", () => {
   ).toEqual([]);
 });
 
-test("without the bus, no replica is reported as silent", () => {
+test("while NATS is unreachable, `weir check` does not also report peers as silent", () => {
   const silent = aMember({ id: "x", address: "x:1", state: "suspect", silentMs: 7_000 });
   const lost = aBus({ isConnected: false, lastProblemKind: "unreachable" });
   const found = findings(withCluster({ members: [...aCluster().members, silent], bus: lost }));
@@ -119,7 +119,7 @@ test.each([
   { isFiring: false, isPresent: true, count: 0 },
   { isFiring: true, isPresent: false, count: 0 },
 ])(
-  "another replica's alarm (firing $isFiring, present $isPresent) yields $count findings",
+  "`weir check` reports another replica's alarm only while it persists (firing $isFiring, present $isPresent: $count findings)",
   ({ count, ...state }) => {
     const alarm = anAlarm({ rule: "server-degraded", subject: "server two", ...state });
     const found = findings(withAlarms({ alarms: [alarm] })).map(
@@ -140,7 +140,7 @@ test("a problem reported by both an alarm and a rule is listed once", () => {
   expect(found.filter(({ id }) => id === "member-dead")).toMatchObject([{ severity: "error" }]);
 });
 
-test("a specific finding replaces the more general alarm that it raises", () => {
+test("`weir check` lists a specific finding instead of the general alarm with the same cause", () => {
   const fired = withAlarms({
     alarms: [anAlarm({ rule: "nats-unreachable", subject: "server one", isFiring: true })],
   });
@@ -148,7 +148,7 @@ test("a specific finding replaces the more general alarm that it raises", () => 
   expect(findings((well) => fired(refused(well))).map(({ id }) => id)).toEqual(["nats-auth"]);
 });
 
-test("a rule's raises field names an existing alarm, and such a rule defines no alarm itself", () => {
+test("a rule that raises another rule's alarm names an existing alarm, and defines none itself", () => {
   const alarmIds = ALL_RULES.filter(({ alarm }) => alarm !== undefined).map(({ id }) => id);
   const wrong = ALL_RULES.filter(
     ({ raises, alarm }) =>

@@ -13,5 +13,4 @@ export const RULES_WITHOUT_KUBERNETES: readonly CheckRule[] = [
   ...AGENT_RULES,
 ];
 
-/** docs/reference/checks.md lists the same rules. */
 export const ALL_RULES: readonly CheckRule[] = [...RULES_WITHOUT_KUBERNETES, ...KUBERNETES_RULES];

@@ -13,7 +13,7 @@ import { dial } from "../../../shared/listener/dial.ts";
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import { announcedAgents } from "../../../shared/process/announced-agents.ts";
 
-/** Short, because a user is waiting. A healthy server responds within milliseconds. */
+/** The timeout is short because a user is waiting. A healthy server responds within milliseconds. */
 const CONNECT_TIMEOUT_MS = 2_000;
 
 /** The timeout for the first byte after connecting. */
@@ -119,7 +119,7 @@ function handshake(
     const socket = tlsConnect({
       host,
       port,
-      // Reports the problem instead of closing the connection.
+      // Accept an invalid certificate, so that the check can report what is wrong with it.
       rejectUnauthorized: false,
       ALPNProtocols: ["h2", "http/1.1"],
       ...(isIP(serverName) === 0 ? { servername: serverName } : {}),

@@ -13,7 +13,7 @@ import type { CliContext } from "../context.ts";
 /** The timeout for a Tab completion; long enough for a response from another continent. */
 const ANSWER_WITHIN_MS = 1_000;
 
-/** The timeout is split into this many timers, so that blocking while gRPC loads uses up only one part. */
+/** The timeout runs as this many consecutive timers, so that the blocking load of gRPC uses up only one of them. */
 const WAIT_PARTS = 20;
 
 const MAX_CANDIDATES = 1_000;

@@ -48,7 +48,7 @@ function optionModel(option: Option): OptionModel {
   return { names, description: option.description, value: valueKind(option), choices };
 }
 
-/** Optional values are not completed, because options like `--wait` work without one. */
+/** Classifies an option's value. An optional value, as in `--wait`, counts as none and is not completed. */
 function valueKind({ required, flags, argChoices }: Option): ValueKind {
   if (!required) return "none";
   if (argChoices !== undefined) return "choices";

@@ -96,7 +96,7 @@ export function defineInit(command: Command, context: CliContext): void {
     checkInit(options, isInitialised);
     await checkNats(context, local, options);
     const folder = folderOf(context, options);
-    // A server that already ran with a CA has an operator identity.
+    // Keep the operator identity of a server that has already run with a CA.
     const keepsOperator =
       cluster !== undefined && isInitialised && !options.replace && local.hasIdentity(folder);
     const operator = keepsOperator

@@ -61,7 +61,7 @@ export interface LocalIdentity {
     operator: { readonly name: string; readonly folder: string } | undefined,
     cluster?: NewClusterOptions,
   ): Promise<InitResult>;
-  /** Points the identity in `folder` to the replica's current address. @returns false if it belongs to another CA */
+  /** Stores the replica's address in the identity in `folder`. @returns false for an identity of another CA */
   followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
   /** @returns notes for the operator */
   rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<string[]>;

@@ -10,7 +10,7 @@ import { findServicesAndLimitRanges, injectManifests } from "./manifests.ts";
 
 const MAX_MANIFEST_MIB = 16;
 
-/** The chart's control plane address when the release and the namespace are named `weir`. */
+/** The control plane address that the Helm chart creates if the release and the namespace are named `weir`. */
 const CONTROL_PLANE = "weir.weir.svc:7400";
 
 interface InjectOptions {

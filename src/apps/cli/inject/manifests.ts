@@ -87,7 +87,7 @@ function injectObject(
     return [`${name}: no agent, as its label ${AGENT_LABEL} says`];
   try {
     checkShape(pod);
-    // As in the webhook, Services are considered only for a pod that requests an agent and has none yet.
+    // Like the admission webhook, pass the Services only if the pod requests an agent and has none yet.
     const services = lacksAgent(pod) ? target.services : [];
     const { edits, warnings, service } = inject(pod, {
       ...target,

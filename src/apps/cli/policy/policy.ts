@@ -40,7 +40,6 @@ function addApply(policy: Command, context: CliContext): void {
     .action(async (options: ApplyOptions) => {
       const { file } = options;
       const namespace = namespaceOf(context, options) ?? DEFAULT_NAMESPACE;
-      // Imported on demand, because only this command needs YAML.
       const { parsePolicies } = await import("../../../routing/schema/policy-document.ts");
       const wanted = parsePolicies(file, await context.readText(file), namespace);
       if (options.etag !== undefined && wanted.length > 1) {

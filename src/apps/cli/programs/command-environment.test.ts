@@ -112,7 +112,7 @@ test.each([
   [{ http_proxy: "http://proxy:3128" }, "http_proxy is set already"],
   [{ http_proxy: "" }, undefined],
   [{ no_proxy: "myweir" }, undefined],
-])("with %j, the agent warns that SERVICE.weir calls cannot reach the agent: %s", (env, cause) => {
+])("the environment %j produces this warning about SERVICE.weir calls: %s", (env, cause) => {
   const warnings: string[] = [];
   commandEnvironment(env, agent, [], (text) => warnings.push(text));
   expect(warnings.map((text) => text.split(", so calls")[0])).toEqual(cause ? [cause] : []);

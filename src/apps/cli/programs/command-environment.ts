@@ -12,7 +12,7 @@ import { type AgentAddresses, scheme } from "./program-lines.ts";
 type Environment = CliContext["env"];
 
 export interface CommandAgent extends AgentAddresses {
-  /** If true, the agent is not set as the command's proxy, because the variable would have to contain the token. */
+  /** Whether the agent requires a token. If so, no proxy variable is set, because it would contain the token. */
   readonly needsToken?: boolean;
   readonly upstreams?:
     | { readonly placed: readonly PlacedUpstream[]; readonly direct: readonly string[] }
@@ -35,14 +35,14 @@ export function commandEnvironment(
     .replace(/^\[::\]:/, "[::1]:");
   const url = `${scheme(agent)}://${address}`;
   const { WEIR_JOIN: _secret, NOTIFY_SOCKET, ...others } = env;
-  // Only the agent reports readiness. With NOTIFY_SOCKET, the command could become the unit's main process and stop
-  // without a drain.
+  // Hide NOTIFY_SOCKET unless a watchdog needs it. With the socket, the command could become the systemd unit's main
+  // process and stop without a drain.
   const inherited = env["WATCHDOG_USEC"] ? { ...others, NOTIFY_SOCKET } : others;
   const { placed = [], direct = [] } = agent.upstreams ?? {};
   const stranded = placed.filter(({ problem }) => problem !== undefined);
   // Some clients match no_proxy entries by suffix.
   const names = direct.filter((name) => !stranded.some(({ host }) => host.endsWith(name)));
-  // Bypass other proxies: a listener preserves the client's Host header, which a proxy uses as the destination.
+  // Bypass other proxies, which would route by the Host header instead of connecting to the agent's listener.
   const past = names.length === 0 ? undefined : bypassOtherProxies(env, names, command);
   const given = { ...inherited, ...past?.variables };
   // The agent forwards to hosts outside the mesh only for clients on loopback. Few clients can use a proxy over TLS.

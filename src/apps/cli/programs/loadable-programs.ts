@@ -44,7 +44,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     const path = config ?? env[variable];
     if (typeof path !== "string" || path === "") return { flags, env };
     const text = readSettings(readText, path);
-    // A pipe is empty on the second read, and reloading with defaults would deregister all instances.
+    // Reject a file that has become empty, as a pipe does. Reloading with defaults would deregister all instances.
     if (hadSettings && text.trim() === "")
       throw new MeshError(
         "INVALID_ARGUMENT",

@@ -26,7 +26,7 @@ export interface Process {
 }
 
 /**
- * Finds a command and all its descendants, including orphans, by session, marker variable and parent.
+ * Finds a command and all its descendants, including orphans, by session id, marker variable or parent process.
  * Synchronous, so that it also works in an exit handler.
  * @param command the command's process id, which is also its session id unless it shares the agent's terminal
  * @param isRunning whether the command is still running under that process id
@@ -48,7 +48,7 @@ export function rootProcesses(processes: readonly Process[]): Process[] {
   return processes.filter(({ parent }) => !pids.has(parent));
 }
 
-/** Shells do not forward signals by default. */
+/** Returns the children of shells, which need their own signal because shells do not forward signals by default. */
 export function childrenOfShells(processes: readonly Process[]): Process[] {
   const shells = new Set(processes.filter(({ isShell }) => isShell).map(({ pid }) => pid));
   return processes.filter(({ parent }) => shells.has(parent));

@@ -22,7 +22,7 @@ export interface Setting {
   readonly value: string;
   /** The display form of the value, if it differs from `value`. */
   readonly text?: string;
-  /** For example `flag`, `WEIR_LISTEN`, `agent.yaml` or `default`. */
+  /** Where the value came from, for example `flag`, `WEIR_LISTEN`, `agent.yaml` or `default`. */
   readonly source: string;
 }
 
@@ -91,7 +91,7 @@ export async function defineProgram(name: ProgramName) {
   };
 }
 
-/** Returns the wrapped command. @throws UsageError for `--insecure false`, which would enable the flag and run `false` */
+/** Returns the wrapped command. @throws UsageError for a value after a boolean flag, as in `--insecure false` */
 function programOf({ args, parent }: Command): string[] {
   const [first = ""] = args;
   const words = parent?.args ?? [];
@@ -152,7 +152,7 @@ export async function runProgram(
   });
   const configured = await readSettings(context, verdict, configure);
   if (configured === undefined) return;
-  // Installed before the start: a user or script may send a signal as soon as it sees the addresses.
+  // Handle stop signals before starting, because a script may send one as soon as the addresses are printed.
   const stopped = context.signals.stop(configured.stopSignals);
   const starting = new AbortController();
   void stopped.then(() => starting.abort());

@@ -95,7 +95,7 @@ export class StartedCommand {
     // On SIGINT, a shell only waits for its child, assuming that Ctrl-C reached both processes.
     const passShellsMs = signal === "SIGINT" ? 0 : Math.min(PASS_SHELLS_AFTER_MS, timeoutMs / 2);
     const asked = new Set<number>();
-    // Processes that a shell starts after this point belong to its shutdown, and are not signalled early.
+    // Only these processes are signalled early. A shell may start others as part of its own shutdown.
     const earlier = new Set(this.#processes().map(({ pid }) => pid));
     const left = await this.#whileRunning(timeoutMs, (running, waitedMs) => {
       const behindShells = waitedMs < passShellsMs ? [] : childrenOfShells(running);

@@ -129,7 +129,7 @@ export async function reportResourceChanges(
     terminal.out(`every agent has it (${formatCountOf(waited.agentCount, "agent")})\n`);
 }
 
-/** Waits for agents to receive the changes. @returns the pending agents, and the highest agent count of any resource */
+/** Waits for agents to receive the changes. @returns the pending agents, and the most agents any resource has */
 async function waitFor(
   { clock }: CliContext,
   { resources }: ControlPlaneApi,

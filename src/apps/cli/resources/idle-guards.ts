@@ -7,7 +7,7 @@ import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 
-/** The resource kinds that protect a service. An ineffective resource of these kinds causes no error. */
+/** The resource kinds that protect a service. They need warnings, because an ineffective one causes no error. */
 const GUARDS: readonly string[] = ["Access", "BackendTls", LIMITS_KIND];
 
 /** Returns warnings about Access, BackendTls and Limits resources that are partly or wholly ineffective. */
@@ -40,10 +40,7 @@ export async function ineffectiveProtectionWarnings(
   return warnings;
 }
 
-/**
- * Warnings for a service without instances. A gateway's Route has no instances, but callers still apply its rate
- * limits.
- */
+/** Returns warnings for a service without instances. Callers still apply rate limits if the service has a Route. */
 async function withoutInstances(
   api: ControlPlaneApi,
   name: NonNullable<Resource["name"]>,

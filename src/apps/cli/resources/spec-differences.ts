@@ -1,6 +1,6 @@
 /** `from` or `to` is omitted if that spec lacks the field. */
 export interface Difference {
-  /** For example `spec.labels[0].weight`. */
+  /** The path of the field, for example `spec.labels[0].weight`. */
   readonly field: string;
   readonly from?: unknown;
   readonly to?: unknown;

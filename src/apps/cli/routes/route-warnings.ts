@@ -26,7 +26,7 @@ export async function routeWarnings(
       for (const address of response.otherReplicas) others.add(address);
     }
   };
-  // The change is already stored, so a failed review is only a warning.
+  // The change is already stored, so a failure to check the routes only produces a warning.
   const note = (what: string) => (error: unknown) => {
     if (!(error instanceof MeshError)) throw error;
     warnings.add(`${what} could not be checked: ${error.message}`);

@@ -84,7 +84,7 @@ export function servicesText(services: readonly ServiceMeshRates[], hasColours: 
 
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
-    // Show the lower success rate: attempts reveal retried failures, and requests reveal abandoned calls.
+    // Show the lower of two success rates: per attempt (counts retried failures) and per request (abandoned calls).
     const seen = withRequestRates(one);
     const successRate = one.successRate && Math.min(one.successRate, seen.successRate ?? 1);
     const { requestsPerSecond } = one;

@@ -139,7 +139,7 @@ test("`weir stat --watch` redraws the table in place until Ctrl-C", async () => 
 });
 
 test.each(["stat --watch", "stat --watch -o json"])(
-  "`%s` is rejected unless it prints a table to a terminal",
+  "`%s` is rejected, because --watch needs table output in a terminal",
   async (line) => {
     if (line.endsWith("json")) cli.terminalSize = { rows: 24, columns: 80 };
     expect(await cli.run(line)).toBe(2);

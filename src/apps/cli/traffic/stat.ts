@@ -23,7 +23,7 @@ import {
 import { detailText, servicesText } from "./stat-table.ts";
 import { busiestFirst } from "./traffic-rates.ts";
 
-/** Agents report once a second. */
+/** The refresh interval matches the interval at which agents report. */
 const REFRESH_MS = 1_000;
 
 /** The failure rate at which a service is listed as troubled. Lower rates are occasional bad requests. */

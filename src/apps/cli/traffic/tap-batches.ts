@@ -123,7 +123,7 @@ async function batchOrGap(agent: AgentTapPoller): Promise<PolledTapBatch> {
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     const gap = tapBatchWithGap("", agent.address, error.message);
-    // Not a gap: an agent that does not know the service has sent no requests to it.
+    // No data is missing in this case: an agent that does not know the service has sent it no requests.
     return error.code === "SERVICE_NOT_FOUND" ? { ...gap, gaps: [] } : gap;
   }
 }

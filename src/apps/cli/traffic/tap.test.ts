@@ -152,7 +152,7 @@ test.each([
   ["tap orders", 1, "is of an earlier release, and cannot tap"],
   ["tap shop/", 2, "name a service"],
   ["tap orders --agent a:1 --agent-id a", 2, "cannot be used with"],
-])("`%s` exits with %i", async (line, exit, text) => {
+])("the invalid command `%s` exits with %i", async (line, exit, text) => {
   expect(await cli.runToEnd(line)).toBe(exit);
   expect(cli.said).toContain(text);
 });

@@ -25,7 +25,7 @@ export interface EndpointRates extends TrafficRates {
 
 /** Totals over all endpoints of a service, including removed endpoints. */
 export interface ServiceRates extends TrafficRates {
-  /** `namespace/service`. */
+  /** The service as `namespace/service`. */
   readonly service: string;
   /** The number of ejections since the agent started. */
   readonly ejections: number;

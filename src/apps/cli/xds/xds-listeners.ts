@@ -127,7 +127,7 @@ function sessionFilter(cluster: string): object {
     config_discovery: {
       config_source: { resource_api_version: "V3", ads: {}, initial_fetch_timeout: "5s" },
       type_urls: [SESSIONS],
-      // Default to no sessions if the control plane is unreachable or serves no filters.
+      // Disable sticky sessions if the control plane is unreachable or serves no filters.
       default_config: { "@type": SESSIONS },
     },
   };

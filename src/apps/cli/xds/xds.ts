@@ -74,7 +74,6 @@ export function defineXds(xds: Command, context: CliContext): void {
     )
     .argument("<file>", "YAML or JSON file that defines hosts, routes and certificates")
     .action(async (file: string) => {
-      // Imported on demand, because only this command needs YAML.
       const { parseGateways } = await import("../../../routing/schema/gateway-document.ts");
       print(context, envoyListeners(parseGateways(file, await context.readText(file))));
     });

@@ -36,7 +36,7 @@ test.each([
   { name: "loopback from another machine", instance: LOOPBACK, expected: ["loopback-address"] },
   { name: "loopback from this machine", instance: LOOPBACK, peer: "[::1]:4000", expected: [] },
 ])(
-  "warnings for $name: $expected",
+  "registering with $name produces the warnings $expected",
   ({ instance, peer = "10.0.0.7:4000", meshMode, resources, expected }) => {
     const record = aControlPlane(new FakeClock()).replica.register(
       aRegisterInput({ id: "a", address: { kind: "ip", value: "10.0.0.7" }, ...instance }),

@@ -26,7 +26,7 @@ export function registrationWarnings(
       message: `callers cannot reach this instance, because ${service.key} requires mutual TLS; register the instance through an agent (weir agent --join TOKEN), or set mode: permissive in the Access resource ${service.key}`,
     });
   }
-  // An id with a machine tag marks a loopback address that is meant for local callers only.
+  // A machine tag in the registration id means that the loopback address is intended for local callers only.
   const isLoopback =
     isThisMachine(endpoint.address.value) && machineOf(endpoint.registrationId) === "";
   if (isLoopback && peer.includes(":") && !isThisMachine(withoutPort(peer))) {

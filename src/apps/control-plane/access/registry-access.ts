@@ -238,7 +238,7 @@ export class RegistryAccess implements RegistryService {
     return this.#weights.describe(service);
   }
 
-  /** Repeats an access check, because a right may be revoked while a blocking query waits. */
+  /** Repeats an access check, because a permission may be revoked while a blocking query waits. */
   #stillAllowed(check: () => void): void {
     if (this.#guard.rights.rules !== undefined) check();
   }

@@ -145,7 +145,7 @@ class GuardedWatch implements WatchSession {
     return { ...traffic, source: rules.profileOf(this.#caller).services[0] ?? "" };
   }
 
-  /** Needs no access check, because the session ignores demand for services that the agent does not watch. */
+  /** Needs no access check, because the session ignores rate limit demand for services the agent does not watch. */
   reportDemand(demands: readonly LimitDemand[]): void {
     this.#session.reportDemand(demands);
   }

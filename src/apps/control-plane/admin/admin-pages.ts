@@ -137,7 +137,6 @@ export function adminPages(
       body: membersPage(admin.cluster(caller)),
     }),
     "/alarms": ({ caller }) => {
-      // Throws if the caller lacks the `inspect` right.
       admin.status(caller);
       return { status: 200, body: alarms.page() };
     },

@@ -61,7 +61,7 @@ export interface ServerCounts {
   readonly slowWatchers: number;
   readonly finishedCalls: readonly FinishedCallCount[];
   readonly dnsAnswers: ReadonlyMap<string, number>;
-  /** In milliseconds since 1970; `undefined` without TLS. */
+  /** The expiry time in milliseconds since 1970; `undefined` without TLS. */
   readonly certificateExpiresAtMs: number | undefined;
   readonly ca: CaExpiryStatus | undefined;
 }

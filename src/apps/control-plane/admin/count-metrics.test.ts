@@ -61,7 +61,7 @@ test("expired leases are counted by reason, and all reasons are listed before an
   ]);
 });
 
-test("a watcher that is disconnected because it acknowledges nothing is counted once", () => {
+test("the metrics count a watcher once when it is disconnected for not acknowledging updates", () => {
   plane.replica.register(aRegisterInput({ id: "a" }));
   new TestAgent(plane, "slow").watch();
   const well = new TestAgent(plane, "well").watch();

@@ -32,7 +32,7 @@ function withFormerNames({ pulls, ...member }: ReplicatedMember) {
     flags: { isSettled, isIsolated, isLeaving },
   };
   if (pulls === undefined) return named;
-  // The legacy fields are the four pull kinds of replication protocol version 1.
+  // `from-seq`, `full`, `vector` and `buckets` are legacy names from replication protocol version 1.
   const { changes, differences, loadCount, repairCount } = pulls;
   const pullCounts = {
     changes,

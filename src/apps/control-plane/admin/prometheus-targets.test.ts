@@ -42,7 +42,7 @@ test.each([
   { says: ":admin", target: undefined, path: "" },
   { says: "yes", target: undefined, path: "" },
   { says: "", target: undefined, path: "" },
-])("an instance with metrics: $says is scraped at $target", async ({ says, target, path }) => {
+])("an instance whose `metrics` metadata is $says has the scrape target $target", async ({ says, target, path }) => {
   const plane = aSettledPlane();
   const metadata = new Map([["metrics", says]]);
   const address = { kind: "ip", value: "192.0.2.7" } as const;
@@ -76,7 +76,7 @@ test.each([
   { query: {}, target: "10.0.0.1:15000", scheme: {} },
   { query: { tls: "mesh" }, target: "10.0.0.1:40000", scheme: { __scheme__: "https" } },
 ])(
-  "a joined agent is listed at $target for the query $query",
+  "an agent with a mesh identity has the scrape target $target for the query $query",
   async ({ query, target, scheme }) => {
     const plane = aSettledPlane();
     const about = { isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };

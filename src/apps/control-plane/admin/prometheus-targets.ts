@@ -62,7 +62,7 @@ function instanceTarget(
     METRICS.exec(endpoint.metadata.get(SCRAPE_METADATA_KEY) ?? "") ?? [];
   const port = number === undefined ? portNamed(endpoint, name) : Number(number);
   if (!match || port === undefined || address.kind === "unix") return [];
-  // The mesh TLS marker covers only registered ports. The application serves any other port itself.
+  // Mesh TLS applies only to registered ports. The application serves any other port without the agent.
   const takesTls = speaksMeshTls(endpoint) && ports.some((one) => one.port === port);
   const isTls = takesTls && (scraping.hasIdentity || isStrict(view, scraping));
   const labels = {

@@ -39,7 +39,7 @@ export interface ReadinessFacts {
 export class Readiness {
   #wasSynced = false;
 
-  /** Returns the checks that determine readiness. They are cheap, because probes arrive every second. */
+  /** Returns the checks that determine readiness. The checks must be cheap, because probes arrive every second. */
   gates(facts: ReadinessFacts): ReadinessCheck[] {
     const { isDraining, whyUnsure, whyLacking, awaitsPeers, status, cluster } = facts;
     const isSynced = (cluster?.isSynced ?? true) && !awaitsPeers;

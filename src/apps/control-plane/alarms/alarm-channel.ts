@@ -2,7 +2,7 @@ import type { AlarmNotice, AlarmSeverity } from "./core/alarm.ts";
 
 /** The result of one attempt to send a notification. `problem` never contains a secret. */
 export type SendResult =
-  /** `response` is set for receivers whose error responses Weir may not recognize. */
+  /** `response` holds the receiver's reply if it could be an error in a format that Weir does not recognize. */
   | { readonly isSent: true; readonly response?: string }
   | { readonly isSent: false; readonly problem: string; readonly retryAfterMs?: number };
 

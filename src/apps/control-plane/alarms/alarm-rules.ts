@@ -1,7 +1,7 @@
 import { CATALOGUE } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 
-/** The catalogue rules that define an alarm. Each also includes the findings of rules that raise that alarm. */
+/** The catalogue rules that define an alarm. Each includes the findings of rules that name it in `raises`. */
 export const ALARM_RULES = CATALOGUE.flatMap(({ id, severity, title, why, alarm }) => {
   if (alarm === undefined) return [];
   const causes = CATALOGUE.filter((rule) => (rule.raises ?? rule.id) === id);

@@ -49,7 +49,7 @@ export function alarmReport({ problems, channels, isSending }: AlarmViews): Alar
   };
 }
 
-/** Summed over each channel's recipients. */
+/** Returns the state of each channel, with counts summed over the channel's recipients. */
 function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"] {
   return Array.from(
     Map.groupBy(channels, ({ name }) => name),

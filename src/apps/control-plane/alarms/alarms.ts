@@ -169,7 +169,7 @@ export class Alarms {
     const wasSending = this.isSending;
     this.isSending = this.#sender.shouldSend(plane.admin.cluster());
     if (this.isSending && !wasSending) this.#takeOver(nowMs);
-    // A replica that just stopped sending shares its sent alarms once more, in case its successor missed some.
+    // After losing the sender role, share the sent alarms once more, in case the new sender missed some.
     this.#share(this.isSending || wasSending);
     if (!this.isSending) return;
     const { alarms, found } = this.#tracker;

@@ -13,7 +13,7 @@ export interface ChannelNotifierOptions {
   readonly groupWaitMs: number;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called after each successfully sent notification. */
+  /** Called after each notification that was sent successfully. */
   readonly told: () => void;
 }
 
@@ -47,7 +47,7 @@ export class ChannelNotifier {
     return this.#options.channel.name;
   }
 
-  /** Unique among the channels. */
+  /** A key that identifies this notifier among all channels and recipients. */
   get key(): string {
     const { name, recipient } = this.#options.channel;
     return recipient === undefined ? name : `${name} ${recipient}`;
@@ -68,7 +68,7 @@ export class ChannelNotifier {
   }
 
   /**
-   * Sends the started and resolved alarms, once the group wait and any retry delay have passed.
+   * Notifies the channel of started and resolved alarms, after the grouping delay and any retry delay.
    * @param found the alarms whose problem still exists; only these are announced as new
    */
   update(present: readonly Alarm[], found: readonly Alarm[]): void {
@@ -106,7 +106,7 @@ export class ChannelNotifier {
     if (this.#backoff.failures > 0) log.info({ channel: this.name }, "alarms can be sent again");
     const ended = byKey(resolved);
     this.#told = byKey([...this.alarms.filter((alarm) => !ended.has(alarmKey(alarm))), ...started]);
-    // After a partial notification, the remaining alarms are sent at the next poll without another group wait.
+    // If only some alarms were sent, the rest follow at the next poll without another grouping delay.
     if (isWhole) this.#changedAtMs = undefined;
     this.#backoff.reset();
     this.sentCount++;

@@ -3,7 +3,7 @@ import { isLive } from "../../../shared/core/replica-state.ts";
 import type { Leadership } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 
-/** Longer than an election. If there is no leader for this long, NATS is unable to store the leader lease. */
+/** Longer than an election. After this long without a leader, NATS is assumed unable to store the leader lease. */
 const NO_LEADER_MS = 60_000;
 
 /**
@@ -29,7 +29,7 @@ export class SendingReplica {
     const nowMs = this.#clock.nowMs();
     const isLeader = this.#leadership?.term() !== undefined;
     const leader = this.#leadership?.leader ?? "";
-    // An incompatible replica can hold the lease, but does not know this cluster's alarms.
+    // An incompatible replica can hold the leader lease, but does not know this cluster's alarms.
     const isStray = cluster.strays.some(({ replicaId }) => replicaId === leader);
     if (isLeader || (leader !== "" && !isStray)) {
       this.#ledAtMs = nowMs;

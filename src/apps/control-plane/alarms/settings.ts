@@ -10,7 +10,7 @@ import type { RuleSettings } from "./core/alarm-tracker.ts";
 /** The error message does not quote the URL, which often contains a token. */
 const url = z.string().refine(isWebUrl, { error: "is not an address; write https://HOST/PATH" });
 
-/** The minimum severity: `warning` includes errors. */
+/** The minimum severity that a channel sends. */
 const severity = oneOf(["warning", "error"]);
 
 const MAX_MS = 86_400_000;

@@ -6,7 +6,7 @@ import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { Backup, BackupService, StateCopy } from "./backup-service.ts";
 
-/** Half of the message size that gRPC clients accept by default. */
+/** The size of a backup chunk: half of the message size that gRPC clients accept by default. */
 const CHUNK_BYTES = 2 * 1024 * 1024;
 
 const KEEP_MS = 60_000;
@@ -40,7 +40,7 @@ export class Backups implements BackupService {
     if (history.lastRevision === 0 && !state.isWritable) {
       throw new MeshError("STORAGE_FAILED", `the backup could lack resources: ${state.problem}`);
     }
-    // A new snapshot includes the journal.
+    // Write a new snapshot first, so that the backup includes the changes that are only in the journal.
     await snapshots.write();
     if (snapshots.failure !== "") throw new MeshError("STORAGE_FAILED", snapshots.failure);
     const files = (await copyState?.()) ?? new Map();

@@ -19,8 +19,8 @@ export function identityFolderOf(settings: ControlPlaneAccessSettings): string |
 }
 
 /**
- * Returns the addresses at which the identity joined, then its known replicas. Empty unless `weir join` created it.
- * Every command loads this module, so schema validation and corruption errors are left to `withIdentity`.
+ * Returns the control plane addresses that `weir join` stored with the identity: first those used to join, then the
+ * known replicas. Every command loads this module, so validation of the file is left to `withIdentity`.
  */
 export function joinedServers(settings: ControlPlaneAccessSettings): readonly string[] {
   const folder = identityFolderOf(settings);

@@ -26,7 +26,6 @@ import type { LocalIdentity, NewClusterOptions } from "../local-identity.ts";
 
 const GRPC_PORT = 7400;
 
-/** The signing code is imported on demand. */
 async function authorityIn(stateDir: string) {
   const { LocalAuthority } = await import(
     "../../../control-plane/identity/io/state/local-authority.ts"

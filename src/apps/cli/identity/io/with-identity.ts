@@ -5,7 +5,7 @@ import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { identityFolderOf } from "./joined-servers.ts";
 
-/** The delay before renewal and trust updates start. Shorter commands need neither. */
+/** The delay before certificate renewal and trust updates start. Commands that end sooner need neither. */
 const FOLLOW_AFTER_MS = 2_000;
 
 const loaded = new Map<string, Promise<ManagedIdentity>>();
@@ -33,7 +33,7 @@ async function loadFreshIdentity(
   ]);
   const identity = await loadIdentity({ ...deps, folder });
   await catchUp(identity).catch((error: unknown) => {
-    // While the certificate is valid, ignore the error: the command's own call gives a better one.
+    // Ignore the error while the certificate is valid, because the command's own call reports a clearer error.
     const isOver = identity.svids()[0].expiresAtMs <= deps.clock.wallMs();
     if (isOver || !(error instanceof MeshError)) throw error;
   });

@@ -225,7 +225,7 @@ test.each<[string, Partial<MeshFacts>, string]>([
     "60 +server-degraded server one",
   ],
   ["no settled view", UNSETTLED, "300 +server-unsettled server one"],
-])("%s starts one alarm, which ends once", (_, facts, started) => {
+])("%s starts exactly one alarm, which later resolves", (_, facts, started) => {
   const phases = [
     [600, {}],
     [600, facts],

@@ -19,10 +19,10 @@ export interface MissingAgent {
 
 /** The agent information that replicas exchange to find missing agents. */
 export interface AgentReport {
-  /** `missing`: agents that the sender lost. `present`: agents that peers lost and the sender has connected. */
+  /** `missing`: agents that the reporting replica lost. `present`: queried agents that are connected to it. */
   readonly missing: readonly string[];
   readonly present: readonly string[];
-  /** Agents that peers lost and that left the sender `agoMs` ago. */
+  /** The queried agents that were last connected to the reporting replica `agoMs` ago. */
   readonly departed: readonly { readonly id: string; readonly agoMs: number }[];
 }
 
@@ -62,7 +62,7 @@ export class MissingAgents {
   /** Applies a peer's report: records its queries, and removes the agents that the peer has seen more recently. */
   applyPeerReport({ missing, present, departed }: AgentReport, nowMs: number): void {
     for (const id of missing) this.#askedFor.add(id);
-    // The replica to which an agent was last connected reports the agent as missing.
+    // If the agent left the peer later than it left this replica, the peer reports the agent as missing.
     const later = departed.filter(
       ({ id, agoMs }) => nowMs - agoMs >= (this.#missing.get(id)?.sinceMs ?? nowMs),
     );

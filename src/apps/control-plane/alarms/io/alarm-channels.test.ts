@@ -211,7 +211,7 @@ test.each([
   ['{"Code":"isv.AMOUNT_NOT_ENOUGH"}', '"Code":"OK"', false],
   ['{"Code":"OK","error":"ignored"}', '"Code":"OK"', true],
 ])(
-  "an SMS whose response is %s, with success %s, counts as sent: %s",
+  "the SMS response %s is checked against the success text %s (counts as sent: %s)",
   async (body, success, isSent) => {
     const { url } = await aReceiver({ body });
     const result = await send({ sms: { url, body: "{text}", success } });
@@ -221,7 +221,7 @@ test.each([
 );
 
 test.each(["wecom", "sms"])(
-  "%s names each of 300 services exactly once, in messages that fit",
+  "the %s channel splits 300 alarms into messages that fit, and names each service once",
   async (name) => {
     const { url, got } = await aReceiver({ body: '{"errcode":0}' });
     const settings = {

@@ -156,7 +156,7 @@ function postToRobot(url: string, notice: AlarmNotice): Promise<SendResult> {
   );
 }
 
-/** For receivers whose errors Weir can recognize. */
+/** Drops the response text from a successful result. Used for receivers whose errors Weir can recognize. */
 async function withoutResponseText(sending: Promise<SendResult>): Promise<SendResult> {
   const result = await sending;
   return result.isSent ? { isSent: true } : result;

@@ -11,7 +11,7 @@ const TIMEOUT_MS = 10_000;
 const TLS_PORT = 465;
 
 export interface MailServer {
-  /** `host:port`. */
+  /** The SMTP server as `host:port`. */
   readonly server: string;
   readonly user?: string | undefined;
   readonly password?: string | undefined;

@@ -32,11 +32,10 @@ interface QueryContext {
 /**
  * Answers a blocking query once the body differs from the caller's version, or after `wait`.
  *
- * An unsettled replica may lack instances, and Consul clients trust every list: an empty list stops their traffic,
- * while an error or no response leaves their list unchanged. Until the replica settles, a blocking query therefore
- * keeps waiting if the result is empty, or if the caller's version is unknown here and no settled peer's state has been
- * loaded. An unconfirmed empty list is returned as an error, and so is any list before the first contact with the
- * peers.
+ * An unsettled replica may lack instances. An empty list stops a Consul client's traffic, whereas an error or a delay
+ * leaves the client's list unchanged. An unsettled replica therefore keeps a query waiting if the result is empty. It
+ * also waits on an unknown version, unless it has loaded a settled peer's state. It returns an error instead of an
+ * unconfirmed empty list, and instead of any list before its first contact with the peers.
  */
 export async function answerQuery(
   answer: SharedAnswer,

@@ -24,7 +24,7 @@ import { type ServiceDefinition, withDefaultCheckNames } from "./service-definit
 import type { ConsulServiceRecord } from "./service-index.ts";
 import { type ServiceManager, type ServiceManagerOptions, scopedId } from "./service-manager.ts";
 
-/** A request's caller, and the machine that it speaks for. */
+/** The caller of a request, and the machine on whose behalf the request is made. */
 export interface Sender {
   readonly caller: Principal;
   readonly origin: Origin;
@@ -110,7 +110,7 @@ export class ConsulAgent {
       results,
       ...this.#maintenanceOf(sender, next, former),
     };
-    // Checks the right up front, because the previous registration is deregistered below if its name changed.
+    // Check the permission first, because the code below deregisters the old registration if the name changed.
     if (former !== undefined) this.#mayReplace(sender, former);
     if (former === undefined || !this.#isRepeated(sender, former.record, registration)) {
       await this.#change(sender, registration, this.#placeOf(registration, former));
@@ -201,7 +201,7 @@ export class ConsulAgent {
     await this.changeCheck(sender, this.#withCheck(sender, checkId), checkId);
   }
 
-  /** Records the reported result of a TTL check. Requires the same right as a lease renewal. */
+  /** Records the reported result of a TTL check. Requires the same permission as a lease renewal. */
   async report(sender: Sender, checkId: string, result: CheckResult): Promise<void> {
     const { record, registration } = this.#withCheck(sender, checkId);
     this.#options.registry.checkRight(sender.caller, "register", leaseOf(record));
@@ -218,7 +218,7 @@ export class ConsulAgent {
       this.#serviceManager.takeOver(registration, leaseOf(record));
     const { changedAtMs } =
       this.#serviceManager.report(record, checkId, result) ?? unknownCheck(checkId);
-    // While cut off, a report succeeds only if the peers already know its status.
+    // A cut-off replica confirms a report only if the peers already know the reported status.
     const { contact } = this.#options;
     if (contact.isCutOff && !contact.isShared(changedAtMs))
       throw new MeshError("NOT_SYNCED", UNSHARED_REPORT);
@@ -323,14 +323,14 @@ export class ConsulAgent {
         (holder && registeredConsulNameOf(holder.endpoint, holder.service.name)) ??
         otherwise
       ).toLowerCase() === name.toLowerCase();
-    // Release 0.1 registered such names under the unhashed label, so an existing service keeps that label.
+    // Non-ASCII names get a hashed label, unless release 0.1 already registered the name under the unhashed label.
     if (hasNonAsciiCharacters(name) && !isSame(registry.holderOf(plain), "")) return hashed;
     return serviceFor(registry, [plain, hashed], (holder) => !isSame(holder, name));
   }
 
   #withCheck(sender: Sender, checkId: string): ConsulServiceRecord {
     const found = this.find(sender, checkId, "check");
-    // Only at startup: later, even a cut-off replica reports an unknown check, so that the client re-registers.
+    // Only a starting replica returns NOT_SYNCED. Later, an "unknown check" error makes the client re-register.
     if (found === undefined && this.#options.registry.awaitsPeers) throw notSynced(echo(checkId));
     return found ?? unknownCheck(checkId);
   }

@@ -62,7 +62,7 @@ test("a service that reports to a cut-off replica stays passing at all replicas 
   expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
 });
 
-test("a service that the majority removed is restored by the replica that received its reports", async () => {
+test("a service that the majority removed during a partition is restored by the replica that got its TTL reports", async () => {
   await register(one, 1);
   await cutOff();
   majorityFinds(REFUSED);
@@ -108,7 +108,7 @@ test("self-preservation keeps adopted services passing when all of them are unre
 test.each([
   ["reaches no other one fails no service that it cannot reach", true, 6],
   ["has only lost NATS still does", false, 3],
-])("a replica that %s", async (_, isOffline, count) => {
+])("handling of failed probes: a replica that %s", async (_, isOffline, count) => {
   for (const n of [1, 2, 3, 4, 5, 6])
     await register(n < 4 ? one : two, n, { TCP: `10.0.0.${n}:80`, Interval: "5s" });
   await cluster.pass(6_000, 250);
@@ -144,7 +144,7 @@ test.each([
   ["knows no such service", false],
   ["knows its predecessor", true],
 ])(
-  "a deregistration at a replica that %s applies when the registration arrives",
+  "a service is removed after a partition if it was deregistered at a replica that %s",
   async (_, isKnown) => {
     const service = { Name: "orders", ID: "o1", Address: "10.0.0.1" };
     if (isKnown) await two.put("/v1/agent/service/register", { ...service, Port: 79 });
@@ -203,7 +203,7 @@ test("a cut-off replica ends blocking queries, and reports its staleness in the 
 test.each([
   [true, { connection: "close" }],
   [false, undefined],
-])("with isCutOff %s, a response has the headers %j", async (isCutOff, headers) => {
+])("a response closes its connection only at a cut-off replica (cut off: %s, headers: %j)", async (isCutOff, headers) => {
   const answer = { status: 200, body: "" };
   const api = closeConnectionsWhileCutOff(
     () => answer,

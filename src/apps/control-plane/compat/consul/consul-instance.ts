@@ -28,7 +28,7 @@ import type { RegistryPlacement } from "./owned-consul-service.ts";
 import { type Registration, toNative } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
-/** Shorter than the default lease, because a service waits two leases for adoption after its replica dies. */
+/** The lease of a Consul service. Shorter than the default, because adoption after a replica dies takes two leases. */
 export const LEASE_MS = 9_000;
 
 /** The placeholder port for a service without a port, which gets weight 0. Source: RFC 863. */

@@ -182,7 +182,7 @@ test("an unsettled replica returns 503 instead of an empty list, and blocking qu
   expect((await consul.get("/v1/health/service/web")).body).toEqual([]);
 });
 
-test("a replica restored from a settled peer answers a query with an unknown index before it settles", async () => {
+test("before it settles, a replica that loaded a settled peer's state answers a query with an unknown index", async () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   plane.replica.register(aRegisterInput({ service: "shop" }));
@@ -216,7 +216,7 @@ test("a service that re-registers at another replica moves there, and can deregi
   expect((await two.get("/v1/agent/services")).body).toEqual({});
 });
 
-test("each request needs the same right as over gRPC", async () => {
+test("each Consul request needs the same permission as its gRPC equivalent", async () => {
   let isRefused = false;
   const authorizer = {
     refusal: (_caller: unknown, verb: Verb) => (isRefused ? `no right to ${verb}` : undefined),

@@ -13,7 +13,7 @@ let two: TestConsul;
 let three: TestConsul;
 
 function start(replicaId: string): TestConsul {
-  // The orphan prober's result must not affect Consul services, which have their own checks.
+  // A prober for orphaned instances that always fails. It must not affect Consul services, which have checks.
   const prober = { probe: async () => ({ ok: false, detail: "", isRefused: true as const }) };
   const cluster = { ...pair.join(replicaId), prober };
   const plane = aControlPlane(pair.clock, { replicaId, cluster });
@@ -105,7 +105,7 @@ test("another replica takes over a dead replica's checks, and the service stays 
   expect(await listed(two)).toEqual([BOTH[0]]);
 });
 
-test("an adopted service is never unowned, so that a closed port cannot expire it", async () => {
+test("a dead replica's services always have a new owner, so that a failed port probe cannot expire them", async () => {
   for (let i = 0; i < 18; i++)
     await from("10.0.0.1", one).put(REGISTER, { ...spring("10.0.0.1"), ID: `orders-${i}` });
   await pair.pass(3_000);
@@ -161,7 +161,7 @@ test.each([
   );
 });
 
-test("service names that map to the same DNS label, or to none, are returned as registered", async () => {
+test("Consul names are returned unchanged, even if their DNS labels collide or are invalid", async () => {
   const names = ["a_b", "a.b", "订单-web", "web", "订单", "库存", "n".repeat(76)];
   for (const [at, Name] of names.entries())
     await one.put(REGISTER, { ID: `i${at}`, Name, Port: 80 + at });
@@ -172,7 +172,7 @@ test("service names that map to the same DNS label, or to none, are returned as 
   }
 });
 
-test("a name whose non-ASCII letters are dropped does not collide with another service's label", async () => {
+test("a Consul name with non-ASCII letters is not confused with the name that consists of its ASCII part", async () => {
   await one.put(REGISTER, { Name: "订单-web", Port: 80 });
   expect((await one.get("/v1/catalog/service/web")).body).toEqual([]);
 });

@@ -42,7 +42,7 @@ function aRun(replicaId = "cp") {
   return { consul, pass, agent };
 }
 
-test("acknowledged registrations survive a crash and a new replica id, and each writes one journal entry", async () => {
+test("acknowledged registrations survive a crash, even if the replica restarts with a new id", async () => {
   const { consul } = aRun();
   const ids = Array.from({ length: 20 }, (_, at) => `web-${at}`);
   await Promise.all(ids.map((ID) => consul.put(REGISTER, { ID, Name: "web", Port: 80 })));
@@ -55,7 +55,7 @@ test("acknowledged registrations survive a crash and a new replica id, and each 
   expect(await next.agent("checks")).toHaveProperty("beat");
 });
 
-test("a service that died during a restart fails its check after the usual threshold, without a startup grace", async () => {
+test("after a replica restart, a dead service's check turns critical after the usual number of failures", async () => {
   const first = aRun();
   const Check = {
     TCP: "127.0.0.1:80",

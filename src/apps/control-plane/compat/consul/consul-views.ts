@@ -74,8 +74,8 @@ export function instanceOf(
 }
 
 /**
- * Returns the divisor that converts a service's weights to Consul's integer weights, or `undefined` if all weights are
- * as Consul clients registered them. The divisor is 1 if a weight is not a multiple of the default.
+ * Returns the divisor that converts a service's weights to Consul weights: the default weight if it divides them all,
+ * otherwise 1. Returns `undefined` if Consul clients registered all the weights and none was adjusted.
  */
 function weightUnit(view: ServiceView): number | undefined {
   const known = units.get(view);

@@ -9,7 +9,7 @@ const MAX_TOKENS = 500;
 const TOKEN =
   /\s*(?:("(?:[^"\\]|\\.)*"|`[^`]*`)|(==|!=|[()[\]]|\.(?=[A-Za-z])|-?\d+(?:\.\d+)?(?![\w.])|\w[\w-]*))/y;
 
-/** Fields whose keys are the user's. */
+/** Matches the map fields, whose keys are chosen by users. */
 const MAPS = /^(Node|Service)?(Meta|TaggedAddresses)$/;
 
 type Test = (entry: unknown) => boolean;

@@ -30,8 +30,8 @@ interface Doubted {
 }
 
 /**
- * Resolves checks that timed out while a replica is unreachable. The application may be reporting to that replica, or
- * the local network may be at fault, so a TCP probe decides, as for other unowned instances.
+ * Decides the status of checks that timed out while another replica is unreachable. Such a timeout is inconclusive: the
+ * application may be reporting to that replica, or the local network may be at fault. A TCP probe decides.
  */
 export class InconclusiveCheckProber {
   readonly #options: InconclusiveCheckProberOptions;
@@ -112,7 +112,7 @@ export class InconclusiveCheckProber {
     if (!ok && !isRefused) return false;
     const sinceMs = reachableSinceMs ?? this.#options.clock.nowMs();
     if (ok) this.#reachableSinceMs.set(check, sinceMs);
-    // A failed probe counts only if it started while the port was reachable; earlier ones may be due to a partition.
+    // Ignore check failures from before the port became reachable, because a partition may have caused them.
     const isDown = !ok || check.hasFailedSince(sinceMs);
     if (this.#isKept(doubted) && (isDown || check.definition.plan === undefined))
       check.resolveDoubt(isDown);

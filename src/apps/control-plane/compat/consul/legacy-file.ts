@@ -13,7 +13,7 @@ import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts
  * shutdown, so that a replica can be rolled back to that release.
  */
 
-/** How long to wait for peers to report that a service missing from the registry has ended or moved. */
+/** How long to wait for peers to report the removal or move of a saved service that the registry lacks. */
 const PEERS_MS = 5_000;
 
 export interface SavedService extends Pick<Registration, "definition" | "caller" | "results"> {
@@ -67,8 +67,8 @@ export function migrateLegacyConsulFile(
 }
 
 /**
- * Writes the owned services to the legacy file. Release 0.1 derives registry keys from the name and ID, so a service
- * with different keys is saved under those keys.
+ * Writes this replica's services to the legacy file. Release 0.1 derives registry keys from the Consul name and ID. If
+ * that would change a service's keys, the keys are saved in place of the name and ID.
  */
 export async function saveForRollback(
   file: PersistedDocument,

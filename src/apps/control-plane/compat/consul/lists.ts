@@ -19,7 +19,7 @@ import { type CatalogNode, fromNative } from "./registration.ts";
 
 /** Indexes for Consul's cross-service lists, so that a query's cost is proportional to its response. */
 export class CatalogIndexes {
-  /** Each term is a name with the tags of one instance, as JSON. */
+  /** Indexes each instance by a JSON array of its Consul name and its tags. */
   readonly #byName = new EndpointIndex(({ service }, endpoint) => [
     JSON.stringify([registeredConsulNameOf(endpoint, service) ?? service, ...tagsOf(endpoint)]),
   ]);
@@ -95,8 +95,8 @@ export class TagsByName {
 }
 
 /**
- * Returns the instances registered under a Consul name (case-insensitive), plus those from other APIs. If no instance
- * registered that name, it is treated as the service's mesh name.
+ * Returns the instances with this Consul name (case-insensitive), plus instances registered through other APIs. If no
+ * instance has this Consul name, returns all instances of `views`.
  */
 export function instancesNamed(
   views: readonly ServiceView[],

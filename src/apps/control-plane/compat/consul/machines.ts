@@ -54,12 +54,12 @@ export function isOfAnotherMachine(
     return !isSameMachine && (is.kind === "unix" || isLoopbackHost(is.value));
   if (former.machine === "") return true;
   if (!isSameMachine) return true;
-  // The same sender with a new address is either an application that moved, or a second one behind a proxy or NAT.
+  // Same sender, new address: the application has moved, or a second application is behind the same proxy or NAT.
   if (next.machine === was.value || next.machine === is.value) return false;
   return !isLocal || mayPassProbes(former);
 }
 
-/** Whether any probed check is not critical, or has not run yet (it has no output). */
+/** Whether at least one probed check may pass: it is not critical, or it has not run yet (empty output). */
 function mayPassProbes({ definition, results }: Registration): boolean {
   const probed = new Set(
     definition.checks.flatMap(({ id, plan }) => (plan === undefined ? [] : id)),
@@ -89,8 +89,8 @@ export function selectServiceForCaller<Found extends { readonly registration: Re
   const sentFrom = all.filter(({ registration }) => isOfMachine(registration, origin));
   const [own] = [atAddress, sentFrom].find(({ length }) => length === 1) ?? [];
   if (own !== undefined) return own;
-  // Other machines cannot match a healthy self-registered service, because clients deregister an ID before registering
-  // it.
+  // Clients deregister an ID before they register it. That must not remove a healthy service that another machine
+  // registered for itself.
   const isOpen = ({ registration: { machine, definition, results } }: Found): boolean =>
     machine !== definition.address.value || results.some(([, { status }]) => status === "critical");
   const candidates = sentFrom.length > 0 || origin.isNamed ? sentFrom : all.filter(isOpen);
