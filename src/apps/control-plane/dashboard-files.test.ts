@@ -17,7 +17,7 @@ test.each(["main.ts", "model/graph.test.ts", "model/graph.test.js"])(
   },
 );
 
-test("serving a module prints no warning, and later warnings are still printed", async () => {
+test("serving a dashboard module suppresses Node's experimental warning, but not later warnings", async () => {
   // Node prints an experimental warning only once per process, so the test needs a new process.
   const script = `
     import { dashboardFiles } from "${new URL("./dashboard-files.ts", import.meta.url)}";

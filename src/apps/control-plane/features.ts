@@ -21,9 +21,9 @@ import { weights } from "./weights/feature.ts";
 import { xds } from "./xds/feature.ts";
 
 /**
- * The `feature.ts` of a folder. It does not import this file, and declares the parts of a replica that it needs.
- * The steps run in this order, and later steps receive the results of earlier steps. Simulations run only
- * `assemble` and `open`, because the other steps use the real file system and network.
+ * The shape of a folder's `feature.ts`. A feature does not import this file; it declares the replica parts it needs.
+ * The steps run in this order, and later steps receive the results of earlier steps. Simulations run only `assemble`
+ * and `open`, because the other steps use the real file system and network.
  */
 interface Feature {
   readonly kinds?: readonly ResourceKind[];
@@ -54,7 +54,7 @@ interface OpenFeature {
   grpc?(): readonly GrpcService[];
   readonly pages?: AdminRoutes;
   stop?(): void;
-  /** Ends the streams of clients, after their notice to reconnect elsewhere. */
+  /** Ends the clients' streams, after the clients were told to reconnect elsewhere. */
   endStreams?(): void;
 }
 

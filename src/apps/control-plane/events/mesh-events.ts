@@ -60,7 +60,7 @@ export class MeshEvents implements RegistryObserver {
     this.#add(reason, record);
   }
 
-  /** Takes all scopes whose lease expiry is frozen, and logs an event for each scope that froze or thawed. */
+  /** Logs an event for each scope whose lease expiry froze or resumed. @param scopes all currently frozen scopes */
   frozen(scopes: readonly FrozenScope[]): void {
     const present = new Map(scopes.map((one) => [one.scope, one]));
     for (const [name, scope] of present) {

@@ -16,7 +16,7 @@ test.each<[Hello, string[]]>([
   [{ gatewayRoute: "default/public", identity: "spiffe://weir/reader/ci" }, []],
   [{ gatewayRoute: "", identity: EDGE }, []],
   [{ gatewayRoute: "<b>/public" }, []],
-])("an agent with the hello %j is listed under the gateway names %j", (hello, names) => {
+])("an agent that connects with %j is listed under the gateway names %j", (hello, names) => {
   const options = { replicaId: "a", clock: new FakeClock(), watches: { hellos: () => [hello] } };
   expect(new GatewayNames(options).list()).toEqual(names);
 });

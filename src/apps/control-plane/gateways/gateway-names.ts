@@ -8,10 +8,10 @@ import { Topic, type TopicPeers } from "../topic.ts";
 
 const SHARE_MS = 5_000;
 
-/** How long a disconnected gateway stays listed: longer than the traffic figures retain its calls. */
+/** How long a disconnected gateway stays listed. It is longer than the traffic statistics keep the gateway's calls. */
 const KEEP_MS = 180_000;
 
-/** Agents choose gateway names freely. A mesh map with more names would be unreadable. */
+/** The limit on gateway names, which agents choose freely. The mesh map would be unreadable with more. */
 const MAX_NAMES = 1_000;
 
 const schema = z.object({ names: z.array(z.string().max(127)).max(MAX_NAMES) });

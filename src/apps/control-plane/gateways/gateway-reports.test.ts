@@ -39,7 +39,7 @@ test("a gateway's note reaches only gateways with the same identity and Route, o
   expect(b.report(EDGE, aReport("two")).notes).toEqual([{ runId: "one", note: "one" }]);
 });
 
-test("a gateway's note is dropped when it is withdrawn or not refreshed", () => {
+test("a gateway's note to other gateways is dropped when the gateway clears it or stops reporting", () => {
   const { clock, a, b } = twoReplicas();
   const heard = () => b.report(EDGE, aReport("me")).notes.map(({ runId }) => runId);
   for (const runId of ["leaves", "dies"]) a.report(EDGE, aReport(runId));

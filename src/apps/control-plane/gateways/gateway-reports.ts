@@ -14,7 +14,7 @@ import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
 
-/** Limited because each gateway receives all the others' notes every second. */
+/** The limit on gateways per identity, because each gateway receives the data of all the others every second. */
 const MAX_OF_IDENTITY = 64;
 
 /** The maximum total size of all reports, in characters. Each report counts 1 KiB of overhead. */

@@ -8,8 +8,8 @@ const NOT_JOINED =
   "this replica has no CA in its --state-dir, but its cluster is strict, so it serves no caller; start it with --join and a token of `weir token create --role replica`, or put back its `authority` and `replica-key.pem`";
 
 /**
- * Replaces the CA on a replica that has none, such as after a disk loss. If the cluster is strict, it rejects all calls
- * and stops the replica.
+ * Stands in for the CA on a replica that has none, such as after a disk loss. In a strict cluster, this gate rejects
+ * all calls and stops the replica.
  */
 export class UnjoinedReplicaGate implements Authorizer, ValueSigner {
   #isStrict = false;
@@ -29,7 +29,7 @@ export class UnjoinedReplicaGate implements Authorizer, ValueSigner {
     return this.#isStrict ? NOT_JOINED : undefined;
   }
 
-  /** Throws in a strict cluster, to fail a write that was authorised before the store was first read. */
+  /** Rejects writes in a strict cluster. A write may have been authorised before this replica learned the mode. */
   sign(): undefined {
     if (this.#isStrict) throw new MeshError("PERMISSION_DENIED", NOT_JOINED);
   }
@@ -39,10 +39,7 @@ export class UnjoinedReplicaGate implements Authorizer, ValueSigner {
   }
 }
 
-/**
- * Reads the mode unverified, for lack of a root. A NATS client that can forge it already controls an unprotected
- * cluster.
- */
+/** Reads the mode unverified, since this replica has no root. Anyone who can forge it controls the cluster anyway. */
 function saysStrict(spec = "{}"): boolean {
   try {
     return JSON.parse(JSON.parse(spec).body).mode === "strict";

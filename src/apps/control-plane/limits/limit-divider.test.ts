@@ -53,7 +53,7 @@ test("a replica with incomplete demand data returns no share, so agents keep the
   expect(a({}, 25)).toBeUndefined();
 });
 
-test("a partition raises no share in the seconds before it is noticed", () => {
+test("a partition does not increase an agent's share of a rate limit before the partition is detected", () => {
   const { clock, network, a, b } = twoReplicas();
   const [one, other] = [{}, {}];
   a(one, 100);
@@ -66,7 +66,7 @@ test("a partition raises no share in the seconds before it is noticed", () => {
   }
 });
 
-test("an unshared or unknown rate, and an invalid demand, get no share", () => {
+test("an agent gets no share for a rate limit that is unshared or unknown, or for an invalid demand", () => {
   const { a } = twoReplicas();
   expect([a({}, 5, "each"), a({}, 5, "none"), a({}, Number.NaN), a({}, -1)]).toEqual(
     Array(4).fill(undefined),

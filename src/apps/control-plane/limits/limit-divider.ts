@@ -19,13 +19,13 @@ const SHARE_MS = 500;
 /** The age at which an agent's demand is dropped. It allows for two late reports. */
 const STALE_MS = 3_000;
 
-/** The age at which a peer's demand is in doubt (two missed messages): its agents may be cut off, or counted twice. */
+/** The age (two missed messages) at which a peer's demand is unreliable. Its agents may be cut off or counted twice. */
 const OVERDUE_MS = 2.5 * SHARE_MS;
 
 /** The age at which a peer's demand is dropped. By then a partition has been detected. */
 const FORGET_REPLICA_MS = 2 * SUSPECT_AFTER_MS;
 
-/** A replica publishes only this many of its largest demand sums, so that they fit in one NATS message. */
+/** A replica publishes the total demand for at most this many keys (the largest), to fit in one NATS message. */
 const MAX_SUMS = 3_000;
 
 /** The cap on tracked limit keys, which agents choose freely. Further keys get no share until others expire. */
@@ -53,7 +53,7 @@ export interface LimitDividerOptions {
   readonly peers: TopicPeers | undefined;
 }
 
-/** Divides shared rate limits among agents. Replicas exchange demand sums, so each can compute its agents' shares. */
+/** Divides shared rate limits among agents. Replicas exchange their agents' total demand to compute the shares. */
 export class LimitDivider {
   readonly #options: LimitDividerOptions;
   readonly #specs = new Map<ServiceKey, LimitsSpec>();
@@ -158,7 +158,7 @@ export class LimitDivider {
     this.#publish(sums);
   }
 
-  /** Publishes the demand sums. An empty list is sent once when demand ends, so peers can tell idleness from a fault. */
+  /** Publishes the total demand per key. An empty list is sent once when demand ends, so peers do not assume a fault. */
   #publish(sums: Sums["sums"]): void {
     if (sums.length === 0 && !this.#hasSaidSums) return;
     this.#hasSaidSums = sums.length > 0;

@@ -43,7 +43,7 @@ export class RunningCheck {
   readonly #options: CheckOptions;
   readonly #monitor: HealthMonitor;
   #result: CheckResult;
-  /** Set while a timeout is inconclusive. Holds the pending failure and the previous result. */
+  /** Set while it is unclear whether a timeout is a real failure. Holds that failure and the previous result. */
   #doubt: { readonly failure: CheckResult; readonly before: CheckResult } | undefined;
   #silentAtMs = 0;
   #wasExtended = false;

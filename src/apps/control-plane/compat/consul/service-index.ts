@@ -54,7 +54,7 @@ export class ServiceIndex {
     return record && registration && { record, registration };
   }
 
-  /** @param by `id`, `check` and `machine` (sender or service address) find agent services; `node` finds catalog ones */
+  /** @param by `node` finds catalog services; the other keys find agent services (`machine`: sender or service IP) */
   find(by: Key, text: string): ConsulServiceRecord[] {
     return [...(this.#byKey.get(`${by} ${text}`) ?? [])].flatMap((record) => {
       const registration = this.registrationOf(record);

@@ -54,7 +54,7 @@ export class ServiceManager {
   readonly #kept = new Map<InstanceRecord, OwnedConsulService>();
   /** One Attach session per caller, so that writes use that caller's rights. */
   readonly #sessions = new Map<string, AttachSession>();
-  /** Records that, at the last heartbeat, were adopted by a replica that does not run their checks. */
+  /** The records that, at the last heartbeat, belonged to another replica that did not run their checks. */
   #neglected = new Set<InstanceRecord>();
   readonly #silent: InconclusiveCheckProber;
   readonly #stopBeats: () => void;
@@ -118,7 +118,7 @@ export class ServiceManager {
     const former = records.records.find({ ...place, registrationId: "" });
     if (former?.isOwn === false) kept.takenAtMs = clock.nowMs();
     const replaced = former && this.#kept.get(former);
-    // Removed before the write, so that the replacement is not mistaken for another machine's registration.
+    // Forget the old record first, or its replacement would be mistaken for another machine's registration.
     if (former !== undefined) this.#kept.delete(former);
     try {
       const record = this.#write(kept);
@@ -168,7 +168,7 @@ export class ServiceManager {
     for (const session of this.#sessions.values()) session.closed();
   }
 
-  /** Takes over an adopted service at once, or a closed port would expire the service instead of failing its check. */
+  /** Takes over an adopted service at once. Otherwise a closed port would expire it instead of failing its check. */
   #upserted(record: InstanceRecord): void {
     this.index.update(record);
     if (!record.isOwn || this.#kept.has(record) || !this.index.has(record)) return;
@@ -229,8 +229,8 @@ export class ServiceManager {
   }
 
   /**
-   * Takes over services whose checks no replica runs. A service stays suspect if its adopter has no Consul port; after
-   * one heartbeat, any replica with that port takes over.
+   * Takes over services whose checks no replica runs. This happens when a replica without a Consul port adopts a
+   * service. Any replica with a Consul port then takes over after one heartbeat.
    */
   #takeUnkept(): void {
     const unkept: InstanceRecord[] = [];
@@ -264,7 +264,7 @@ export class ServiceManager {
     return result;
   }
 
-  /** Re-authorizes a caller's services after it lost a right, and stops renewing and probing the denied ones. */
+  /** Checks a caller's services again after the caller lost a permission, and stops managing the denied services. */
   #judgeAgain(key: string): void {
     this.#sessions.get(key)?.closed();
     this.#sessions.delete(key);
@@ -295,7 +295,7 @@ export class ServiceManager {
 
   /**
    * Re-registers a service whose lease expired during a process stall, or that lost a concurrent ID conflict.
-   * @param isReplaced the service was failing and was superseded, so a free ID means that its application has exited
+   * @param isReplaced whether the service was superseded while failing; it then does not reclaim its old ID
    */
   #comeBack({ registration, place }: OwnedConsulService, isReplaced: boolean): void {
     const holder = this.#options.records.records.find({ ...place, registrationId: "" });

@@ -7,7 +7,7 @@ import { bodyHashOfIndex, buildConsulIndex, hashOfBody } from "./consul-index.ts
 /** The pause between rebuilds as a multiple of the build time, so that building uses at most a sixth of the time. */
 const REST_FACTOR = 5;
 
-/** Only a stalled machine would cause a longer pause between rebuilds. */
+/** The maximum pause between rebuilds. Only a stalled machine reaches it. */
 const MAX_REST_MS = 5_000;
 
 /** The time within which a peer's change either arrives at this replica or is lost. */
@@ -55,7 +55,7 @@ export class SharedAnswer {
   #version = -1;
   #readyAtMs = 0;
   body: Buffer = Buffer.alloc(0);
-  /** Consul's index: grows when the body changes. 0 before the first one. */
+  /** The Consul index, which grows when the body changes. It is 0 until the first body is built. */
   #index = 0;
   isComplete = false;
 

@@ -12,7 +12,7 @@ import { answerQuery } from "./blocking-query.ts";
 import { json } from "./lists.ts";
 import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
 
-/** Only queries for made-up names exceed this limit. */
+/** The maximum number of cached responses. Only queries for made-up names exceed it. */
 const MAX_ANSWERS = 2_000;
 
 /** Half of the port's connection limit. */
@@ -34,7 +34,7 @@ export class SharedAnswers {
     this.#clock = clock;
   }
 
-  /** Blocks if the query asks for it. @param variant forms the cache key together with the path */
+  /** Answers a query, and blocks if it is a blocking query. @param variant is added to the path in the cache key */
   answer(request: RegistryRequest, variant: string, source: AnswerSource): Promise<HttpAnswer> {
     const answer = this.#of(`${request.path.join("/")} ${variant}`, source);
     return answerQuery(answer, request, {

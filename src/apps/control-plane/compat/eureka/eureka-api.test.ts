@@ -335,7 +335,7 @@ describe("the Eureka application list", () => {
     "GET /eureka/constructor/a",
     "POST /eureka/apps",
     "PATCH /eureka/apps/ORDERS/a",
-  ])("%s returns 404", async (call) => {
+  ])("the unsupported Eureka request %s returns 404", async (call) => {
     expect((await ask(call)).status).toBe(404);
   });
 });

@@ -51,7 +51,7 @@ export class RegistryConnection implements BatchedConnection {
   #isHead = false;
   /** Whether the connection closes after the current response. */
   #isLast = false;
-  /** Reused until a request is handled asynchronously, because creating a signal costs more than most responses. */
+  /** Aborts when the client leaves. Reused after synchronous requests, because creating a signal is expensive. */
   #gone = new AbortController();
 
   constructor(context: ConnectionContext, socket: Socket) {
@@ -78,7 +78,7 @@ export class RegistryConnection implements BatchedConnection {
     if (this.#phase === "complete") this.#makeAnswer();
     const hasEnded = this.#socket.readableEnded;
     if (this.#phase === "waiting") {
-      // The client has probably disconnected, or the paused socket would hide a disconnect. Aborting responds at once.
+      // Abort the wait if the client has closed its side, or if the socket is paused and would hide a disconnect.
       if (hasEnded || this.#socket.isPaused()) this.#gone.abort(CALLER_DISCONNECTED);
     } else if (hasEnded && this.#phase !== "sending") this.#close();
   }

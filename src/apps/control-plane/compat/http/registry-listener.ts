@@ -13,7 +13,7 @@ import { ConnectionBatcher } from "./batches.ts";
 import { type ConnectionTimeouts, RegistryConnection } from "./registry-connection.ts";
 import type { RegistryApi } from "./registry-http.ts";
 
-/** Twice the limit of blocking queries, so that they leave connections free for heartbeats. */
+/** Twice the limit on blocking queries, so that connections remain free for heartbeats. */
 const MAX_CONNECTIONS = 8_192;
 
 const TIMEOUTS: ConnectionTimeouts = {

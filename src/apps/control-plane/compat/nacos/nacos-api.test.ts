@@ -136,7 +136,7 @@ test("instances are removed when their client closes the stream, but survive a b
   await waitUntil(() => expect(endpoints()).toEqual([]));
 });
 
-test("closing the stream keeps the instances while the client may have moved to an unreachable replica", async () => {
+test("a Nacos client's instances stay registered if it closes its stream while a replica is unreachable", async () => {
   api = nacosApi(plane.access.registry, clock, { hearsAll: false });
   connection = connect(CALLER);
   await ask("InstanceRequest", ofOrders());
@@ -191,7 +191,7 @@ test("a newly started server pushes no empty list until it is settled", async ()
   await waitUntil(() => expect(pushed.length).toBeGreaterThan(0));
 });
 
-test("a server that has just started responds without a list, and pushes the first instance", async () => {
+test("a newly started server answers a subscription with null hosts, and then pushes the first instance", async () => {
   start({ settleAfterMs: 30_000 });
   const { serviceInfo } = await ask("SubscribeServiceRequest", { ...ofOrders(), subscribe: true });
   expect(serviceInfo).toMatchObject({ hosts: null });
@@ -259,7 +259,7 @@ test.each([
   ["InstanceRequest", ofOrders({ port: 0 }), "InstanceResponse", /port/],
   ["InstanceRequest", { ...ofOrders(), serviceName: "" }, "InstanceResponse", /^serviceName/],
   ["ServiceListRequest", { pageNo: "x" }, "ServiceListResponse", /^pageNo/],
-])("%s with %j is refused with a reason", async (type, body, answer, message) => {
+])("the Nacos request %s with %j is rejected with a reason", async (type, body, answer, message) => {
   const refusal = { type: answer, resultCode: 500, message: expect.stringMatching(message) };
   expect(await ask(type, body)).toMatchObject(refusal);
 });

@@ -53,7 +53,7 @@ export function nacosApi(
         closed(hasLeft) {
           // A new connection may already have reused the peer address.
           if (clients.get(peer) === client) clients.delete(peer);
-          // A client also closes its connection after moving to another replica, which may be unreachable from here.
+          // Deregister only if all peers are reachable, because the client may have moved to an unreachable replica.
           connection.closed(hasLeft && contact.hearsAll);
         },
       };

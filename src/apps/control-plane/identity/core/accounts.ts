@@ -41,7 +41,7 @@ export function accountOf(status: ReviewStatus, audience: string): Account {
   return { namespace, name, pod: pod && uid ? { name: pod, uid } : undefined };
 }
 
-/** Returns the reader names of the accounts with the role `controller`. The rulebook replaces their rights. */
+/** Returns `reader/NAMESPACE.ACCOUNT` for each account with the role `controller`. These names get special rights. */
 export function controllerNames(rules: readonly string[]): string[] {
   return rules.flatMap((rule) => {
     const [account = "", role] = rule.split("=");

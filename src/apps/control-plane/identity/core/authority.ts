@@ -48,7 +48,7 @@ export interface Replica {
 }
 
 export interface NatsMember {
-  /** The server name; `""` once a later join has replaced it. Never reused, because NATS remembers removed servers. */
+  /** The server name, or `""` after another join replaced it. Names are never reused: NATS remembers removed servers. */
   readonly name: string;
   /** The SHA-256 hash of the server's public key, in hex. */
   readonly pin: string;
@@ -111,14 +111,14 @@ export interface GuardCount {
 
 /** The CA state shared by the replicas of an initialised cluster. Earlier releases preserve the optional fields. */
 export interface Authority {
-  /** Never changes. */
+  /** The CA's permanent id. */
   readonly id: string;
   readonly trustDomain: string;
   /** Rises with each change, at least to the current time, so that changes after a restore outrank lost changes. */
   readonly version: number;
   /** The `version` of the last change that members must receive. */
   readonly trustVersion: number;
-  /** Rises when issuers and leaves are to be replaced. */
+  /** Increases to trigger the replacement of all issuer and leaf certificates. */
   readonly generation: number;
   readonly mode: SecurityMode;
   readonly leafLifeMs: number;
@@ -131,13 +131,13 @@ export interface Authority {
   readonly revoked: readonly RefusedName[];
   /** Deleted tokens, recorded so that a restore cannot bring them back. */
   readonly deleted?: readonly RefusedName[];
-  /** When the cluster last became strict. Kept in permissive mode, so that the same switch is not applied again. */
+  /** When the cluster last became strict. Kept in permissive mode, so that a merge does not repeat that switch. */
   readonly strictSinceMs?: number;
   /** A lower bound on the current time that does not depend on the wall clock; see `RunningTime`. */
   readonly passedMs?: number;
   /** How far `passedMs` was behind the wall clock when the roots last changed. */
   readonly lagMs?: number;
-  /** The latest expiry of a token or revocation that has certainly passed; see `leastNowMs`. */
+  /** The latest token or revocation expiry time that is known to be in the past; see `leastNowMs`. */
   readonly endedMs?: number;
   /** Lets a replica without local resources verify that the store has all Access, BackendTls and Rights changes. */
   readonly guards?: GuardCount;
@@ -198,7 +198,7 @@ export function withNextVersion(
   return { ...next, ...lag, version, trustVersion: isSameTrust ? former.trustVersion : version };
 }
 
-/** Returns the base time for a change's deadlines. With a wall clock that is behind, they would expire immediately. */
+/** Returns the time from which new deadlines are computed, so that a slow wall clock cannot make them expire early. */
 export function changeTimeMs({ passedMs = 0 }: Authority, wallMs: number): number {
   return Math.max(wallMs, passedMs);
 }

@@ -33,14 +33,14 @@ export function withHolder(authority: Authority, holder: Holder): Authority {
   return isKnown ? authority : { ...authority, holders: [...holders, holder] };
 }
 
-/** Returns the creator chain for a new token that `holder` creates. */
+/** Returns the chain of creators to record in a new token. The chain ends with `holder`. */
 export function creatorChainFor({ holders = [], tokens }: Authority, holder: string): string[] {
   const own = holders.find((one) => one.holder === holder);
   const { makers = [] } = own ?? tokens.find(({ id }) => id === holder.split(".")[0]) ?? {};
   return [...makers.slice(0, MAX_MAKERS - 1), holder];
 }
 
-/** Drops the oldest holder records (revoked first, then services) so that the size limit never fails a change. */
+/** Drops the oldest holder records (revoked first, then services), so that the CA state stays within its size limit. */
 export function trimHolders(authority: Authority): Authority {
   if (authority.holders === undefined) return authority;
   const trust = trustOf(authority);

@@ -72,7 +72,7 @@ export function withNatsMember(
   return { ...next, nats: { ...nats, names } };
 }
 
-/** Runs before the token is used. @param requested `undefined` with `--nats` @throws MeshError INVALID_ARGUMENT */
+/** Validates a joining replica's NATS member. @param requested `undefined` with `--nats` @throws MeshError */
 export function checkNatsMember(
   authority: Authority,
   { replicaId, publicKey }: Pick<Replica, "replicaId" | "publicKey">,

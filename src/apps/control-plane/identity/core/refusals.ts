@@ -4,7 +4,7 @@ import type { Authority, RefusedName } from "./authority.ts";
 /** The maximum number of deleted tokens on record. Beyond it, the earliest to expire are dropped. */
 const MAX_DELETED = 200;
 
-/** The revocations and restrictions of a CA state. They only grow, so those of any states can be merged in any order. */
+/** The revocations and restrictions of a CA state. They only grow, so they can be merged in any order. */
 export interface Refusals
   extends Pick<Authority, "id" | "trustVersion" | "generation" | "revoked" | "recoveredAtMs"> {
   readonly deleted: readonly RefusedName[];
@@ -49,7 +49,7 @@ export function withRefusals(authority: Authority, other: Refusals): Authority {
   let next = authority;
   const revoked = missing(applicableRevocations(authority, other), authority.revoked);
   if (revoked.length > 0) next = withLostRevocations(next, revoked);
-  // If the list is full, add a missing deletion only when its token has been restored.
+  // When the list of deleted tokens is full, add only deletions of tokens that a restore brought back.
   const deleted = missing(other.deleted, authority.deleted).filter(
     ({ name }) =>
       (next.deleted?.length ?? 0) < MAX_DELETED || next.tokens.some(({ id }) => id === name),
@@ -60,7 +60,7 @@ export function withRefusals(authority: Authority, other: Refusals): Authority {
   return other.generation > next.generation ? { ...next, generation: other.generation } : next;
 }
 
-/** Filters out revocations of this cluster's replicas that come from replicas abandoned in a rebuild. */
+/** Returns the revocations in `other`. If `other` predates the last rebuild, it cannot revoke the current replicas. */
 function applicableRevocations(authority: Authority, other: Refusals): readonly RefusedName[] {
   if ((other.recoveredAtMs ?? 0) >= (authority.recoveredAtMs ?? 0)) return other.revoked;
   return other.revoked.filter(
@@ -75,7 +75,7 @@ function withLostRevocations(authority: Authority, lost: readonly RefusedName[])
     ...authority,
     revoked: [...authority.revoked, ...lost],
     tokens: authority.tokens.filter(({ id }) => !names.revoked.includes(id)),
-    // Without a replica, the root's key would be lost.
+    // Never remove all replicas, because the root's key would be lost.
     replicas: replicas.length > 0 ? replicas : authority.replicas,
   };
 }

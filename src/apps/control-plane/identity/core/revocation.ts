@@ -18,7 +18,7 @@ export interface Revocation {
   readonly ids: readonly string[];
   /** Still-valid tokens that the targets joined with or created. */
   readonly tokens: readonly Token[];
-  /** The holders that joined with a token that the targets created. */
+  /** The holders that joined with a token created by a revocation target. */
   readonly holders: readonly Holder[];
   /** The ids of the used tokens that the targets created. */
   readonly issued: readonly string[];
@@ -58,7 +58,7 @@ function namesFor(authority: Authority, kind: string, name: string): string[] {
   const holders = [...holdersOf(authority), ...revokedHoldersOf(authority)]
     .filter((one) => (kind === "machine" ? one.machine === name : isIt(one)))
     .map(({ holder }) => holder);
-  // Revoking a token also covers its unrecorded holders. Replicas choose their own names, so are revoked singly.
+  // Revoke whole tokens, to cover unrecorded holders. A replica is revoked by holder, since it picks its own name.
   const names =
     kind === "machine" || kind === "replica"
       ? holders

@@ -33,7 +33,7 @@ export function withNewGeneration(
   return nowMs < waitsUntilMs ? withWait(next, waitsUntilMs) : next;
 }
 
-/** Keeps issuing under the previous root until all members with valid leaves know the new root, or it nears expiry. */
+/** Keeps the previous root issuing until all members know the new root, or until the previous root nears expiry. */
 export function withRootAnnounced(authority: Authority, nowMs: number): Authority {
   const [former = activeRoot(authority)] = trustedRoots(authority);
   const lastMs = former.expiresAtMs - authority.leafLifeMs;
@@ -73,8 +73,8 @@ export function withRoot(
 }
 
 /**
- * Stops trusting the previous root, after members have renewed if it is still issuing. @throws MeshError without a
- * rotation
+ * Stops trusting the previous root. If that root still issues certificates, members first get time to renew.
+ * @throws MeshError if no rotation is in progress
  */
 export function withRotationFinished(authority: Authority, nowMs: number): Authority {
   if (trustedRoots(authority).length === 1)

@@ -120,7 +120,7 @@ export class ClusterCa {
     };
   }
 
-  /** `""` if there is none. */
+  /** Why this replica cannot issue or renew certificates, or `""` if it can. */
   get problem(): string {
     return this.shared.problem || this.#failures.certificate;
   }
@@ -140,10 +140,7 @@ export class ClusterCa {
     return this.#sharedHolders.list(this.#clock.nowMs());
   }
 
-  /**
-   * Records a member that has no holder record, because it joined by `weir init`, a restore lost it, or it predates an
-   * upgrade.
-   */
+  /** Adds a member's missing holder record. The record is missing after `weir init`, a restore or an upgrade. */
   noteHolder({ name, peer, holder = "", services = [] }: Principal): void {
     if (holder.includes("."))
       this.#sharedHolders.seen(holder, machineOf(peer), this.#clock.nowMs());
@@ -186,7 +183,7 @@ export class ClusterCa {
     return this.#replicas().addresses;
   }
 
-  /** Returns the bus keys. The older key signs, so that a replica that learns of a new root late loses no messages. */
+  /** Returns the bus MAC keys. The older key signs, so a replica that learns of a new root late can still verify. */
   readonly busKeys = (): BusKeys => {
     const of = this.shared.current;
     if (this.#busKeys?.of !== of) {
@@ -269,8 +266,8 @@ export class ClusterCa {
   }
 
   /**
-   * Renames this key's entry to this replica's id, once the entry's id is unused. Otherwise two clones would alternate
-   * forever.
+   * Sets this replica's id on the entry with its key, once no running replica uses the entry's old id. Without the
+   * wait, two clones that share a key would rename the entry forever.
    */
   #named(authority: Authority): Authority {
     const { replicaId } = this.#options;

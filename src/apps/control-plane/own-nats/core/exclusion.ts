@@ -4,11 +4,11 @@ import { removedNatsServerNames } from "../../identity/core/nats-members.ts";
 
 export interface UnlistedCallerInfo {
   readonly recoveredAtMs: number;
-  /** The caller was removed. Otherwise, the responding replica may only have missed the caller's join. */
+  /** Whether the caller was removed. If false, the responding replica may just not know of the caller's join yet. */
   readonly wasRemoved: boolean;
 }
 
-/** A revocation expires after about a month, but the names of former NATS members are kept. */
+/** Also checks the names of former NATS members, because they outlast revocations, which expire after about a month. */
 export function describeUnlistedCaller(
   authority: Authority,
   caller: { readonly holder: string; readonly memberName: string },

@@ -28,6 +28,6 @@ export interface PeerReport extends NatsStatus {
   readonly unreachable: readonly PortFailure[];
   /** The replica's wall clock when it wrote the report. */
   readonly wallMs?: number | undefined;
-  /** How far the reporting replica's clock is ahead of the checking replica's, which adds this field. */
+  /** How far the reporter's clock is ahead of the receiver's clock. The receiver computes this field. */
   readonly clockOffsetMs?: number | undefined;
 }

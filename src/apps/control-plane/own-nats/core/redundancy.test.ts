@@ -131,7 +131,7 @@ test("a full disk is a fault before NATS has failed a write", () => {
   expect([faultWith(0), faultWith(1e9)]).toEqual(["the disk of replica b is full", undefined]);
 });
 
-test("the advice for a silent replica is a command that can succeed", () => {
+test("the advice for an unreachable replica suggests only commands that can succeed in the cluster's state", () => {
   const fixFor = (change: Partial<RedundancyInputs>) =>
     redundancyOf(cluster("abc", change)).faults[0]?.fix;
   const oneLost = { aliveIds: ["a", "b"], reports: reports({ a: misses("c:7400"), b: HEALTHY }) };

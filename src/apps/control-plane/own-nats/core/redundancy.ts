@@ -126,10 +126,7 @@ export interface StreamCopy {
   readonly lastRevision: number;
 }
 
-/**
- * Finds a copy that lacks messages which two others agree on, because NATS reports a damaged copy as current. @returns
- * its server's name
- */
+/** Names the server whose copy lacks messages that two other copies have. NATS itself reports such a copy as current. */
 export function findDamagedCopy(copies: readonly StreamCopy[]): string | undefined {
   const [least, second, third] = copies.toSorted((a, b) => a.messages - b.messages);
   if (least === undefined || second === undefined || third?.messages !== second.messages)

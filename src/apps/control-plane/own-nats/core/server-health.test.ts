@@ -24,7 +24,7 @@ test.each([
   ],
   ["a server that waits for a quorum", BEHIND, false, []],
 ])(
-  "the supervisor restarts NATS at the expected checks for %s",
+  "the supervisor restarts NATS after the expected numbers of health checks for %s",
   (_, check, hasQuorum, expected) => {
     const restartsAt: number[] = [];
     let health = UNCHECKED;
@@ -38,7 +38,7 @@ test.each([
   },
 );
 
-test("a store is replaced if restarts do not help, unless the disk is full or the server was stable since", () => {
+test("a NATS store is replaced after repeated restarts fail, unless the disk is full or the server recovered", () => {
   const damaged = reports("JetStream meta layer apply error: bad entry");
   let health = { ...UNCHECKED, restarts: 3 };
   expect(isBeyondRepair(afterCheck(health, damaged, true), 1e9)).toBe(true);

@@ -14,9 +14,9 @@ const RESTART_AFTER_CHECKS = {
   waiting: Number.POSITIVE_INFINITY,
   /** The server is unhealthy although the cluster has a quorum, or reports an unrecognised error. */
   lagging: 120,
-  /** NATS never recovers from this error by itself. */
+  /** The server reports an error from which NATS never recovers by itself. */
   failed: 3,
-  /** The local stream is broken, which may itself break the quorum. Also appears briefly during stream setup. */
+  /** The local stream is broken, which may break the quorum. NATS also reports this briefly during stream setup. */
   stuck: 30,
   unresponsive: 10,
 } as const;

@@ -9,10 +9,7 @@ import {
 import type { OpenAuthority } from "../../identity/io/state/sealed-secrets.ts";
 import type { Signer } from "../../identity/signer.ts";
 
-/**
- * NATS certificates effectively never expire, so a wrong clock or long downtime cannot isolate a replica. Pins control
- * access.
- */
+/** Effectively unlimited, so a wrong clock or long downtime cannot isolate a replica. Pinned keys control access. */
 const VALIDITY = { notBeforeMs: Date.UTC(1971, 0), notAfterMs: Date.UTC(2200, 0) };
 
 export interface Credentials {

@@ -62,7 +62,7 @@ export async function isMigrated(site: NatsStepContext, isExpected: boolean): Pr
   return resources.isFinished().catch((error: unknown) => isExpected && Promise.reject(error));
 }
 
-/** Stores the founder's earlier resources. The server stays private meanwhile, because a replica would create an empty bucket. */
+/** Stores the founder's earlier resources. The server stays private, so that no replica creates an empty bucket. */
 export async function seed(
   site: NatsStepContext,
   content: StreamContent | undefined,

@@ -32,7 +32,7 @@ import { healthErrors } from "./peer-groups.ts";
 
 type Kind = ServerPlan["kind"];
 
-/** The server kinds in update order. The single server is first, because it may have to release its port. */
+/** The order of server updates. The standalone (`single`) server is first, because it may have to release its port. */
 const KINDS = ["single", "cluster"] as const;
 
 /**
@@ -41,7 +41,7 @@ const KINDS = ["single", "cluster"] as const;
  */
 type Mark = "seeded" | "frozen";
 
-/** Names the replica and the address under which the clustered server first ran. */
+/** The file that records the replica id and address with which the clustered server first ran. */
 const OWNER_FILE = "owner";
 
 export interface NatsMemberOptions {
@@ -86,7 +86,7 @@ export class NatsMemberServers {
     this.#owner = existsSync(path) ? readFileSync(path, "utf8") : undefined;
   }
 
-  /** Whether the store was written under another id or address, so that it may be a copy of a running server's store. */
+  /** Whether the store was written under another id or address. It may then be a copy of a running server's store. */
   get isInherited(): boolean {
     return (this.#owner ?? this.#self) !== this.#self;
   }

@@ -42,7 +42,7 @@ test("a replica whose interface comes up late does not switch to an address that
   expect(address.fault).toBeUndefined();
 });
 
-test("a replica adopts its machine's new address after the grace period, and can revert until that is recorded", async () => {
+test("a replica switches to its machine's new address after a grace period, and back if the stored address returns", async () => {
   const { machine, after } = startAt("10.0.0.11");
   expect(await after(9_000)).toEqual(["10.0.0.1:7400", false]);
   expect(await after(1_000)).toEqual(["10.0.0.11:7400", true]);

@@ -39,7 +39,7 @@ const SURVEY_LIFE_MS = 2_500;
 /** How long a revoked replica's key stays accepted, so that the replica can receive its revocation and exit. */
 const PIN_LINGER_MS = 2_000;
 
-/** How long a copy must lack messages to count as damaged. Purging old revisions causes a brief difference. */
+/** How long a stream copy must lack messages to count as damaged. Purging old revisions makes copies differ briefly. */
 const DAMAGED_AFTER_MS = 10_000;
 
 export interface OwnNatsOptions extends Omit<NatsMemberOptions, "advertise"> {
@@ -86,7 +86,7 @@ export class OwnNatsServer {
     return this.#options.clock.nowMs() - atMs < SURVEY_LIFE_MS ? groups : undefined;
   }
 
-  /** Why the last work on JetStream failed, or `""`. */
+  /** The error of the last JetStream job, or `""` if it succeeded. */
   get problem(): string {
     return this.#jobs.failureOf("data") ?? this.#jobs.failureOf("members") ?? "";
   }
@@ -120,7 +120,8 @@ export class OwnNatsServer {
     try {
       if (this.#phase() === "seeding") await seed(this.#site("seeding"), await founding());
       await this.#keepServers().catch((error: Error) => {
-        // With any other fault, such as a full disk, the replica can still use the other servers.
+        // Only a port conflict is fatal. After other faults, such as a full disk, the replica can use the other
+        // servers.
         if (error.message.includes("bind: ")) throw error;
       });
     } catch (cause) {
@@ -141,7 +142,7 @@ export class OwnNatsServer {
     this.#jobs.stop();
     for (const stop of this.#stops) stop();
     await Promise.all([this.#servers.stop(), this.#jobs.finished("servers"), this.#interrupted]);
-    // The job may have replaced the servers.
+    // Stop again, because the `servers` job may have replaced `#servers` meanwhile.
     await this.#servers.stop();
   }
 
@@ -205,7 +206,7 @@ export class OwnNatsServer {
     return [...this.#pinnedUntilMs.keys()];
   }
 
-  /** Lists the NATS servers to connect to, the local server first, so that losing another machine breaks no connection. */
+  /** Lists the NATS servers to connect to. The local one is first, so losing another machine breaks no connection. */
   #live(): LiveServers {
     const servers = this.#servers;
     const own = servers.localAddress;
@@ -259,7 +260,7 @@ export class OwnNatsServer {
       const next = new NatsMemberServers(name, credentials, { ...this.#options, advertise });
       await this.#servers.stop();
       [this.#servers, this.#key, this.#survey] = [next, key, undefined];
-      // The member may have changed again meanwhile, and a former member must never start.
+      // Start over, because the NATS member may have changed again meanwhile, and an outdated member must never start.
       return this.#keepServers();
     }
     const phase = this.#phase();

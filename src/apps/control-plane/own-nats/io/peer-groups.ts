@@ -102,7 +102,7 @@ export function groupOf({ leader, replicas }: RaftGroupReport): RaftGroupStatus 
   return { size: replicas.length + 1, current: [leader, ...current.map(({ name }) => name)] };
 }
 
-/** Removes one former member from JetStream, which moves its copies elsewhere. @returns its name, if any was left */
+/** Removes one former member from JetStream, which moves its data. @returns its name; `undefined` if there is none */
 export async function removeFormerNatsServer(
   system: NatsConnection,
   { replicas }: RaftGroupReport,

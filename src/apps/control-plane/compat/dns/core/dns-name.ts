@@ -56,8 +56,8 @@ export function readDnsName(text: string, isIp: (text: string) => boolean): DnsN
 }
 
 /**
- * Builds an instance's DNS name, such as `10.0.0.7.8080.addr.weir`. It includes the port, because HAProxy treats one
- * name as one server, and the address, so that later queries need no registry lookup.
+ * Builds an instance's DNS name, such as `10.0.0.7.8080.addr.weir`. The port is included because HAProxy treats one
+ * name as one server. The address is included so that later queries need no registry lookup.
  */
 export function instanceName(ip: string, port: number, zone: string): string {
   // Host names must not begin or end with a hyphen.

@@ -32,7 +32,7 @@ export interface AdministrationOptions {
 
 export interface RevocationRequest {
   readonly name: string;
-  /** Also invalidates the tokens that the target joined with or created, and the holders of the latter. */
+  /** Also invalidates the tokens that the target joined with or created, and the holders of the created tokens. */
   readonly all: boolean;
   readonly validateOnly: boolean;
 }
@@ -48,7 +48,6 @@ export function mintToken(
   return { token: newToken(params, made, nowMs), secret };
 }
 
-/** Methods throw MeshError. */
 export class Administration {
   readonly #options: AdministrationOptions;
 

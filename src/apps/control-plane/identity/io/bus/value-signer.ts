@@ -22,7 +22,7 @@ export function valueSigner(
     sign,
     accepts(revision, mac = "") {
       if (current().authority.mode !== "strict") return true;
-      // The CA state is signed by the root, and a state from another `weir init` must remain detectable.
+      // Accept the CA state without a MAC: the root signs it, and a state from another `weir init` must be noticed.
       if (splitResourceKey(revision.key).kind === AUTHORITY_KIND) return true;
       return digestOf(mac) === digestOf(sign(revision));
     },

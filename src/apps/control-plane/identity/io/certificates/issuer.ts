@@ -50,7 +50,7 @@ export class Issuer {
   /** @returns the leaf with its chain. @throws MeshError when the root has expired */
   async issue(open: OpenAuthority, leaf: Leaf, nowMs: number): Promise<string> {
     const { authority } = open;
-    // A replica always uses the new root: members verify it by the succession, and new members know only that root.
+    // Replicas always use the new root: old members verify it through the previous root, and new ones know no other.
     const isReplica = leaf.hosts.length > 0;
     const root = isReplica ? activeRoot(authority) : issuingRoot(authority, nowMs);
     const { expiresAtMs } = root;

@@ -21,8 +21,8 @@ const ROOT_LIFE_MS = 3_650 * DAY_MS;
 const ROOT_BACKDATE_MS = 366 * 86_400_000;
 
 /**
- * Limits for a user-supplied CA chain in PEM (four RSA 4096 tiers). Six must fit in one resource; peers reject longer
- * chains.
+ * Limits for a user-supplied CA chain in PEM, enough for four RSA 4096 tiers. Six such chains must fit in one resource,
+ * and peers reject chains with more certificates.
  */
 const MAX_OWN_CA = { characters: 12_000, certificates: 5 };
 

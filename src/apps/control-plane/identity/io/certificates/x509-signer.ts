@@ -14,7 +14,7 @@ type LoadedCa = Awaited<ReturnType<typeof load>>;
 /** Caches the last loaded CA, because thousands of consecutive leaves share the same CA. */
 let last: { readonly pair: SigningPair; readonly loaded: Promise<LoadedCa> } | undefined;
 
-/** A `Signer` on the calling thread. Loading this file costs 25 MiB, and a certificate some milliseconds. */
+/** A `Signer` that runs on the calling thread. This module uses 25 MiB, and each certificate takes milliseconds. */
 export async function signCertificate(order: CertificateOrder): Promise<string> {
   const { by } = order;
   if (order.type === "check") return checked(by);

@@ -103,10 +103,7 @@ export interface EnrolmentOptions {
   readonly accounts: Accounts | undefined;
 }
 
-/**
- * Issues certificates for tokens and for earlier certificates. The credential sets the identity; callers choose only
- * the key.
- */
+/** Issues certificates in exchange for a token or certificate, which sets the identity. Callers choose only the key. */
 export class Enrolment {
   readonly #options: EnrolmentOptions;
   #renewals = { minute: 0, counts: new Map<string, number>() };
@@ -195,7 +192,7 @@ export class Enrolment {
         return { authority: withReplica({ ...authority, replicas }, replica), secrets };
       });
     }
-    // Trusting the pod's annotation is safe: anyone who can create a pod can also give it the account of that name.
+    // The annotation is trusted, because whoever can create a pod could also give it that service's account.
     const own = grant.role === "service" ? await accounts.serviceOf(account) : undefined;
     const names = [...new Set([...grant.names, ...(own ? [`${account.namespace}/${own}`] : [])])];
     return certify(issuer, shared.current, { ...grant, names, holder, publicKey }, clock.wallMs());
@@ -284,10 +281,7 @@ function withJoined(
   });
 }
 
-/**
- * Rejects a token for a different identity than the caller's. Also checks expired tokens, or the caller would keep its
- * old identity.
- */
+/** Rejects a token for another identity, even an expired token, so the caller cannot silently keep its old one. */
 function checkSameIdentity(
   { tokens, trustDomain }: Authority,
   shown: PresentedToken,

@@ -9,7 +9,7 @@ const WAIT_MS = 25_000;
 /** The limit on concurrent long polls per holder. Several programs on one machine may share an identity. */
 const MAX_A_HOLDER = 256;
 
-/** Holds members' long polls until the trust data changes. */
+/** Keeps members' long polls open until the trust data changes. */
 export class TrustWaits {
   readonly #members: Members;
   readonly #clock: Clock;

@@ -40,7 +40,7 @@ const UNKNOWN = { state: "unknown", detail: "the replica does not know the pod y
 
 interface KnownPod extends Omit<PodReadiness, "current"> {
   readonly holder: string;
-  /** The Service that must select the pod, and the pod's labels. */
+  /** The Kubernetes Service that must select the pod, and the pod's labels. */
   readonly follows: { readonly service: ObjectName; readonly labels: Labels } | undefined;
 }
 

@@ -10,8 +10,8 @@ import { receiptOf } from "./receipts.ts";
 const FILE = "receipt";
 
 /**
- * Persists revocations that a replica knows beyond its stored `authority`, such as those learned from a member during a
- * partition. The file is a signed receipt, so a damaged or outdated file has no effect.
+ * Saves revocations that are not yet in the replica's `authority` file, such as those learned from a member during a
+ * partition. They are saved as a signed list, so a damaged or outdated file has no effect.
  * @returns a function that stops saving
  */
 export function persistRecoveredRevocations(

@@ -5,7 +5,7 @@ import type { OpenAuthority } from "../state/sealed-secrets.ts";
 
 const PURPOSE = "refusals";
 
-/** Twice the size of full lists of revocations and deleted tokens. */
+/** The size limit of a receipt: twice the size needed for full lists of revocations and deleted tokens. */
 const MAX_CHARACTERS = 160 * 1024;
 
 /** Returns the signed revocation list that members keep: the root's signature, a space, and JSON. */

@@ -53,7 +53,7 @@ export interface NewClusterOptions {
   /** This replica's `host:port`. */
   readonly address: string;
   readonly cluster: string;
-  /** Revokes all other replicas. */
+  /** Whether to revoke all other replicas. */
   readonly isAlone: boolean;
 }
 
@@ -160,8 +160,8 @@ export class LocalAuthority {
   }
 
   /**
-   * Rotates offline, for an expired root that locks out clients. The replica must be stopped, and shares the change at
-   * startup.
+   * Rotates the root offline, when an expired root locks out clients. The replica must be stopped. It shares the change
+   * with its peers at its next start.
    */
   async rotate(rotation: Rotation): Promise<string[]> {
     const former = this.#open();

@@ -34,7 +34,7 @@ type Waiting = PromiseWithResolvers<OpenAuthority> & { readonly change: Change }
 export interface SharedAuthorityOptions {
   readonly files: ReplicaFiles;
   readonly save: (state: SignedAuthority) => Promise<void>;
-  /** Stores a key that may replace the replica's own. */
+  /** Generates and saves a pending replacement for the replica's key. */
   readonly newKey: () => Promise<string>;
   readonly clock: Clock;
   readonly log: Log;
@@ -109,7 +109,7 @@ export class SharedAuthority {
   /** The signed revocation list for members to keep, or `""` if this replica is revoked. */
   get receipt(): string {
     if (this.#isRemoved) return "";
-    // Include unstored revocations, because this receipt replaces that of the member that reported them.
+    // A member replaces its receipt with this one, so include revocations that it reported but that are not stored yet.
     if (this.#receipt?.of !== this.#open)
       this.#receipt = { of: this.#open, text: receiptOf(this.#open) };
     return this.#receipt.text;
@@ -236,7 +236,7 @@ export class SharedAuthority {
     }
   }
 
-  /** @param storeFailure the previous write's error, rethrown because callers would time out during another attempt */
+  /** @param storeFailure the previous write's error; rethrown, because a second attempt would time out the callers */
   async #write(
     batch: readonly Waiting[],
     storeFailure?: MeshError,
@@ -293,10 +293,7 @@ export class SharedAuthority {
     return etag;
   }
 
-  /**
-   * Merges the CA state from an untrusted store, such as after restoring another stream's backup. The state has its own
-   * signature.
-   */
+  /** Merges the CA state from an untrusted store, such as a restored backup. The state's own signature is verified. */
   #readUntrusted(json: string): void {
     const state = parseVerifiedAuthority(json, activeRoot(this.#state.authority).pin);
     if (state === undefined) this.#readFormerRoot(json);
@@ -304,7 +301,7 @@ export class SharedAuthority {
     this.#read();
   }
 
-  /** Merges revocations from a state signed by an earlier root, as written by a replica restored to before a rotation. */
+  /** Merges revocations that an old root signed. A replica that was restored from a backup writes such a state. */
   #readFormerRoot(json: string): void {
     const { pin } = this.#state.authority.roots.find(({ state }) => state !== "dead") ?? {};
     const state = pin === undefined ? undefined : parseVerifiedAuthority(json, pin);
@@ -339,7 +336,7 @@ export class SharedAuthority {
       secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
     };
     const saving = this.#file.save();
-    // Listeners cancel the calls of revoked holders, so delay them until the change's own response is ready.
+    // Listeners cancel revoked holders' calls, so notify them only when the response to this write is ready.
     if (this.#isWriting) this.#saved = this.#atMostPatience(saving).then(() => this.#notify());
     else this.#notify();
   }
@@ -364,7 +361,7 @@ export class SharedAuthority {
   }
 }
 
-/** Compares states. A newer root wins regardless of version, because it may come from an offline rotation. */
+/** Whether `one` is at least as new as `other`. A newer root beats a higher version, as rotation may run offline. */
 function isLater(one: Authority, other: Authority): boolean {
   const byHistory = compareHistories(lineageOf(one), lineageOf(other));
   if (byHistory !== 0) return byHistory > 0;

@@ -6,8 +6,8 @@ import type { Log } from "../../../../../shared/log/log.ts";
 import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
 
 /**
- * Remembers a revocation that this replica did not read from JetStream. Without the record, revoked replicas could form a quorum again
- * whenever the real cluster is unreachable.
+ * Saves that this replica was revoked, when it learns so from a source other than JetStream. Without the record,
+ * revoked replicas could form a quorum again whenever the real cluster is unreachable.
  */
 export class ExclusionRecord {
   readonly #shared: SharedAuthority;
@@ -25,7 +25,7 @@ export class ExclusionRecord {
     return this.#saved !== undefined;
   }
 
-  /** Applies an earlier record, and any revocation that an agent or a command reports. Returns the function that stops following. */
+  /** Excludes this replica if the marker file exists or the CA state drops it. @returns a function that stops watching */
   follow(): () => Promise<void> {
     const shared = this.#shared;
     const check = (): void => {
@@ -51,7 +51,7 @@ export class ExclusionRecord {
     );
   };
 
-  /** The path of the empty marker file. Its name covers the key and founder, so a rejoin or rebuild invalidates it. */
+  /** The marker file's path. It includes a hash of the key and founder, so a rejoin or rebuild voids the marker. */
   get #path(): string {
     const { key, current } = this.#shared;
     return join(

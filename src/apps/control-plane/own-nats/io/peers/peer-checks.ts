@@ -24,7 +24,7 @@ export interface PeerChecksOptions {
 interface CheckResult {
   readonly report: PeerReport | undefined;
   readonly failures: readonly PortFailure[];
-  /** The failures that the previous check also found. A restart between two steps of a check causes a single failure. */
+  /** The failures that the previous check also found. A single failure may only mean that the peer restarted. */
   readonly confirmed: readonly PortFailure[];
 }
 
@@ -85,7 +85,7 @@ export class PeerChecks {
       );
     });
     await Promise.any(attempts).catch(({ errors }: AggregateError) => {
-      // Earlier releases accept any address, and a machine must be able to move during an upgrade.
+      // Peers on earlier releases cannot verify addresses. Accept then, so that a machine can move during an upgrade.
       if (earlierReleases === 0 || refusals > 0)
         throw new Error(errors.map(errorMessage).join("; "));
     });

@@ -30,7 +30,7 @@ export function grpcPeerTransport(signal: AbortSignal): PeerTransport {
     explain: async (_, details) => ({ message: causeInWords(details) }),
   };
   return async (address, request, timeoutMs) => {
-    // grpc-js cannot cancel a TCP connection attempt, so attempts to a silent machine would accumulate.
+    // Probe the port first: grpc-js cannot cancel a connection attempt, so attempts to a dead machine would pile up.
     await probePort(address, signal);
     const { api, close } = connectService(PeerServiceService, address, access);
     signal.addEventListener("abort", close);
