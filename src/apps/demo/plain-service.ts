@@ -19,7 +19,7 @@ const server = createServer((request, response) => {
 
 server.listen(0, "127.0.0.1", () => process.send?.((server.address() as AddressInfo).port));
 
-// Without a listener, Node opens its debugger.
+// Without a SIGUSR1 listener, Node would open its debugger.
 process.on("SIGUSR1", () => undefined);
 
 // The demo has ended or crashed.

@@ -105,7 +105,7 @@ export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
         stateDir,
         controlPlane: server.settings.listen,
         tokenFile: tokens,
-        // Both use the same file, so the agent's first token is valid for the control plane.
+        // The agent and the server share one token file, so the control plane accepts the agent's first token.
         controlPlaneTokenFile: tokens,
         insecure,
       },

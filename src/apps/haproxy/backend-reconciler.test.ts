@@ -11,7 +11,6 @@ import type { Haproxy } from "./haproxy.ts";
 const A: HaproxyServer = { name: "weir:a", address: "10.0.0.1", port: 80, weight: 100 };
 const B: HaproxyServer = { ...A, name: "weir:b", address: "10.0.0.2" };
 
-/** Long enough for several polls. */
 const SOON_MS = 500;
 
 /** An in-memory HAProxy that follows the real rules for changing servers. */

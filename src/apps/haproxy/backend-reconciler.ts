@@ -6,7 +6,7 @@ import { planChanges, type ServerChange } from "./core/plan-changes.ts";
 import { type HaproxyServer, isOwnServer, type PresentServer } from "./core/server.ts";
 import type { Haproxy } from "./haproxy.ts";
 
-/** A restarted HAProxy has no servers for up to this long. */
+/** The polling interval. A restarted HAProxy has no servers for up to this long. */
 const POLL_MS = 100;
 
 /** The shorter polling interval after a change, so that a completed drain is detected quickly. */

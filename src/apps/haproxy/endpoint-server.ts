@@ -44,7 +44,7 @@ export async function serverOf(
   };
 }
 
-/** HAProxy does not resolve the host names of added servers. A lookup also normalises IPv6 addresses to its form. */
+/** HAProxy does not resolve the names of added servers. A lookup also converts IPv6 addresses to HAProxy's notation. */
 async function resolve({ kind, value }: Address, { clock, nameResolver }: ServerDependencies) {
   if (kind === "ip" && !value.includes(":")) return value;
   // Sort, so that the chosen address does not depend on the order of the DNS response.

@@ -53,7 +53,7 @@ export class HaproxyServiceSync {
     for (const reconciler of this.#reconcilers) void reconciler.run();
   }
 
-  /** HAProxy keeps its servers. */
+  /** Stops the sync. HAProxy keeps its servers. */
   stop(): void {
     for (const reconciler of this.#reconcilers) reconciler.stop();
   }

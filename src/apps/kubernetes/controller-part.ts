@@ -6,7 +6,7 @@ import type { ControlPlaneOfPods } from "./injection/core/pod-access.ts";
 
 export interface ControllerDependencies extends ClientDependencies {
   readonly kubernetes: KubernetesApi;
-  /** Returns how pods reach the control plane. The pin changes with each root rotation, and older pins stay valid. */
+  /** Returns the pods' control plane settings. Root rotation changes the CA pin, but older pins stay valid. */
   readonly ofPods: () => ControlPlaneOfPods;
   readonly checkCertificate: CertificateCheck;
 }

@@ -10,7 +10,7 @@ export interface Controller {
   stop(): Promise<void>;
 }
 
-/** Each part connects and reconnects on its own. */
+/** Starts the service sync and, if enabled, the Gateway controller. Each manages its own connection. */
 export function startController(
   config: ControllerConfig,
   deps: ControllerDependencies,

@@ -13,7 +13,7 @@ import type { Clock } from "../../shared/timing/clock.ts";
 import { Pick } from "./pick.ts";
 import { abortable } from "./waiting.ts";
 
-/** Enough for two round trips and a reconnect. */
+/** The default pick timeout: long enough for two round trips and a reconnect. */
 const DEFAULT_TIMEOUT_MS = 2_000;
 
 export interface PickOptions {

@@ -72,7 +72,7 @@ export class Registrations {
     return Array.from(this.#open.values(), ({ local }) => local);
   }
 
-  /** Returns the traffic served since the last call, as counted by inbound ports or, without them, by `ports`. */
+  /** Returns the traffic served since the last call. `ports` counts it for instances without inbound ports. */
   takeServed(ports: ServedPorts): ServiceTraffic[] {
     const direct = this.instances().filter(({ key }) => !this.#served.has(key));
     return [

@@ -16,7 +16,7 @@ export class ServedPorts {
 
   /** Returns the instances' traffic since the last call. If two instances share a port, the first gets its counts. */
   take(instances: readonly LocalInstance[]): ServiceTraffic[] {
-    // With container port mapping, the registered port differs from the server's listening port.
+    // Pair a sole instance with a sole server, because container port mapping may give them different ports.
     const isOnly = instances.length === 1 && this.#counters.size === 1;
     return instances.flatMap((local) => {
       const counters = isOnly
@@ -26,7 +26,7 @@ export class ServedPorts {
     });
   }
 
-  /** Discards the counts from while no instance was registered, which would otherwise look like a burst. */
+  /** Discards requests counted while no instance was registered. They would otherwise look like a burst. */
   reset(): void {
     for (const counter of this.#counters.values()) {
       counter.take("");

@@ -17,7 +17,7 @@ class Reporter {
   #atMs = NEVER;
   /** The arrival time of the previous report. The latest report describes some moment after this time. */
   #previousAtMs = NEVER;
-  /** The clusters with requests in flight, each with the `#previousAtMs` of its last idle report. */
+  /** Maps each cluster with requests in flight to a time after which the cluster was last known to be idle. */
   #busy = new Map<string, number>();
 
   reported(loads: readonly XdsLoad[], nowMs: number): void {

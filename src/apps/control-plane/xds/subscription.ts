@@ -27,7 +27,7 @@ const RETURNING = -2;
 interface Drains {
   /** Whether the last list sent uses draining endpoints because no others exist. */
   readonly isSent: boolean;
-  /** Whether the list that the client has applied uses draining endpoints because no others exist. */
+  /** Whether the client's acknowledged list contains draining endpoints, because no others exist. */
   isHolding: boolean;
   /** The draining processes that the last list included for their existing sessions. */
   readonly listed: readonly RegistrationId[];
@@ -35,7 +35,7 @@ interface Drains {
   readonly leftAtMs: Map<RegistrationId, number | undefined>;
 }
 
-/** A stream's position in one topic. Keep it small: each stream has two subscriptions per service. */
+/** A stream's subscription to one topic. Keep this object small: each stream has two per service. */
 export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   readonly owner: SubscriptionOwner;
   readonly topic: Topic<XdsSubscription>;

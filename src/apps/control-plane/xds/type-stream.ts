@@ -83,9 +83,9 @@ export class TypeStream implements SubscriptionOwner {
   readonly #listsAll: boolean;
   /** Whether the client holds the resources of its first request from an earlier stream. */
   #isReturning: boolean;
-  /** The resource versions held from an earlier stream, by name, until resubscribed. Only in delta xDS. */
+  /** Delta xDS only: the versions that the client has from an earlier stream, by name, until it resubscribes. */
   readonly #held: Map<string, string>;
-  /** The member versions held from an earlier stream, by collection and member name. */
+  /** The resource versions that the client has from an earlier stream, by collection and member name. */
   readonly #heldIn: Map<string, Map<string, string>> | undefined;
   /** Whether the client subscribes to every resource of the type, including future ones. */
   #isWildcard = false;

@@ -53,7 +53,7 @@ test("a drain waits until a proxy has acknowledged the endpoint's removal", asyn
   expect((await drain.result).outcome).toBe("safe");
 });
 
-test("a drain waits 10 s after gRPC clients acknowledge, and reports them as assumed idle", async () => {
+test("a drain waits 10 s after gRPC clients acknowledge it, and then reports the clients as assumed idle", async () => {
   register(1, 2);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const drain = plane.replica.drain(aLease("i1"), 60_000, new AbortController().signal);
@@ -200,7 +200,7 @@ test.each([
   ["gRPC C-core linux Python", "0 10.0.0.2:8080*100, 0 10.0.0.1:8080*100", []],
   ["gRPC Go", "0 10.0.0.2:8080*100", ["safe"]],
 ])(
-  "a drain waits for sessionDrain only at clients that keep sessions: %s",
+  "a drain waits for sessionDrain only if the client supports sticky sessions: %s",
   async (userAgent, listed, ends) => {
     register(1, 2);
     await withPolicy("adaptive?session=cookie:home&sessionDrain=30s");

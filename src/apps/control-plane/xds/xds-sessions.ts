@@ -27,7 +27,7 @@ import type { TypeStream, XdsClient } from "./type-stream.ts";
 import type { XdsEncoder, XdsLoad, XdsLoadSession, XdsSession, XdsSink } from "./xds-service.ts";
 import { XdsStream, type XdsStreamContext } from "./xds-stream.ts";
 
-/** The limit is high because the gRPC libraries of three languages open one stream per service. */
+/** The limit is high because three languages' gRPC libraries open a separate stream for each service. */
 export const MAX_XDS_STREAMS = 20_000;
 
 /** The polling interval for changes to the mesh's TLS mode. */
@@ -56,7 +56,7 @@ export class XdsSessions implements Follower {
   /** The open streams, each with the function that removes it from its connection. */
   readonly #streams = new Map<XdsStream, () => void>();
   readonly #connections: MovableConnections;
-  /** Collects the services with progress while a change is sent to many streams; otherwise `undefined`. */
+  /** While a change is being broadcast: the services whose clients made progress. Otherwise `undefined`. */
   #progressed: Set<ServiceKey> | undefined;
   #opened = 0;
   #isDraining = false;
@@ -190,7 +190,7 @@ export class XdsSessions implements Follower {
     return clientViews([...this.#streams.keys()], this.#clock.nowMs());
   }
 
-  /** Clients keep their resources while they reconnect. */
+  /** Ends all streams. Clients keep their resources while they reconnect. */
   end(): void {
     this.#isDraining = true;
     this.#stopModeChecks?.();
@@ -222,13 +222,13 @@ export class XdsSessions implements Follower {
     for (const key of progressed) this.#discovery.progressed(key);
   }
 
-  /** Reports progress once per service during a broadcast, because each report makes drains scan all agents. */
+  /** During a broadcast, reports each service's progress only once, because a report makes drains scan all agents. */
   #progress(key: ServiceKey): void {
     if (this.#progressed === undefined) this.#discovery.progressed(key);
     else this.#progressed.add(key);
   }
 
-  /** Adds a report to the totals. @returns false for an unknown or forbidden service; clients can invent names */
+  /** Adds a report to the totals. Returns false if the service is unknown or forbidden, as clients can send any name. */
   #count(load: XdsLoad, mayWatch: (key: ServiceKey) => boolean): boolean {
     const parsed = parseResourceName(load.cluster);
     if (typeof parsed === "string" || !mayWatch(parsed.key)) return false;

@@ -58,7 +58,7 @@ export class XdsStream implements XdsSession, ParentXdsStream {
     if (request.type !== "route") this.types.get("route")?.pump();
   }
 
-  /** Holds back Envoy's routes until their clusters are ready, or requests would fail. gRPC libraries wait. */
+  /** Delays routes to Envoy until their clusters are ready, or requests would fail. gRPC libraries need no delay. */
   mayAnswer(type: XdsType): boolean {
     if (type !== "route" || !isEnvoy(this.form.kind)) return this.isWritable;
     const lags = (one: XdsType): boolean => this.types.get(one)?.isUpToDate === false;

@@ -107,7 +107,7 @@ test("endpoints are sent again after each change of their cluster", async () => 
   ]);
 });
 
-test("a proxy receives single endpoint changes, and a new endpoint list only when the groups change", async () => {
+test("a proxy receives endpoint changes individually, and a full endpoint list only when a priority group is added", async () => {
   register(1, 2);
   const proxy = aProxy(plane);
   expect(proxy.resourcesOf("member")).toEqual(["10.0.0.1:8080*100, 10.0.0.2:8080*100"]);
@@ -140,7 +140,7 @@ test("a reconnecting proxy receives only the changed and the removed endpoints",
   expect(back.answers[0]?.removed).toEqual([collection.replace("*", "gone")]);
 });
 
-test("a client that rejects a response gets no repeat, is listed as nacked, and receives the next change", () => {
+test("a client that rejects a response is listed as nacked, and gets no response until the next change", () => {
   register(1);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders");
   client.ack("endpoints", "default/orders: bad locality");
@@ -247,7 +247,7 @@ test("a just-started replica makes a new client wait for the first instance, for
   expect(other.endpoints).toBe("");
 });
 
-test("a name that cannot be served routes to an empty cluster whose name gives the reason", () => {
+test("an xDS name that cannot be served is routed to an empty cluster named after the error", () => {
   const refusal = () => 'no right to "orders"';
   plane = aControlPlane(clock, { authorizer: { refusal } });
   const client = new XdsTestClient(plane).ask("route", "orders", "Bad_Name");

@@ -39,7 +39,7 @@ export function servingEndpoints(
   }));
 }
 
-/** Converts traffic shares to HAProxy weights. Weights are coarse, so a small share uses only some of its instances. */
+/** Converts traffic shares to HAProxy weights. Weights are integers, so a small share may omit some instances. */
 function byShares(shares: ReadonlyMap<Endpoint, Share>): ServingEndpoint[] {
   const healthy = [...shares].filter(([endpoint]) => endpointClass(endpoint) === ORDINARY);
   const largest = healthy.reduce((most, [, { weight }]) => Math.max(most, weight), 0);

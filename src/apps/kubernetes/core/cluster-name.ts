@@ -1,4 +1,4 @@
-/** Every cluster has this Service. */
+/** The API server's own Service, which every cluster has. */
 export const API_SERVICE = "default/kubernetes";
 
 /** The number of UID characters in a default cluster name, as in a short commit id. */

@@ -19,7 +19,7 @@ import {
 import { WORKLOAD_LABEL, type WorkloadKind } from "./core/workload.ts";
 
 export interface Snapshot extends Cluster {
-  /** Includes the objects created for Gateways, by kind and `NAMESPACE/NAME`. */
+  /** The objects that were created for Gateways, possibly among others, by kind and `NAMESPACE/NAME`. */
   readonly workloads: Readonly<Record<WorkloadKind, ReadonlyMap<string, KubernetesObject>>>;
 }
 

@@ -84,7 +84,7 @@ export class GatewayController implements ControllerPart {
     await this.#turns.finished();
   }
 
-  /** Schedules a reconciliation within this delay, or right after the reconciliation that is running by then. */
+  /** Schedules a reconciliation within `delayMs`. If another one is running by then, the new one starts after it. */
   #within(delayMs: number): void {
     const { clock } = this.#deps;
     const atMs = clock.nowMs() + delayMs;

@@ -25,8 +25,9 @@ interface Dependencies {
 }
 
 /**
- * Keeps the webhook's CA in the named MutatingWebhookConfiguration, whose manifest cannot contain the CA.
- * @returns a function that stops the periodic check, after the first attempt has finished
+ * Keeps the webhook's CA certificate in the named MutatingWebhookConfiguration, since a static manifest cannot contain
+ * it. Resolves after the first attempt.
+ * @returns a function that stops the periodic check
  */
 export async function keepCaBundle(
   name: string,

@@ -37,7 +37,7 @@ export class Leases {
     this.#renewed.clear();
   }
 
-  /** A failed renewal is retried at the next call. */
+  /** Renews the leases that are due. A failed renewal is retried at the next call. */
   async work(): Promise<void> {
     const { mesh, restore } = this.#options;
     if (this.#isAtWork) return;

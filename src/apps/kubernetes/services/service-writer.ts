@@ -28,7 +28,7 @@ export class ServiceWriter {
       write: (key: string) => this.#write(key as ServiceKey),
       remove: (key: string) => this.#remove(key as ServiceKey),
     };
-    // Always delay deletions: they lose the cluster IP, and a controller with old settings may still be running.
+    // Always delay deleting a Service: its cluster IP is lost, and a controller with old settings may still be running.
     this.copy = new OneWayCopy(target, new OneWayMirror(), clock, log);
   }
 

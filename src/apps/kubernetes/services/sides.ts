@@ -144,8 +144,8 @@ export interface ServiceSyncContext {
 }
 
 /**
- * How long after startup the controller trusts its lists enough to remove leftover objects without delay. Shorter than
- * the 25 s needed to detect a dead watch.
+ * For this long after startup, the controller removes leftover objects without delay, because its lists are fresh. The
+ * value is below the 25 s that it takes to detect a dead watch.
  */
 export const STARTUP_TRUST_MS = 10_000;
 

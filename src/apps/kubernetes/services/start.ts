@@ -88,7 +88,7 @@ class Services implements ServicesPart {
     this.#importer?.require(this.#required);
   }
 
-  /** Checks only startup: becoming unready during an outage would also make the webhook unreachable. */
+  /** Reports only startup problems: becoming unready in an outage would make the webhook unreachable too. */
   whyNotReady(): readonly string[] {
     if (this.#importer !== undefined) return [];
     const unlisted = this.#cluster.watches.filter(([, { isListed }]) => !isListed);

@@ -3,7 +3,7 @@ import type { TlsDial, TlsDialer } from "../../../identity/tls/endpoint-tls.ts";
 import { peerTimeout } from "../../../shared/core/peer-timeout.ts";
 import { systemClock } from "../../../shared/timing/system-clock.ts";
 
-/** Limits the wait for an unresponsive peer. The request's own timeout is usually shorter. */
+/** Limits the TLS handshake with an unresponsive peer. The request's own timeout is usually shorter. */
 const HANDSHAKE_TIMEOUT_MS = 4_000;
 
 /** Starts TLS on a connected socket, for clients that open their own sockets. Resolves after verification. */

@@ -34,7 +34,7 @@ interface ForeignFields {
 const META_KEY = /^[A-Za-z0-9_-]{1,128}$/;
 const MAX_META_CHARACTERS = 512;
 
-/** Canonical: equal instances give equal strings. */
+/** The output is canonical: equal instances give equal strings. */
 export function serializeConsulInstance(fields: ConsulFields & Partial<ForeignFields>): string {
   const { ID, Address, Port, Tags, Meta, ...foreign } = fields;
   const sorted = Object.fromEntries(Object.entries(Meta).sort());

@@ -21,7 +21,7 @@ const META_KEY = /^[A-Za-z_][A-Za-z0-9._-]*$/;
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Canonical and without time-dependent fields, so that instances can be compared. */
+/** The output is canonical and has no time-dependent fields, so that instances can be compared. */
 export function serializeEurekaInstance(fields: Fields): string {
   const metadata = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
   return JSON.stringify({
@@ -76,7 +76,7 @@ export function eurekaNameOf(service: string, metadata: Metadata): string {
   return typeof app === "string" ? app : service.toUpperCase();
 }
 
-/** Picks the host as Weir's Eureka API does: `ipAddr` if `hostName` is invalid, and so unknown to other hosts. */
+/** Returns `hostName`, or `ipAddr` if the name is invalid and so cannot be resolved. Weir's Eureka API does too. */
 function hostOf({ hostName, ipAddr }: Fields): unknown {
   const address = addressOf(typeof hostName === "string" ? hostName : "");
   const isIp = (text: string): boolean => addressOf(text).kind === "ip";

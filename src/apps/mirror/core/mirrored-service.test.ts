@@ -85,7 +85,7 @@ test("gRPC clients are given the instance's gRPC port", () => {
   expect([...entriesForStore(SHOP, [both], new Map()).values()]).toEqual([entry(5_000)]);
 });
 
-test("an imported instance is registered once, is recognized afterwards, and is never mirrored back", () => {
+test("an instance imported from an external registry is registered once, and is never mirrored back", () => {
   const entries = new Map([["127.0.0.1:5000", entry(5_000)]]);
   const wanted = instancesForWeir(SHOP, [], entries);
   const [instance] = [...wanted.values()];

@@ -121,7 +121,7 @@ function originOf({ registry, path }: MirroredService): string {
   return `${registry}:${path}`;
 }
 
-/** Native instances are those that were not imported. */
+/** Returns the addresses of the instances that were not imported from an external registry. */
 export function nativeInstanceAddresses(
   to: MirroredService,
   endpoints: readonly Pick<Endpoint, "address" | "ports" | "metadata">[],
@@ -152,7 +152,7 @@ export interface ForeignEntry extends StoredInstance {
   readonly name: string;
 }
 
-/** Skips invalid entries. */
+/** Parses the entries that no mirror wrote, and skips invalid ones. */
 export function foreignEntries(
   { format }: MirroredService,
   entries: StoredEntries,
@@ -191,7 +191,7 @@ export function foreignEntryToInstance(from: MirroredService, entry: ForeignEntr
     metadata: new Map([...metadata, [ORIGIN_LABEL, originOf(from)]]),
     // Liveness is tracked by the program's lease in the external registry.
     health: "healthy",
-    // The control plane derives both values from the other fields, so all mirrors get the same registration.
+    // The control plane derives the id and generation from the other fields, so all mirrors get one registration.
     registrationId: "" as RegistrationId,
     generation: 0,
     leaseMs: MAX_LEASE_MS,

@@ -18,7 +18,7 @@ export interface ServiceNames {
 /**
  * Matches the service names of both registries.
  * @param known existing pairs, which are kept even if a conflicting name appears later
- * @returns the pairs, and in `left` the source registry's services that cannot be migrated, with reasons
+ * @returns the pairs; `left` maps each source service that cannot be migrated to the reason
  */
 export function pairServices(
   { theirs, ours, only }: ServiceNames,

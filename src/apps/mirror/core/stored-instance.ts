@@ -63,7 +63,7 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
 
 const KEY = /^[A-Za-z0-9._/-]{1,63}$/;
 
-/** Leaves room for the metadata that Weir adds. */
+/** Limits the metadata entries of an instance, to leave room for the entries that Weir adds. */
 const MAX_PAIRS = 16;
 const MAX_VALUE_CHARACTERS = 64;
 
@@ -78,7 +78,7 @@ export function plainMetadata(value: unknown): Metadata {
   return new Map(pairs);
 }
 
-/** Validation is left to the control plane. */
+/** Does not validate the host, because the control plane does. */
 export function addressOf(host: string): Address {
   const isIp = host.includes(":") || /^\d+\.\d+\.\d+\.\d+$/.test(host);
   return { kind: isIp ? "ip" : "hostname", value: host };

@@ -43,7 +43,7 @@ export const ENVOY_OUTLIERS: OutlierDetection = {
   consecutive5xx: FAILURES,
   // Envoy checks for expired ejections only at this interval.
   interval: msToDuration(1_000),
-  // The percentage includes the candidate, so Envoy can eject one of two or three endpoints, but never a sole one.
+  // Envoy counts the endpoint to be ejected too, so it can eject one of two or three endpoints, but not the only one.
   maxEjectionPercent: 50,
   failurePercentageThreshold: undefined,
   enforcingFailurePercentage: undefined,

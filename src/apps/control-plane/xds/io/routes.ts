@@ -38,7 +38,7 @@ import type { XdsContent } from "../core/resource.ts";
 import { packEnvoyAny } from "./any.ts";
 import { hashPolicies } from "./hash-policy.ts";
 
-/** As in Envoy's documentation. */
+/** The filter's name in Envoy's documentation. */
 export const FAULT_FILTER = "envoy.filters.http.fault";
 
 const NO_ROUTE = Route.decode(Buffer.alloc(0));

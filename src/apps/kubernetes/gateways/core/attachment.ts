@@ -121,7 +121,7 @@ function ownHosts({ listeners }: GatewayPlan, listener: Listener, route: Route):
   );
 }
 
-/** Weir's rules apply to all callers and ports of a service. */
+/** Returns why a Service cannot be the route's parent. Weir's rules apply to all callers and ports of a service. */
 export function serviceParentProblem(
   route: Route,
   service: Service | undefined,

@@ -1,7 +1,7 @@
 import type { MatchSpec, TextSpec } from "../../../../routing/core/route-spec.ts";
 import type { NamedValue, RouteMatch } from "./objects.ts";
 
-/** The result has no host. */
+/** Converts a Gateway API match to a Weir match, without a host. */
 export function matchOf({ path, method, headers, queryParams }: RouteMatch): MatchSpec {
   return omitUndefinedFields({
     ...(typeof method === "object" ? callOf(method) : { method, path: path && pathOf(path) }),
@@ -30,7 +30,7 @@ function textOf({ type, value }: NamedValue): string | TextSpec {
   return type === "RegularExpression" ? { regex: value } : value;
 }
 
-/** The first of equivalent names wins. @returns `undefined` if there are no entries */
+/** If `nameOf` maps several entries to one key, the first entry wins. Returns `undefined` for no entries. */
 export function namedValuesToRecord<Value>(
   entries: readonly NamedValue[] | undefined,
   nameOf: (name: string) => string,
@@ -40,7 +40,7 @@ export function namedValuesToRecord<Value>(
   return Object.fromEntries(entries.toReversed().map((one) => [nameOf(one.name), toValue(one)]));
 }
 
-/** A schema would treat `undefined` fields as present. */
+/** Removes `undefined` fields, which a schema would treat as present. */
 export function omitUndefinedFields<Fields extends object>(fields: Fields): Fields {
   return Object.fromEntries(
     Object.entries(fields).filter(([, one]) => one !== undefined),

@@ -13,7 +13,7 @@ interface Referrer {
   readonly namespace: string | undefined;
 }
 
-/** A reference without a kind matches. */
+/** Whether a reference points to `kind` in the core API group. A reference without a kind also matches. */
 export function isCoreKind({ group = "", kind: given }: Reference, kind: string): boolean {
   return group === "" && (given ?? kind) === kind;
 }

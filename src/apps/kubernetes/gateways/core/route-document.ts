@@ -13,7 +13,7 @@ interface Part {
   readonly bytes: number;
 }
 
-/** Routes that are added earlier win ties. */
+/** Builds one Weir Route from several Gateway API routes. Among equal matches, the route added first wins. */
 export class RouteDocument {
   readonly #parts = new Map<TranslatedRoute, Part>();
   readonly #closedHosts: readonly string[];
@@ -51,7 +51,7 @@ export class RouteDocument {
       taken.add(name);
       return { ...rule, name };
     });
-    // The specification forbids moving the share of a backend without endpoints to other backends.
+    // The Gateway API forbids sending the traffic share of an empty backend to other backends.
     return { managedBy, whenEmpty: "fail", rules };
   }
 }

@@ -39,7 +39,7 @@ export interface TranslatedRoute {
 
 const RULE_FIELDS = ["name", "matches", "filters", "backendRefs", "timeouts"];
 
-/** An unsupported rule fails its requests, so that a wider rule cannot serve them without the filters. */
+/** Requests that match an unsupported rule fail. Otherwise a broader rule would serve them without the filters. */
 export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck): TranslatedRoute {
   const references = new References(cluster, route);
   const given = route.spec.rules ?? [];

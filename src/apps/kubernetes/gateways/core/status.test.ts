@@ -156,7 +156,7 @@ test("a GatewayClass with parametersRef is rejected, and so are its Gateways", (
   );
 });
 
-test("a route status keeps other controllers' entries in place, and the transition times of unchanged conditions", () => {
+test("a route status update keeps other controllers' entries, and the transition times of unchanged conditions", () => {
   const statusAt = (route: Route, now: string) =>
     routeStatus(
       route,

@@ -263,7 +263,7 @@ describe("a route whose parent is a Service", () => {
     [{ ...OF_A, hostnames: ["a"] }, [], "leave hostnames out"],
     [OF_A, ["shop/a"], "another author"],
   ])(
-    "a route to a Service parent is rejected with the spec %j and the foreign Weir Routes %j",
+    "a route to a Service is rejected if its spec is %j and other authors own the Weir Routes %j",
     (spec, foreign, text) => {
       const route = aRoute("web", [ruleToServices("b")], spec);
       const { verdicts, documents } = translateObjects({ routes: [route], services, foreign });

@@ -46,7 +46,7 @@ export interface Translation {
   readonly services: ReadonlySet<string>;
 }
 
-/** The order of the objects does not matter. */
+/** Translates Gateway API objects to Weir Routes and Gateway plans. The order of the objects does not matter. */
 export function translate(cluster: Cluster, context: TranslationContext): Translation {
   const classes = cluster.classes.filter(
     (one) => one.spec.controllerName === context.controllerName,

@@ -41,7 +41,7 @@ const CERTIFICATES = { name: "certificates", mountPath: "/etc/weir/certificates"
 /** How long a deleted pod keeps accepting connections, while load balancers and nodes learn of the deletion. */
 const LINGER_SECONDS = 10;
 
-/** Returns no objects if no listener is valid. The Deployment omits `replicas`. */
+/** Builds the Kubernetes objects that run a Gateway; none if no listener is valid. `replicas` is left unset. */
 export function workloadOf(
   plan: GatewayPlan,
   settings: WorkloadSettings,
@@ -135,7 +135,7 @@ function podOf(plan: GatewayPlan, settings: WorkloadSettings, hasCertificates: b
     serviceAccountName: name,
     // Service link variables of a Service named `weir` would be read as WEIR_ settings.
     enableServiceLinks: false,
-    // Requests in flight get 20 s after the preStop hook.
+    // Requests in flight get 20 s to finish after the preStop hook.
     terminationGracePeriodSeconds: LINGER_SECONDS + 30,
     securityContext: { sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }] },
     containers: [container],
@@ -143,7 +143,7 @@ function podOf(plan: GatewayPlan, settings: WorkloadSettings, hasCertificates: b
   };
 }
 
-/** Builds the pods' settings. They omit route rules and certificate contents, so changing those does not replace pods. */
+/** Builds the pods' settings without route rules or certificate contents, whose changes must not replace pods. */
 function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
   const { namespace } = gateway.metadata;
   const ports = [...documents.keys()].map((port) => {

@@ -48,7 +48,7 @@ export interface InjectionOptions extends ControlPlaneOfPods {
 }
 
 export interface InjectionResult {
-  /** To be applied in order. */
+  /** The edits to the pod, in the order in which they must be applied. */
   readonly edits: readonly Edit[];
   readonly warnings: readonly string[];
   /** The service that the agent registers, if any. */

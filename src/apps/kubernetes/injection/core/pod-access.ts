@@ -18,9 +18,9 @@ export const RESTRICTED_SECURITY_CONTEXT = {
 } as const;
 
 /**
- * The agent's security context. The agent runs as the pod's user, because a policy may require that. It keeps the
- * image's user without a volume (only that user can write the state) or with a shared process namespace (the key would
- * be readable).
+ * The agent runs as the pod's user, because a policy may require that. It runs as the image's user in two cases.
+ * Without a volume, only that user can write the state. In a shared process namespace, the pod's user could read the
+ * agent's key.
  */
 export function agentSecurity({ spec }: Pod, hasVolume: boolean) {
   const user = spec.securityContext?.runAsUser || spec.containers[0]?.securityContext?.runAsUser;

@@ -14,12 +14,12 @@ const GUARANTEED_MEMORY = "256Mi";
  * every container, and requests that equal the limits.
  */
 export function agentResources(pod: Pod): Resources {
-  // With pod-level resources, set none: container requests must fit within the pod's requests.
+  // If the pod has pod-level resources, the agent gets none: container requests must fit within the pod's.
   if (pod.spec.resources?.requests ?? pod.spec.resources?.limits) return {};
   const all = applicationContainersOf(pod).map(({ resources }) => resources ?? {});
   const limits = all.map(({ limits: own }) => milliOf(own?.["cpu"]));
   if (!limits.every((limit) => limit > 0)) return USUAL;
-  // Stay within the programs' largest CPU limit, so that the agent also fits any LimitRange.
+  // Do not exceed the largest CPU limit of the pod's containers, so that the agent also fits any LimitRange.
   const cpuOf = (most: number): string =>
     `${Math.max(CPU_LIMIT.least, Math.min(most, Math.max(...limits)))}m`;
   if (!all.every(isGuaranteed))
@@ -28,7 +28,7 @@ export function agentResources(pod: Pod): Resources {
   return { requests: both, limits: both };
 }
 
-/** A missing request defaults to the limit. */
+/** Whether a container qualifies for the Guaranteed QoS class. A missing request defaults to the limit. */
 function isGuaranteed({ requests, limits }: Resources): boolean {
   const { cpu, memory } = { ...limits, ...requests };
   const hasSameMemory = memory !== undefined && `${memory}` === `${limits?.["memory"]}`;

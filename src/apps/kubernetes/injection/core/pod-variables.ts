@@ -32,7 +32,7 @@ export function podVariables(
   const given = ownVariables(
     Object.fromEntries((env ?? []).map(({ name, value = "" }) => [name, value])),
   );
-  // `envFrom` may supply a corporate proxy, which a variable set here would override.
+  // Do not set `https_proxy` by default if `envFrom` is used: it could override a corporate proxy from there.
   const takesTls = proxy === "true" || !envFrom?.length;
   const options = {
     direct: DIRECT,

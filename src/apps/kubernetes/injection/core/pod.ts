@@ -92,7 +92,7 @@ export function annotationOf({ metadata }: Pod, name: string): string | undefine
   return value === undefined ? undefined : String(value);
 }
 
-/** An empty annotation means no service. */
+/** Returns the service that the pod's annotation names. An empty annotation means no service. */
 export function serviceOf(pod: Pod): string | undefined {
   return annotationOf(pod, "service") || undefined;
 }

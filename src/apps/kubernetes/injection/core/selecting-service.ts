@@ -81,7 +81,7 @@ function targetOf(pod: Pod, port: KubernetesPort) {
   });
   const named =
     declaredProtocol(port.appProtocol, port.name) ?? declaredProtocol(undefined, declared?.name);
-  // Helm charts often name any port `http`, so a gRPC probe overrides that name.
+  // Helm charts often name a port `http` whatever its protocol, so a gRPC probe overrides that name.
   const isGrpc = probed[0] === "grpc" && port.appProtocol === undefined && named === "http1";
   return { number, protocol: isGrpc ? "grpc" : (named ?? probed[0]) };
 }

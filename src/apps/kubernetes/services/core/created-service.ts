@@ -18,8 +18,9 @@ export function matchesExportPattern(patterns: readonly string[], key: ServiceKe
 }
 
 /**
- * Returns a created Service's existing ports, which clients rely on, plus one for each new port name. The first port is
- * 80 unless it is plain TCP, because the instances' port numbers may differ and change.
+ * Returns the ports for a Service that the controller created. Existing ports stay, because clients rely on them, and
+ * each new port name adds a port. The first port is 80 unless it is plain TCP, because instances' ports may differ and
+ * change.
  */
 export function createdPorts(
   present: readonly KubernetesPort[],
@@ -34,7 +35,7 @@ export function createdPorts(
   return ports;
 }
 
-/** The Service has no selector, because the controller writes its endpoints. */
+/** Builds a Service without a selector, because the controller writes its endpoints. */
 export function createdService(key: ServiceKey, ports: readonly KubernetesPort[]): ServiceObject {
   const { namespace, service: name } = splitServiceKey(key);
   const labels = { [EXPORT_LABEL]: "true", [CREATED_LABEL]: "true" };

@@ -74,7 +74,7 @@ test("the export skips and reports instances that Kubernetes cannot use, and kee
   expect(problems.join()).toMatch(/loopback.*resolve gone\.test.*unix socket.*: a, b$/);
 });
 
-test("slices hold at most 100 endpoints and ignore input order, and removing an endpoint changes one slice", () => {
+test("exported slices have at most 100 endpoints, and removing an endpoint changes only one slice", () => {
   const all = Array.from({ length: 1_000 }, (_, i) => at(`2001:db8::${i + 1}`));
   const contents = (some: Endpoint[]) =>
     [...exported(some).slices].map(([name, slice]) => name + sliceContent(slice));

@@ -115,8 +115,8 @@ function ipsOf({ address }: Endpoint, addressesOf: HostAddressLookup): string[] 
 }
 
 /**
- * Matches instance ports to Service ports by name. If the Service has a single port, and that port is unnamed or the
- * instance also has a single port, the instance's first port is used.
+ * Matches instance ports to Service ports by name. Exception: a Service's only port maps to the instance's first port
+ * if the Service port is unnamed, or if the instance has only one port.
  */
 function portsOf(ports: readonly Port[], service: KnownService): KubernetesPort[] {
   const wanted = service.ports.filter(isTcp);

@@ -207,7 +207,7 @@ test("the import plan reports a reason for each skipped Service or endpoint", ()
   );
 });
 
-test("an instance's hash ignores an operator's drain or weight, but detects a terminating pod that is not draining", () => {
+test("an imported instance's hash ignores operator drains and weights, unless its pod is terminating", () => {
   const { instances } = new Cluster().slice(aSlice("shop-a", "p1 p2!"));
   const alike = [...instances.values()].map((instance) =>
     (["healthy", "draining"] as const).map(

@@ -14,7 +14,7 @@ import type {
   KubernetesPort,
 } from "./objects.ts";
 
-/** How long an endpoint waits for its pod, which may have an agent. Pods and slices use separate watches. */
+/** How long to wait for an endpoint's pod, to see whether it has an agent. Pods and slices arrive separately. */
 const POD_WAIT_MS = 2_000;
 
 /** If two slices list the same pod name, as during a pod replacement, the lower rank wins. */
@@ -54,7 +54,7 @@ export class ImportPlan {
   /** The endpoints of imported Services by name, including endpoints that are not registered. */
   readonly #imported = new Map<ServiceKey, Map<string, ImportedEndpoint>>();
   readonly #wanted = new Map<string, ImportedEndpoint>();
-  /** The names of additional servers at an address, keyed by the address's `instanceEntryKey`. */
+  /** If several servers share an address: the names of all but the first, by the address's `instanceEntryKey`. */
   readonly #further = new Map<string, readonly string[]>();
   readonly #waiting = new Map<string, { service: ServiceKey; name: string; untilMs: number }>();
 
@@ -127,7 +127,7 @@ export class ImportPlan {
     }
   }
 
-  /** Imports the endpoints whose pods have not appeared in time, without labels. */
+  /** Imports, without labels, the endpoints whose pods did not appear in time. */
   endWaits(nowMs: number): void {
     for (const [key, { service, name, untilMs }] of this.#waiting) {
       if (untilMs > nowMs) continue;
@@ -236,8 +236,8 @@ export class ImportPlan {
 }
 
 /**
- * Groups the listings of one address by server, lowest port first. Listings belong to different servers if they map the
- * same port name to different numbers.
+ * Groups one address's slice entries by server, lowest port first. Two entries belong to different servers if they map
+ * the same port name to different numbers.
  */
 function byServer(listings: readonly Listing[]): Listing[][] {
   const differ = (one: Listing, other: Listing): boolean =>

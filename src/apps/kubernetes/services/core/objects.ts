@@ -132,7 +132,7 @@ export function knownPod({ metadata }: KubernetesObject): KnownPod {
 export function knownSlice({ metadata, addressType, ports, endpoints }: SliceObject): KnownSlice {
   const known = new Map<string, KnownEndpoint>();
   for (const { addresses, conditions = {}, zone = "", targetRef } of endpoints ?? []) {
-    // Weir uses draining instances as a last resort, which kube-proxy allows only for pods that are serving.
+    // Skip terminating pods that are not serving, as kube-proxy does. Weir would use them as a last resort.
     if (conditions.terminating === true && conditions.serving === false) continue;
     const [address = ""] = addresses;
     const pod = targetRef?.kind === "Pod" ? targetRef.name : undefined;
@@ -144,7 +144,7 @@ export function knownSlice({ metadata, addressType, ports, endpoints }: SliceObj
   return { service, addressType, ports: ports ?? [], endpoints: known };
 }
 
-/** Weir does not support UDP or SCTP. */
+/** Whether a port uses TCP. Weir does not support UDP or SCTP. */
 export function isTcp({ protocol = "TCP" }: KubernetesPort): boolean {
   return protocol === "TCP";
 }

@@ -5,7 +5,7 @@ import { invariant } from "../../../../shared/core/invariant.ts";
 import type { EndpointTls } from "../../../../shared/core/mesh-tls.ts";
 import { upgradeSocketToTls } from "../tls-upgrade.ts";
 
-/** gRPC shares connections only between equal options, so a new value of this option forces a new connection. */
+/** gRPC shares a connection only if the channel options are equal, so changing this option forces a new one. */
 const CONNECTION_OPTION = "weir.tls_connection";
 
 let connectionCount = 0;

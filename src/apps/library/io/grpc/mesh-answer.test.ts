@@ -5,7 +5,7 @@ import { GrpcResponseHold, LONGEST_HOLD_MS } from "./mesh-answer.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** Returns a function that feeds response events to the hold, and returns the events passed on to gRPC. */
+/** Returns a function that feeds in response events, and returns the events that were passed on to gRPC. */
 function playing(answers = new GrpcResponseHold(), method = "/a.B/C") {
   const heard: string[] = [];
   const listener = answers.hold(method, {
@@ -24,30 +24,30 @@ function playing(answers = new GrpcResponseHold(), method = "/a.B/C") {
   return play;
 }
 
-test("a response is held back until its status arrives", () => {
+test("a gRPC response is buffered until its status arrives", () => {
   const play = playing();
   expect(play("headers", "one")).toEqual([]);
   expect(play(Code.OK)).toEqual(["headers", "one", "status 0"]);
 });
 
-test("a held response is discarded if the call ends with UNAVAILABLE", () => {
+test("a buffered gRPC response is discarded if the call ends with UNAVAILABLE", () => {
   expect(playing()("headers", "one", Code.UNAVAILABLE)).toEqual(["status 14"]);
   expect(playing()("headers", Code.UNAVAILABLE)).toEqual(["status 14"]);
 });
 
 test.each([Code.CANCELLED, Code.DEADLINE_EXCEEDED])(
-  "a held response is discarded if the caller aborts with status %i",
+  "a buffered gRPC response is discarded if the caller aborts with status %i",
   (code) => {
     expect(playing()("headers", "one", code)).toEqual([`status ${code}`]);
   },
 );
 
-test("a held response is delivered before a status such as INTERNAL", () => {
+test("a buffered gRPC response is delivered before a status such as INTERNAL", () => {
   expect(playing()("headers", "one", Code.INTERNAL)).toEqual(["headers", "one", "status 13"]);
   expect(playing()(Code.NOT_FOUND)).toEqual(["status 5"]);
 });
 
-test("a streaming response is released when its second message arrives", () => {
+test("a buffered gRPC response is delivered when its second message arrives", () => {
   const play = playing();
   expect(play("headers", "one", "two")).toEqual(["headers", "one", "two"]);
   expect(play("three")).toEqual(["headers", "one", "two", "three"]);
@@ -55,7 +55,7 @@ test("a streaming response is released when its second message arrives", () => {
 });
 
 test.each([[["headers"]], [["headers", "one"]]])(
-  "a response with only %j is released after the maximum hold time",
+  "a buffered gRPC response with only %j is delivered after the maximum delay",
   (pieces) => {
     const play = playing();
     play(...pieces);
@@ -68,7 +68,7 @@ test.each([[["headers"]], [["headers", "one"]]])(
   },
 );
 
-test("responses are not held for a method that is known to stream", () => {
+test("gRPC responses are not buffered for a method that is known to stream", () => {
   const answers = new GrpcResponseHold();
   playing(answers)("headers", "one");
   expect(playing(answers)("headers", "one")).toEqual([]);
@@ -77,7 +77,7 @@ test("responses are not held for a method that is known to stream", () => {
   expect(playing(answers, "/a.B/D")("headers", "one")).toEqual([]);
 });
 
-test("a method is marked as streaming even if its second message arrives after the hold time", () => {
+test("a gRPC method is marked as streaming even if its second message arrives after the maximum delay", () => {
   const answers = new GrpcResponseHold();
   const play = playing(answers);
   play("headers", "one");

@@ -5,15 +5,15 @@ type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 export type CallListener = Parameters<ReturnType<Subchannel["getRealSubchannel"]>["createCall"]>[3];
 
 /**
- * The maximum time to hold a response while waiting for its status. The OS keeps a killed process's connections open
- * until it has freed the process's memory, which was measured at 30 ms.
+ * How long a response is buffered while waiting for its status. The OS keeps a killed process's connections open until
+ * it has freed the process's memory, which took 30 ms in measurements.
  */
 export const LONGEST_HOLD_MS = 100;
 
-/** The maximum number of methods remembered as streaming. Further methods have their first message held. */
+/** The maximum number of methods remembered as streaming. For further methods, the first message is delayed. */
 const MAX_METHODS = 1_000;
 
-/** Status codes for which a held response is discarded: gRPC retries the call, or the caller has aborted it. */
+/** A delayed response is discarded on these codes, because gRPC retries the call or the caller has aborted it. */
 const DISCARD_RESPONSE_CODES: ReadonlySet<Code> = new Set([
   Code.UNAVAILABLE,
   Code.CANCELLED,
@@ -21,12 +21,12 @@ const DISCARD_RESPONSE_CODES: ReadonlySet<Code> = new Set([
 ]);
 
 /**
- * Holds back the response of a retryable call until its status arrives. A server writes headers, message and status
- * separately, and gRPC never retries after it has seen headers. Without the hold, killing a server between those writes
- * fails a call; under load, every second kill did so.
+ * Buffers the response of a retryable call until its status arrives. A server writes headers, message and status
+ * separately, and gRPC never retries after it has seen headers. Without buffering, a call fails if its server is killed
+ * between those writes; under load, half of all kills had this effect.
  *
- * gRPC does not expose which methods stream, so a stream's first message is also held, for up to `LONGEST_HOLD_MS`.
- * Once a method has sent a second message, its responses are not held again.
+ * gRPC does not expose which methods stream, so a stream's first message is also delayed, for up to `LONGEST_HOLD_MS`.
+ * Once a method has sent a second message, its responses are no longer buffered.
  */
 export class GrpcResponseHold {
   readonly #streaming = new Set<string>();

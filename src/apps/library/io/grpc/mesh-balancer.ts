@@ -28,7 +28,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
   #unsubscribe: () => void = () => undefined;
   #leaves = new Map<ChannelEndpoint, Leaf>();
   #lastError = "none was tried";
-  /** True while leaves are added or removed. Their state changes are ignored, as the set is incomplete. */
+  /** True while connections are being added or removed. Their state changes are ignored until the set is complete. */
   #isChanging = false;
 
   constructor(helper: experimental.ChannelControlHelper) {
@@ -83,7 +83,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
     this.#helper.updateState(State.TRANSIENT_FAILURE, picker, failure.problem);
   }
 
-  /** Each connection closes after its last call in flight. */
+  /** Detaches from the service. Each connection closes after its last call in flight. */
   #leave(): void {
     this.#unsubscribe();
     this.#unsubscribe = () => undefined;
@@ -137,8 +137,8 @@ export class MeshBalancer implements experimental.LoadBalancer {
     const connections = { leaves, unready, isConnecting, lastError: this.#lastError };
     const picker = new MeshPicker(service, connections, this.#retries);
     this.#helper.updateState(stateOf(connections), picker, this.#lastError);
-    // Reconnect idle leaves before a call needs them. Look each leaf up again, because `updateState` runs the channel's
-    // watcher callbacks, which may have removed the leaf.
+    // Reconnect idle connections before a call needs them. Look each one up again, because `updateState` runs the
+    // channel's watcher callbacks, which may have removed it.
     for (const endpoint of idle) this.#leaves.get(endpoint)?.exitIdle();
   }
 }

@@ -141,7 +141,7 @@ test("a call ends when its status arrives, even if gRPC never invokes onCallEnde
   expect(stage.told).toEqual(["begin", "failure 100 undefined", "status"]);
 });
 
-test("a leaving endpoint appears idle to a call that has not started", () => {
+test("a call that has not started sees its connection as IDLE once the endpoint begins to drain", () => {
   const stage = new Stage();
   const { subchannel } = stage.call();
   expect(subchannel.getConnectivityState()).toBe(State.READY);
@@ -149,7 +149,7 @@ test("a leaving endpoint appears idle to a call that has not started", () => {
   expect(subchannel.getConnectivityState()).toBe(State.IDLE);
 });
 
-test("the endpoint is notified when its agent sheds a call", () => {
+test("a call that the destination's agent refuses for overload is recorded as a 503 for the endpoint", () => {
   const stage = new Stage();
   stage.start(stage.call());
   const metadata = new Metadata();

@@ -162,7 +162,7 @@ export class MeshCall implements experimental.PickResult {
       onReceiveStatus: (status) => {
         this.#untrack?.();
         this.#readReport(status.metadata);
-        // gRPC does not invoke `onCallEnded` for a call that it starts after having already failed it.
+        // End the call here too, because gRPC skips `onCallEnded` if it failed the call before starting it.
         const outcome = outcomeOfCall(status.code);
         const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
         this.#endWith(status.code, status.metadata);

@@ -52,7 +52,7 @@ export class MeshPicker implements experimental.Picker {
     return this.#call(first, args) ?? this.#pickAmongReady(args) ?? this.#noneReady();
   }
 
-  /** A call waits while its backend is connecting. It falls back to another backend only otherwise. */
+  /** While the chosen backend is connecting, the call waits. If it is down, the call may use another backend. */
   #pickByRule(route: CallRoute, args: experimental.PickArgs): experimental.PickResult {
     const { redirect } = route.decision;
     if (redirect !== undefined) return refusal(`Moved to ${redirect.location}`, true);
@@ -75,7 +75,7 @@ export class MeshPicker implements experimental.Picker {
     return other === undefined ? undefined : this.#call(other, args);
   }
 
-  /** `undefined` when there is no connection to that endpoint. */
+  /** Creates a call on the endpoint's connection. Returns `undefined` if that connection is not ready. */
   #call(
     endpoint: ChannelEndpoint,
     args: experimental.PickArgs,

@@ -48,7 +48,7 @@ test.each([
   },
 );
 
-test("the registry notifies listeners of each open and close, but not of a second close or after unsubscribing", () => {
+test("the mesh registry notifies its listeners once when a mesh opens, and once when it closes", () => {
   const registry = new MeshRegistry();
   let count = 0;
   const stop = registry.subscribe(() => {

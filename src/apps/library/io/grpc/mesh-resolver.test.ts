@@ -8,7 +8,7 @@ import { MeshConfig } from "./mesh-plan.ts";
 import { MeshRegistry } from "./mesh-registry.ts";
 import { meshResolverClass } from "./mesh-resolver.ts";
 
-/** Creates a resolver for `weir:orders`, and records the plans it reports and the services it has open. */
+/** Creates a resolver for `weir:orders`. Records the reported plans and the open services. */
 function resolving() {
   const clock = new FakeClock();
   const mesh = new ChannelMesh("round_robin", clock);

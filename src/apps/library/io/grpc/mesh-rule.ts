@@ -31,7 +31,7 @@ export class RuledAttempt {
     return this.#status === 0;
   }
 
-  /** Injects the rule's delay through the credentials, which gRPC awaits before it starts each attempt. */
+  /** Adds the rule's delay to the call credentials, because gRPC waits for the credentials before each attempt. */
   delayed(credentials: CallCredentials): CallCredentials {
     if (this.#delayMs === 0) return credentials;
     return credentials.compose(

@@ -5,7 +5,7 @@ import type { Handling } from "../../../../routing/core/service-rules.ts";
 import { CountedCall } from "./counted-call.ts";
 import { RETRY_AT_ONCE } from "./mesh-service-config.ts";
 
-/** Real applications call fewer methods. */
+/** Limits the cache of method configurations. Real applications call fewer methods. */
 const MAX_METHODS = 1_000;
 
 const NO_CONFIG: MethodConfig = { name: [] };

@@ -7,12 +7,12 @@ import {
 } from "@grpc/grpc-js";
 import { MESH_POLICY, MeshConfig, type MeshPlan } from "./mesh-plan.ts";
 
-/** Further attempts are unlikely to succeed. */
+/** Includes the first attempt. Further attempts are unlikely to succeed. */
 const MAX_ATTEMPTS = 3;
 
 /**
- * Allows retries while more than half of the tokens remain; ten successes earn two tokens. This protects the remaining
- * instances of a failing service from triple load.
+ * gRPC retries only while over half of the tokens remain. A failure costs one token, and a success earns 0.2. The limit
+ * protects the remaining instances of a failing service from triple load.
  */
 const RETRY_THROTTLING = { maxTokens: 100, tokenRatio: 0.2 };
 

@@ -100,7 +100,7 @@ interface WithState {
   readonly _readableState: { readonly ended: boolean };
 }
 
-/** Converts to a Blob, whose length and content type undici sends unless the application sets them. */
+/** Converts form parameters to a Blob, so that undici sends their length and content type by default. */
 function blobOf(parameters: URLSearchParams): Blob {
   const type = "application/x-www-form-urlencoded;charset=utf-8";
   return new Blob([parameters.toString()], { type });

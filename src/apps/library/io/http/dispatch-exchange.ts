@@ -133,7 +133,6 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     return headerValue(this.#options.headers, name);
   }
 
-  /** Never called, because the library ignores the `maxBody` filter. */
   limitBody(): boolean {
     return false;
   }
@@ -205,7 +204,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       path,
       headers: this.#headersFor(listener),
       body: this.#body?.forAttempt() as null,
-      // The exchange applies its own header timeout, which includes connecting and queueing.
+      // Disabled, because this class has its own header timeout, which includes connecting and queueing.
       headersTimeout: 0,
       bodyTimeout: bodyTimeout ?? limits.idleTimeoutMs,
     };
@@ -257,7 +256,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       this.#timer.restart();
       return;
     }
-    // The connection may be dead, and cancelling a stream does not close it.
+    // Retire the shared connection: it may be dead, and cancelling a stream does not close it.
     if (this.#wasSent && this.#sharedKey !== undefined) this.#context.pools.retire(this.#sharedKey);
     if (this.#wasSent && this.#body?.isAwaited === true)
       this.#end("client-slow", 0, "the request's body did not arrive in time");

@@ -4,7 +4,7 @@ import type { HeaderChanges, MessageChanges } from "../../../../routing/core/mes
 
 type Headers = Dispatcher.DispatchOptions["headers"];
 
-/** Keeps an existing header. @param name in lower case */
+/** Adds a header, unless it is already present. @param name in lower case */
 export function withHeader(
   headers: Headers | undefined,
   name: string,

@@ -45,7 +45,7 @@ export class Http2Attempt implements Handler {
     this.options = { ...options, headers, body: body as null };
   }
 
-  /** undici opens the stream right after this call, in the same tick, and calls it again to retry a refused stream. */
+  /** undici opens the stream in the same tick, after this callback. Retrying a refused stream repeats the callback. */
   onRequestStart(controller: Controller, context: unknown): void {
     subscribe(STREAM_CREATED, this.#onStream);
     queueMicrotask(() => unsubscribe(STREAM_CREATED, this.#onStream));

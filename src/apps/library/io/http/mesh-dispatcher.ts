@@ -4,7 +4,7 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { type DispatchContext, DispatchExchange } from "./dispatch-exchange.ts";
 import { meshHost } from "./mesh-host.ts";
 
-/** Guards against an application that generates origins. */
+/** Limits the origin cache, in case an application generates unlimited origins. */
 const MAX_ORIGINS = 1_000;
 
 export interface MeshDispatcherOptions extends Omit<DispatchContext, "isCut"> {
@@ -49,7 +49,7 @@ export class MeshDispatcher extends Dispatcher {
     return false;
   }
 
-  /** Requests in flight continue. */
+  /** Rejects new requests. Requests in flight continue. */
   refuse(): void {
     this.#isClosed = true;
   }
@@ -84,5 +84,5 @@ export class MeshDispatcher extends Dispatcher {
   }
 }
 
-/** undici also passes null for a request that never started. */
+/** The controller argument for a request that never started. undici passes null in this case too. */
 const NO_CONTROLLER = null as unknown as Dispatcher.DispatchController;

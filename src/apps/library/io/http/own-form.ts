@@ -1,4 +1,4 @@
-/** The part that all copies of the class FormData share: Node's, and one in each copy of undici. */
+/** The methods common to every FormData class: Node has one such class, and so does each copy of undici. */
 interface FormDataLike extends Iterable<[string, string | Blob]> {
   append(name: string, value: string | Blob): void;
 }

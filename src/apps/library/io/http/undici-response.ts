@@ -1,6 +1,6 @@
 import { Response as UndiciResponse } from "undici";
 
-/** The responses of `mesh.fetch`. */
+/** The responses that `mesh.fetch` has returned. */
 const adopted = new WeakSet<object>();
 
 Object.defineProperty(UndiciResponse, Symbol.hasInstance, {

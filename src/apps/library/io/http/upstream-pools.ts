@@ -43,12 +43,12 @@ const HTTP2: Pool.Options & { readonly useH2c: true } = {
 /** Appended to an endpoint's key for its HTTP/2 pool. Upgrades to that endpoint use a separate HTTP/1.1 pool. */
 const HTTP2_SUFFIX = "\nhttp2";
 
-/** Dispatches a request, unless it has ended. Returns false if the pool is full afterwards. */
+/** Dispatches a request on `pool`, unless the request has ended. Returns false if the pool is then full. */
 type Send = (pool: Pool) => boolean;
 
 interface PoolEntry {
   readonly pool: Pool;
-  /** The address that the pool connects to. The same process may move to another address. */
+  /** The address that the pool connects to. The endpoint's process may later move to another address. */
   readonly target: AttemptTarget;
   /** The limits of the latest request. The connect timeout varies with the service's other endpoints. */
   limits: AttemptLimits;
@@ -68,7 +68,7 @@ export class UpstreamPools {
   readonly #closing = new Set<Pool>();
   readonly #sockets = new PoolSockets<Pool>();
   readonly #sweeper: NodeJS.Timeout;
-  /** Starts when the first pool for a host name is created. */
+  /** The timer that rechecks host name addresses. It starts with the first pool for a host name. */
   #nameCheck: NodeJS.Timeout | undefined;
 
   readonly #dialer: TlsDialer;
@@ -91,7 +91,7 @@ export class UpstreamPools {
     else sendNow(entry, send);
   }
 
-  /** A pool's connection limit is fixed at creation. */
+  /** Returns the endpoint's pool, or creates it. A pool's connection limit is fixed at creation. */
   #entryFor(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean): PoolEntry {
     const key = isHttp2 ? target.key + HTTP2_SUFFIX : target.key;
     const entry = this.#entries.get(key);
@@ -151,7 +151,7 @@ export class UpstreamPools {
     this.#retire(key + HTTP2_SUFFIX);
   }
 
-  /** Counts an event stream, and replaces the pool before streams fill it: undici cannot exempt them from its limit. */
+  /** Counts a server-sent event stream. Such streams use up undici's connection limit, so the pool is replaced early. */
   streamBegan(key: string): void {
     const entry = this.#entries.get(key);
     if (!entry || ++entry.streamCount < entry.limits.maxConnectionsPerEndpoint / 2) return;
@@ -168,7 +168,7 @@ export class UpstreamPools {
     this.#close(entry.pool);
   }
 
-  /** Destroys an endpoint's upgraded connections once its requests have ended, and all others after `graceMs`. */
+  /** Destroys an endpoint's upgraded sockets when its requests have ended, and all its sockets after `graceMs`. */
   cut(key: string, why: string, graceMs: number): void {
     this.retire(key);
     for (const [pool, sockets] of this.#sockets.of(key)) {
@@ -222,7 +222,7 @@ function sendWaiting(entry: PoolEntry): void {
   }
 }
 
-/** Also checks the pool size, because undici returns false for a rejected request and then emits no `drain`. */
+/** Checks the pool's size too, because undici also returns false for a rejected request, and no `drain` follows. */
 function sendNow(entry: PoolEntry, send: Send): void {
   entry.isFull = !send(entry.pool) && entry.pool.stats.size >= entry.maxConnections;
 }
@@ -256,7 +256,7 @@ function newPool(
     keepAliveTimeout: KEEP_ALIVE_MS,
     keepAliveMaxTimeout: MAX_KEEP_ALIVE_MS,
     maxHeaderSize: MAX_RESPONSE_HEADER_BYTES,
-    // The exchange applies its own header timeout, which includes connecting and queueing.
+    // Disabled, because `DispatchExchange` has its own header timeout, which includes connecting and queueing.
     headersTimeout: 0,
     ...(isHttp2 ? HTTP2 : { allowH2: false }),
   });
