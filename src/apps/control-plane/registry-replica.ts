@@ -115,7 +115,7 @@ export class RegistryReplica {
     const { clock, contact } = this.#options;
     const { registrationId } = record.instance;
     if (!record.isOwn) return true;
-    // Count from the first query: the registration time is too early for a process that returns or retries.
+    // Measure from this method's first call, because a returning or retrying process has an old registration time.
     let asked = this.#firstAsked.get(record);
     if (asked?.registrationId !== registrationId) {
       asked = { registrationId, atMs: clock.nowMs() };

@@ -11,11 +11,11 @@ export interface ServiceEndpointEntry {
 
 interface Indexed extends ServiceEndpointEntry {
   readonly id: string;
-  /** The endpoint's terms. A single term, the usual case, is stored without an array, which would double the memory. */
+  /** The endpoint's search terms. A single term is stored as a string, because an array would double the memory. */
   readonly terms: string | readonly string[];
 }
 
-/** Returns the terms under which an endpoint is indexed. Endpoints without terms use no memory. */
+/** Returns an endpoint's search terms. An endpoint without terms is not stored in the index. */
 type TermsOf = (view: ServiceView, endpoint: Endpoint) => readonly string[];
 
 /** An index of the endpoints of all services in a catalog. Built on first use, then updated incrementally. */
@@ -100,7 +100,6 @@ export class EndpointIndex {
   }
 }
 
-/** Reads each service lazily. */
 export function* iterateServiceEndpoints(
   views: Iterable<ServiceView>,
 ): Generator<ServiceEndpointEntry> {

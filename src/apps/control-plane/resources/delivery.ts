@@ -17,7 +17,7 @@ import { describeResourceKey, POLICY_KIND } from "./core/revision.ts";
 import type { ResourceKind } from "./kind.ts";
 import type { ResourceStore } from "./resource-store.ts";
 
-/** The number of resources whose last change is tracked. An evicted change is safely treated as just made. */
+/** The number of resources whose last change is tracked. Any other resource is assumed to have just changed. */
 const MAX_REMEMBERED = 10_000;
 
 type Listener = (service: ServiceKey, spec: unknown) => void;
@@ -77,7 +77,7 @@ export class ResourceDelivery {
     if (view?.exists !== true) return [];
     const version = this.#versions.get(key) ?? this.#discovery.version;
     const kind = this.#kindOf(key);
-    // A policy also reaches agents of release 0.1, in the defaults and weights.
+    // A Policy needs no agent capability, because it also reaches agents as service defaults and endpoint weights.
     const isNeeded = kind?.isForAgents === true && kind.name !== POLICY_KIND;
     const spec = newest?.spec;
     const capability = spec === undefined ? spec : (kind?.capabilityOf?.(spec) ?? kind?.capability);

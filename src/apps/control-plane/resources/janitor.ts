@@ -15,7 +15,7 @@ export interface JanitorOptions {
   };
   readonly clock: Clock;
   readonly log: Log;
-  /** Shorter in tests. */
+  /** The interval between runs. Tests shorten it. */
   readonly intervalMs?: number;
 }
 

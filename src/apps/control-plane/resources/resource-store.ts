@@ -64,7 +64,7 @@ export interface ValueSigner {
   guarding?(): GuardVerification | undefined;
 }
 
-/** For checking that no change of a guard resource (see `core/guards`) is missing. */
+/** Data for verifying that the store lacks no change of a guard resource (see `core/guards`). */
 export interface GuardVerification {
   /** The number of guard changes that the certificate authority has recorded. */
   readonly leastCount: number;

@@ -72,7 +72,7 @@ test("a spec with reordered keys creates no revision, and a repeated request is 
   expect(resources.store.history.lastRevision).toBe(1);
 });
 
-test("a repeated update is not applied again after another change", async () => {
+test("a retried update is not applied twice, even after another change", async () => {
   const resources = open();
   const set = (count: number, requestId: string) =>
     resources.update(NOTE, orders, () => ({ count }), { ...ANY, requestId });
@@ -122,7 +122,7 @@ test("only balancing policies are accepted while an older replica is running", a
   await expect(resources.apply([note("a")], ANY)).rejects.toThrow("r2 is older");
 });
 
-test("a wait reports the agent that cannot read a resource kind, and ends when the others have acknowledged", async () => {
+test("waiting for a revision reports agents that have not acknowledged it or cannot read its kind", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { kinds: [...RESOURCE_KINDS, NOTE] });
   plane.replica.register(aRegisterInput({ id: "a" }));

@@ -105,7 +105,7 @@ export class Resources {
     return kept.flatMap((one) => one ?? written.splice(0, 1));
   }
 
-  /** Skips changes of state that the control plane manages, because applying a saved copy would rewind it. */
+  /** Skips a change to a resource that the control plane manages, because a saved copy would revert its state. */
   #kept({ key, spec, etag }: Change): ResourceChangeResult | undefined {
     const { name, writtenBy } = this.kindOf(splitResourceKey(key).kind);
     const revision = this.store.history.newest(key);
@@ -227,7 +227,7 @@ export class Resources {
     const after = { ...history.usage };
     for (const change of changes) {
       const present = history.get(change.key);
-      // The CA waited for all replicas at its first write; a revocation must not wait for the revoked replica.
+      // Internal kinds check the replicas only at creation, so that a revocation never waits for the revoked replica.
       const isOffered = this.kinds.some(({ name }) => name === splitResourceKey(change.key).kind);
       const mayWait = !isPlainPolicy(change) && (isOffered || present === undefined);
       if (present?.spec !== change.spec && mayWait)

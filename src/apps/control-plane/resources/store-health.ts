@@ -106,7 +106,7 @@ export class StoreHealth {
     };
   }
 
-  /** Requests digests until this replica's copy is confirmed by a matching digest, or by settling without a mismatch. */
+  /** Asks peers for digests. Stops when a digest matches, or when this replica settles without a mismatch. */
   #askPeers(topic: Topic<Report>): () => void {
     const { store, clock, replicaId, discovery, hearsSettledPeer } = this.#options;
     let hasAsked = false;

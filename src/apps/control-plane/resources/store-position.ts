@@ -1,8 +1,8 @@
-/** Presents a shared resource store as one more origin of changes, so that reads are monotonic for weights as well. */
+/** Adds the shared resource store to version vectors, so that a client never reads older weights than before. */
 import { type OriginPosition, RESOURCES_ORIGIN } from "../../../shared/core/version-vector.ts";
 import type { ResourceStore } from "./resource-store.ts";
 
-/** Returns no position before the replica has a copy of a shared store. */
+/** Returns the store's entry for a version vector; empty until the replica has a copy of a shared store. */
 export function storePositions({ shared, history }: ResourceStore): OriginPosition[] {
   if (shared === undefined || shared.identity === 0) return [];
   return [{ replicaId: RESOURCES_ORIGIN, epoch: shared.identity, sequence: history.lastRevision }];

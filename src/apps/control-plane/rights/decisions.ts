@@ -31,7 +31,7 @@ export class WatchAccessDecisions implements AuthorizedStream {
     if (rules === undefined) return refusal;
     this.#wasAllowed ??= new Map();
     if (this.#wasAllowed.size >= MAX_NAMES) this.#overflowedIn ??= rules;
-    // Keep the first decision, because the data that it allowed is still being sent.
+    // Keep the first decision, because the stream may still be sending data under that decision.
     else if (!this.#wasAllowed.has(key)) this.#wasAllowed.set(key, refusal === undefined);
     return refusal;
   }

@@ -125,7 +125,7 @@ test("another replica knows an instance's owner, and counts the instance against
   expect(() => register(two, "default/orders")).toThrow("it belongs to spiffe://weir/operator/a");
 });
 
-test("an instance that was registered without an identity is taken over by its service", () => {
+test("a service's identity can take over an instance that was registered without an identity", () => {
   const { plane } = aSecuredPlane("permissive");
   expect(register(plane, "anonymous").instance.registeredBy).toBeUndefined();
   expect(register(plane, "default/orders").instance.registeredBy).toBe(ORDERS);

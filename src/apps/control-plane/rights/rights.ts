@@ -149,7 +149,7 @@ export class Rights {
     if (rules === undefined || owner === undefined) return;
     const profile = rules.profileOf(caller);
     if (owner === profile.id || owner === this.#ownerName(rules, profile, service.key)) return;
-    // Earlier Helm charts ran the controller as an operator with the same name.
+    // Earlier Helm charts gave the controller an operator identity, so accept instances registered under that ID.
     if (profile.isController && owner === profile.id.replace("/reader/", "/operator/")) return;
     const request = { verb, ...splitServiceKey(service.key) };
     if (rules.rulebook.ruleFor(profile, { ...request, verb: "admin" }) !== undefined) return;
@@ -284,7 +284,7 @@ export class Rights {
     }
   }
 
-  /** An agent that joined for several services registers each as that service. */
+  /** Returns the owner's ID. An agent that joined for several services owns an instance under its service's ID. */
   #ownerName({ trustDomain }: RulesInForce, { id, services }: Profile, key: ServiceKey): string {
     return services.includes(key) ? serviceId(trustDomain, key) : id;
   }

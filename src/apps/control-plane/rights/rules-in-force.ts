@@ -4,7 +4,7 @@ import { type HostTest, hostTestOf } from "./addresses.ts";
 import { type Quotas, type RightsSpec, Rulebook } from "./core/rulebook.ts";
 import { idOfRuleName, type Subject, subjectOf } from "./core/subject.ts";
 
-/** Exceeds the number of streams that a replica accepts. */
+/** The size of the cache of caller profiles, which exceeds the number of streams that a replica accepts. */
 const MAX_PROFILES = 50_000;
 
 export interface Profile extends Subject {

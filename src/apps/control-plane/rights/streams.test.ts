@@ -87,7 +87,7 @@ test("strict mode ends the streams of callers without an identity, and no others
   expect(() => new XdsTestClient(plane)).toThrow("weir token create");
 });
 
-test("a stream ends when it gains or loses a right, and is denied individual services after reconnecting", async () => {
+test("a watch stream ends when its caller gains or loses the right to watch a service", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   const [near, far] = [watch(plane, "default/web", ORDERS), watch(plane, "shop/cart", ORDERS)];
   await apply({ discovery: "namespace" });
@@ -132,7 +132,7 @@ test("the stream quota counts the open streams of all protocols", async () => {
   watch(plane, ORDERS);
 });
 
-test("an agent with another identity does not count as a disconnected agent's reconnection", () => {
+test("a disconnected agent counts as reconnected only if it returns with the same identity", () => {
   const { plane, clock } = aSecuredPlane("strict");
   plane.replica.register(aRegisterInput());
   clock.advance(10);
@@ -193,7 +193,7 @@ test("a Consul client may only have its own address probed, and only change its 
   expect(plane.replica.registry.instanceCount).toBe(1);
 });
 
-test("strict mode lets instances expire that a Consul client registered without an identity", async () => {
+test("in strict mode, a Consul client's instance expires if it was registered without an identity", async () => {
   const { plane, clock, setMode } = aSecuredPlane("permissive");
   const consul = new TestConsul(plane, clock);
   await consul.put(REGISTER, { ID: "old", Name: "orders", Port: 80 });

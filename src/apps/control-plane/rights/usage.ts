@@ -5,7 +5,7 @@ import { TokenBucket } from "../../../shared/core/token-bucket.ts";
 import type { Quotas } from "./core/rulebook.ts";
 import type { Subject } from "./core/subject.ts";
 
-/** An evicted bucket restarts full, which is harmless. */
+/** Limits the token buckets of the request quota. An evicted bucket restarts full, which is harmless. */
 const MAX_BUCKETS = 50_000;
 
 /** The burst size in seconds of the request rate, which allows for a fleet that reconnects at once. */

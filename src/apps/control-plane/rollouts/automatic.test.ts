@@ -46,7 +46,7 @@ test("a version that replaces the old version at once is adopted, and is the bas
 });
 
 test.each([true, false])(
-  "a version that appears right after the Policy is applied also gets a rollout (settled: %s)",
+  "a version that registers right after the Policy is applied gets a rollout (replica settled: %s)",
   async (isSettled) => {
     const service = aRolloutService("v1");
     await service.run(1);

@@ -43,7 +43,7 @@ describe("a step does not pass", () => {
     ["both versions", { v1: [0, 0, 0, 20], v2: [0, 0, 0, 5] }],
     ["the old version", { v1: [0, 0, 0, 20] }],
   ] as const)(
-    "a step does not pass on connections that stay open at %s, and the status suggests a remedy",
+    "a step does not pass if %s had only long-lived connections",
     async (_, open) => {
       const service = await aRollout({ stepTimeoutMs: 30_000 });
       await service.run(40, open);
@@ -133,7 +133,7 @@ describe("the status names a retired version", () => {
     ],
     ["promote", EQUAL_TRAFFIC, 100, "version=v1 is retired but still receives traffic"],
   ] as const)(
-    "the status reports a retired version for as long as it is in use after %s: %j",
+    "after %s, the status reports a retired version until its traffic (%j) stops",
     async (action, traffic, servedPercent, text) => {
       const service = await aRollout();
       await service.run(5, EQUAL_TRAFFIC);
@@ -150,7 +150,7 @@ describe("the status names a retired version", () => {
     },
   );
 
-  test("the status reports a retired version that serves as the last resort, even during the next rollout", async () => {
+  test("the status reports a retired version that still gets traffic because no other version runs", async () => {
     const service = await aRollout();
     await service.change("abort");
     await service.start("v3");

@@ -17,7 +17,7 @@ import {
   withRole,
 } from "./core/versions.ts";
 
-/** Bounded because a label may have a different value for each instance. */
+/** Limits the remembered old versions, because a label may have a different value for each instance. */
 const MAX_SEEN = 16;
 
 /** For this long after traffic has moved between the versions, reports still describe the time before the move. */
@@ -123,7 +123,7 @@ export class FollowedRollout {
       }
   }
 
-  /** Restarts the counts when an absent version appears, so that a shared fault does not bias the comparison. */
+  /** Restarts the counts when a version becomes healthy, so that both versions are compared over the same period. */
   #alignPeriods(isFresh: boolean, nowMs: number): void {
     const { spec, traffic } = this;
     if (isFresh && !this.#wasHealthy) this.#countInto(traffic.next(nowMs));

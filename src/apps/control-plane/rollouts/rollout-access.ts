@@ -99,7 +99,7 @@ async function write(
   return { ...statusOf(service, rollout, rollouts), exceptions };
 }
 
-/** Lists waiting versions, and route rules that bypass the rollout's share in Routes that the caller may list. */
+/** Lists waiting versions, and the rules that bypass the rollout's share. Omits Routes the caller may not list. */
 function exceptionsOf(
   { discovery, guard, rollouts }: Parts,
   caller: Principal,

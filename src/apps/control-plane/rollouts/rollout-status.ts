@@ -86,7 +86,7 @@ export function truncateStatusLines(lines: readonly string[]): string[] {
   return more > 0 ? [...lines.slice(0, MAX_NAMED), `${more} more`] : [...lines];
 }
 
-/** Returns the new version's effective share, allowing for unhealthy versions. After a withdrawal, it is measured. */
+/** Returns the new version's real traffic share, given each version's health. A planned share of 0 is measured. */
 function servedPercentOf(
   { rollout: { spec, use }, members, nowMs }: DetailFacts,
   percent: number,

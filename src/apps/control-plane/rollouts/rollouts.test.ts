@@ -74,7 +74,7 @@ test("at 100 % the new version is compared with the old version's earlier reques
   expect(await service.status()).toMatchObject({ state: "rolled-back", step: 1 });
 });
 
-test("a dependency that fails at 100 % rolls nothing back", async () => {
+test("a dependency that starts failing at the 100 % step causes no rollback", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", { steps: [50, 100] });

@@ -143,7 +143,7 @@ test.each<[MatchSpec, string | undefined]>([
   },
 );
 
-test("neither a guard that is repeated for the host nor a catch-all response causes a warning", () => {
+test("no bypass warning is given if the guarded rule also lists the host, or for a catch-all response", () => {
   const host = "shop.test";
   const rules = [
     { matches: [ADMIN, { ...ADMIN, host }], networks },
@@ -153,7 +153,7 @@ test("neither a guard that is repeated for the host nor a catch-all response cau
   expect(bypassedGuards(compileRouteSpec({ rules }))).toEqual([]);
 });
 
-test("the Route form for an earlier release still serves the rules it can protect, and removes all issuers' claim headers", () => {
+test("a Route converted for an earlier release keeps the rules that the release can protect, and rejects other requests", () => {
   const otherIssuers = [{ ...jwt, issuer: "c", claimHeaders: { user: "sub" } }];
   const route: RouteSpec = {
     errorPages: [{ body: "Sorry" }],
@@ -206,7 +206,7 @@ test.each<[MatchSpec["path"], string]>([
   [{ prefix: "/%40admin" }, "/@admin/a"],
   [{ prefix: "/caf%C3%A9" }, "/caf\xc3\xa9"],
   [{ regex: "/users/[^/]+/keys" }, "/users/a%2Fb/KEYS"],
-])("a guard and a guarded rule for %j cover %s", (path, sent) => {
+])("a guard and a guarded rule for the path %j also protect its variant %s", (path, sent) => {
   const specs = [{ matches: [{ path }], networks }];
   const outcomes = [sent, `/open${sent}`].map((one) => [
     guardsFor(compileRouteSpec({ guards: specs }), { host: "a", path: one }),
@@ -237,7 +237,7 @@ test.each<RouteSpec>([
       { matches: [{ path: { regex: "/\\admin|/[[:digit:]]" }, headers: { v: { regex: "\\z" } } }] },
     ],
   },
-])("the forms of %j for earlier releases are valid and fail closed", (route) => {
+])("the Route %j is converted for earlier releases to valid Routes that fail closed", (route) => {
   for (const kind of ["FilteredRoute", "Route"]) {
     const { backend } = decisionFor(compileRouteSpec(formOf(kind, route)), {
       host: "a",

@@ -84,7 +84,7 @@ export function routeAccess(
       const endpointsOf: EndpointsOf = (key) => {
         const view = discovery.find(key);
         const isJudged = discovery.isSettled && guard.may(caller, "list", key);
-        // A service with rules may need no instances.
+        // Skip a backend service with its own routing rules, because it may work without instances.
         const hasRules = key !== service && routingResources(view?.resources).length > 0;
         return isJudged && !hasRules ? (view?.endpoints() ?? []) : undefined;
       };

@@ -28,7 +28,7 @@ export const ROUTE: ResourceKind<RouteSpec> = {
     if (hasFilterFields(spec) || usesGroups(spec)) return "route-filters";
     return hasLaterFields(spec) ? "route-backends" : undefined;
   },
-  // Agents save all forms, so an earlier release that starts from the saved file also fails closed on guarded rules.
+  // Agents save every form, so an agent of an earlier release that loads the saved file also fails closed.
   deliveredAs(json) {
     const { data } = routeSchema.safeParse(JSON.parse(json));
     if (data === undefined || !(hasFilterFields(data) || hasGuardFields(data))) return undefined;

@@ -93,7 +93,7 @@ test.each([
   expect(withOrders("v1").warnings({ rules })).toEqual(expected);
 });
 
-test("a service without instances exists for as long as it has a Route that needs none", async () => {
+test("a service without instances exists while its Route forwards to another service", async () => {
   const { plane } = withOrders("v1");
   const api = "default/api" as ServiceKey;
   await apply(plane, { rules: [{ backends: [{ service: "orders" }] }] }, "api");

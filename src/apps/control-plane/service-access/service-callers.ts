@@ -5,7 +5,7 @@ import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts"
 import type { Traffic } from "../traffic/traffic.ts";
 import { transportRulesOf } from "./transport-rules.ts";
 
-/** A service may have thousands of plaintext instances. */
+/** Limits the listed instances, because a service may have thousands of plaintext instances. */
 const MAX_NAMED = 10;
 
 /** Reports a service's callers and plaintext instances, for review before enabling strict mode or access rules. */

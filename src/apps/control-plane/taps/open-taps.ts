@@ -3,7 +3,7 @@ import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import { TAP_ENDS_AFTER_MS } from "../../../telemetry/core/tap/tap.ts";
 
-/** With 100 agents and two polls a second per tap, this allows 8,000 messages a second. */
+/** At this limit, taps cause 8,000 messages a second, given 100 agents and two polls a second. */
 const MAX_TAPS = 20;
 
 /** The minimum interval between the starts of a tap's polls. An earlier poll is delayed. */

@@ -15,7 +15,7 @@ import type { TapCodec } from "./tap-service.ts";
 /** The allowance for the bus round trip, added to the time that the other replica waits for its agents. */
 const BUS_MS = 1_000;
 
-/** Enough for all taps of five replicas. */
+/** The limit on concurrent polls from other replicas, enough for all taps of five replicas. */
 const MAX_ANSWERING = 100;
 
 export interface TapPeerRelayOptions extends TopicPeers {

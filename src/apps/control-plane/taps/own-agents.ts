@@ -22,7 +22,7 @@ const MAX_NAMED_GAPS = 10;
 /** Each agent's minimum share of a batch's limit, so that a busy agent among many idle agents is not starved. */
 const LEAST_SHARE = 1 / 20;
 
-/** The timeout for an agent's response. With the bus hop and the poll interval, it stays below a tap's expiry. */
+/** The timeout for an agent's response. A tap must not expire within this, the bus delay and one poll interval. */
 export const TAP_ANSWER_TIMEOUT_MS = 1_500;
 
 export interface OwnAgentsOptions {

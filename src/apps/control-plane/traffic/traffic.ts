@@ -71,7 +71,7 @@ export class Traffic {
     );
   }
 
-  /** Calls `listener` with the traffic sums of all replicas, from both the calling and the serving side. */
+  /** Calls `listener` with each replica's traffic totals, as counted by callers and by serving instances. */
   listen(listener: (sum: ServiceTraffic) => void): void {
     this.#listeners.push(listener);
   }

@@ -145,7 +145,7 @@ export class LoadController {
   }
 
   #received({ replica, count, entries }: FactorMessage): void {
-    // After a failure or partition, two replicas may both compute. The replica with more entries continues.
+    // Two replicas may both compute factors after a failure or partition. The one with more entries continues.
     const isOursBetter =
       this.#sentCount > count || (this.#sentCount === count && this.#options.replicaId < replica);
     if (isOursBetter) return;

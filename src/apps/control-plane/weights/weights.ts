@@ -143,7 +143,7 @@ export class Weights implements RegistryObserver {
     return scale > 1;
   }
 
-  /** The time since the instance's last recovery, or else its first registration, on which all replicas agree. */
+  /** The time since the instance last recovered or first registered, measured with the cluster's clock. */
   #ageMs(key: ServiceKey, { id, firstRegistered = 0 }: Endpoint): number {
     const { registry, clock } = this.#options;
     const record = registry.services.get(key)?.records.get(id);

@@ -73,7 +73,7 @@ export async function startSelfManaged(
   return {
     access: server.access,
     address: () => address.current,
-    // Every replica of this cluster has joined, so a replica that the CA does not list was revoked.
+    // Every replica must join through the CA, so a replica that the CA does not list was revoked.
     isRevoked: (id) => !shared.current.authority.replicas.some((one) => one.replicaId === id),
     respond: (request) => protocol.respond(request, report),
     redundancy(aliveIds) {
@@ -114,7 +114,7 @@ async function meetPeers(options: SelfManagedOptions, cleanup: CleanupStack): Pr
   const exclusion = new ExclusionRecord(shared, stateDir, log);
   cleanup.defer(exclusion.follow());
   cleanup.defer(() => stopped.abort());
-  // Each port of each peer adds a listener.
+  // Lift the listener limit, because probing each port of each peer adds an abort listener.
   setMaxListeners(0, stopped.signal);
   const send = grpcPeerTransport(stopped.signal);
   const protocol = new PeerProtocol({ replicaId, shared, send, onExcluded: exclusion.exclude });

@@ -3,11 +3,11 @@ import type {
   ServiceAgent,
 } from "../../../../discovery/core/drain-state/drain-barrier.ts";
 
-/** The versions of a service that carry a change of one of its resources. */
+/** The first versions of a service's record and endpoints that include a resource change. */
 export interface CarryingVersions {
   readonly record: number;
   readonly endpoints: number;
-  /** The capability that agents need to apply the resource; `undefined` if defaults and endpoints carry it. */
+  /** The capability that agents need to apply the resource; `undefined` if the resource needs none. */
   readonly capability: string | undefined;
 }
 

@@ -7,7 +7,7 @@ export interface StorePosition {
   readonly lastRevision: number;
 }
 
-/** A replica's local state from before it read the shared store. */
+/** What a replica knew about the shared store before reading it. */
 export interface KnownStoreState extends StorePosition {
   readonly latest: readonly Revision[];
 }

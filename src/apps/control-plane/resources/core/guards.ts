@@ -10,7 +10,7 @@ const GUARD_KINDS: readonly string[] = ["Access", "BackendTls", "Rights"];
 /** Matches the change count at the end of a `changeId`. Request ids never contain `#`. */
 const COUNT = /#(\d{1,12})$/;
 
-/** Lists revisions newest first. */
+/** A history whose `kept` method returns a resource's revisions, newest first. */
 export interface RetainedRevisions {
   kept(key: ResourceKey): readonly Revision[];
 }

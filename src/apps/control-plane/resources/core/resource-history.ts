@@ -31,7 +31,7 @@ export class ResourceHistory {
     return this.#lastRevision;
   }
 
-  /** 0 for none. */
+  /** The highest leader term seen; 0 if there was none. */
   get highestTerm(): number {
     return this.#terms.highest;
   }
@@ -73,7 +73,7 @@ export class ResourceHistory {
     return this.of(key).find((one) => withoutCount(one.changeId) === changeId);
   }
 
-  /** Returns all retained revisions, oldest first. A replay in this order accepts the same leader terms. */
+  /** Returns all retained revisions, oldest first, so that replaying them rejects none for its leader term. */
   revisions(): Revision[] {
     return [...this.#histories.values()].flat().sort((a, b) => a.revision - b.revision);
   }

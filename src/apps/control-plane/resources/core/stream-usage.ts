@@ -42,7 +42,7 @@ export class StreamUsage {
     return usage;
   }
 
-  /** Returns the greatest depth, up to `limit`, at which the stored superseded messages fit in `bytes`. */
+  /** Returns the most revisions per key, up to `limit`, for which the superseded messages fit in `bytes`. */
   depthWithin(bytes: number, limit: number): number {
     return this.#depthWithin(bytes, limit, (messages, age) => messages[age]);
   }

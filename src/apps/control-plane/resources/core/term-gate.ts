@@ -2,7 +2,7 @@
 export class TermGate {
   #highest = 0;
 
-  /** 0 for none. */
+  /** The highest term seen; 0 if there was none. */
   get highest(): number {
     return this.#highest;
   }

@@ -131,7 +131,7 @@ export function fileBytes(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), fileChunks(content));
 }
 
-/** Version 1 allows a downgrade to release 0.1. Versions 3 and 4 stop older servers that would ignore route guards. */
+/** Picks the file version: 1 allows a downgrade to 0.1; 3 and 4 stop older servers that ignore route guards. */
 function formatFor({ revisions }: SavedResources): FileFormat {
   if (revisions.every(isPlainPolicy)) return { ...POLICY_FILE, version: 1 };
   const routes = revisions.filter(({ key }) => splitResourceKey(key).kind === ROUTE_KIND);

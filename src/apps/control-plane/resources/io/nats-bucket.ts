@@ -22,7 +22,7 @@ import type { ValueSigner } from "../resource-store.ts";
 import { type ParsedRevision, revisionFromJson, revisionToJson } from "./stored-json.ts";
 import { StreamFeed } from "./stream-feed.ts";
 
-/** The key of the padding that reserves storage, also used by earlier releases. Resource keys have a dot. */
+/** The key of the padding that reserves storage. Earlier releases use it too. Only resource keys contain a dot. */
 export const RESERVE_KEY = "rehearsal";
 
 /** The overhead of a NATS message beyond key and value: the rest of the subject, headers and framing. */
@@ -93,7 +93,7 @@ export class NatsBucket {
     return state;
   }
 
-  /** Assigns the stream an identity above `former`, so that replicas adopt its content without a fork check. */
+  /** Gives the stream an identity above `former`, so that replicas accept its content even if theirs differs. */
   async markRepaired(former: number): Promise<void> {
     const identity = Math.max(this.#newIdentity(), this.#identity + 1, former + 1);
     await this.stream.update({ description: `${descriptionOf(identity)} repaired` });

@@ -77,7 +77,7 @@ export class NatsFollower {
   /** Compares this copy with the stream, and reads all of it again when anything is unexpected. */
   async check(bucket: NatsBucket): Promise<void> {
     if (!this.isSuspect && this.#reading === undefined) {
-      // Captured before the request, because this replica can learn of newer revisions before the response.
+      // Capture the local state first, because this replica can learn of newer revisions while it awaits the response.
       const { found: former, history } = this;
       const { lastRevision } = history;
       const { count } = bucket.usage;
@@ -152,7 +152,7 @@ export class NatsFollower {
     // The watch may have come from a NATS server that is still catching up.
     const isPartial = why !== "" && bucket.usage.count < found.messageCount;
     if (why !== "" && attempt < MAX_READS) {
-      // A concurrent write may have removed a revision before it was read, while its successor is still in flight.
+      // Read again if the stream has changed: a concurrent write may have removed a revision before it was read.
       const { lastRevision } = await bucket.state();
       this.#expectConnection(connection);
       if (isPartial || lastRevision !== found.lastRevision)
@@ -164,7 +164,7 @@ export class NatsFollower {
     this.untrusted = this.alarm === "" ? undefined : read;
     this.#surplus = Math.min(0, found.messageCount - bucket.usage.count);
     if (this.alarm !== "") return this.#distrust(read);
-    // Merge in older history, and this replica's writes during the read.
+    // Keep the older history, and the revisions that this replica wrote during the read.
     for (const own of found.identity === identity ? history.revisions() : []) read.record(own);
     this.history = read;
     this.identity = found.identity;

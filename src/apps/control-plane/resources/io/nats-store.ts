@@ -183,7 +183,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       }
       await bucket.markRepaired(identity);
       this.#copy.isVouchedFor = true;
-      // A read in flight may have begun before the stream was marked as repaired.
+      // Check twice, because the first call may join a read that began before the stream was marked as repaired.
       await this.#copy.check(bucket);
       this.markSuspect();
       await this.#copy.check(bucket);
@@ -252,7 +252,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     // The change may already be stored by an attempt whose response was lost, or by the caller's own retry.
     const made = this.history.findByChangeId(decided);
     if (made !== undefined) return made;
-    // Repeating a write that may have been stored could undo a later change.
+    // Give up if the key has changed since an uncertain write, because repeating the write could undo that change.
     if ((doubt.previous ?? previous) !== previous) return undefined;
     if (deadline.isExpired) return undefined;
     const present = this.history.get(key);
@@ -300,7 +300,7 @@ export class NatsStore implements ResourceStore, SharedStore {
 
   #unwritable(): MeshError {
     const { problem, problemKind } = this.state;
-    // An earlier attempt of the same write may have been sent.
+    // Report the outcome as unknown, because an earlier attempt of the same write may have been sent.
     const outage = problemKind === "no-quorum" && this.wasRead && outageInfo(true);
     return new MeshError("STORAGE_FAILED", problem, { retryAfterMs: 2_000, ...outage });
   }

@@ -52,7 +52,7 @@ test("a server with its own policies refuses to start with NATS, and names the f
   expect(readResourceFile(moved)).toMatchObject([{ key: policyOf(key) }]);
 });
 
-test("a server with policies of a cluster refuses to start alone", async () => {
+test("a standalone server refuses to start with the policy file of a cluster", async () => {
   const folder = scratchFolder();
   const alone = open(folder);
   await apply(alone);

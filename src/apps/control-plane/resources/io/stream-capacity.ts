@@ -79,13 +79,13 @@ export class StreamCapacity {
   }
 
   async #search(): Promise<void> {
-    // NATS removes messages that exceed a new `max_bytes`, so every probe stays well above the stream's size.
+    // NATS removes messages that exceed a new `max_bytes`, so only try values well above the stream's size.
     const leastBytes = this.#usedBytes + Math.min(this.#usedBytes + MIB, 16 * MIB);
     let low = Math.max(leastBytes, this.#grantedBytes);
     let high = Math.max(ENOUGH_BYTES, low);
     let granted = 0;
     try {
-      // Search downwards, so that a `max_bytes` left behind by a crash is more than half of the real capacity.
+      // Start high: a crash leaves the last accepted `max_bytes` in place, which then exceeds half of the capacity.
       let bytes = high;
       do {
         if (await this.#isGranted(bytes)) [low, granted] = [bytes, bytes];

@@ -22,7 +22,7 @@ const RAISE_AFTER_MS = 60 * 60 * 1_000;
 /** The history depth is raised only up to this share of the byte budget, so that it does not oscillate. */
 const RAISE_UP_TO_SHARE = 0.75;
 
-/** More would only queue in NATS. */
+/** More concurrent removals would only queue in NATS. */
 const REMOVALS_AT_ONCE = 64;
 
 export interface StreamStorageOptions {
@@ -189,7 +189,6 @@ export class StreamStorageManager {
     const { stream, usage, limits, watchedRevision } = this.#bucket;
     if (!limits.allowsRemoval) {
       const below = Math.min(usage.firstWithin(this.#leastDepth), watchedRevision);
-      // Below 2, NATS would purge everything.
       if (below > 1) await stream.purge({ below });
       return;
     }
@@ -204,7 +203,7 @@ export class StreamStorageManager {
     if (usage.depth >= MAX_REVISIONS || nowMs - this.#steady.sinceMs < RAISE_AFTER_MS) return;
     this.#steady.sinceMs = nowMs;
     this.#capacity.scheduleRemeasure(true);
-    // On such a server, each later reduction of the depth would leak storage permanently.
+    // Do not raise the depth on a server that miscounts trimming: each later reduction would leak storage.
     if (stream.miscountsTrimming && !limits.allowsRemoval) return;
     const limit = Math.min(MAX_REVISIONS, 2 * usage.depth);
     const depth = usage.depthToGrowWithin(RAISE_UP_TO_SHARE * this.#budgetBytes, limit);

@@ -18,7 +18,7 @@ export class UnidentifiedCalls {
   readonly #calls = new Map<string, UnidentifiedCall>();
   total = 0;
 
-  /** @param count 0 for a stream that is still open */
+  /** @param count the number of new calls; 0 refreshes the entry of an open stream */
   add(call: Omit<UnidentifiedCall, "count">, count: number): void {
     const key = `${call.verb} ${call.target} ${call.host} ${call.caller}`;
     const before = this.#calls.get(key)?.count ?? 0;

@@ -42,7 +42,7 @@ const MIN_REQUESTS = 50;
 /** Smaller latency differences are attributed to the network and the scheduler. */
 const LATENCY_SLACK_MS = 2;
 
-/** The rate increase that tests of a single operation, or of client errors, must rule out. Less would take too long. */
+/** The error rate increase that tests of one operation or of client errors detect. A finer test takes too long. */
 export const COARSE_GAP = 0.1;
 
 /** An operation with at least this share of the requests must pass individually. */
@@ -51,7 +51,7 @@ const FREQUENT = 0.05;
 /** Caps the old version's assumed error rate, so that a fix can pass but an equally broken version cannot. */
 const MOST_FAILED = 0.9;
 
-/** `good` and `good + gap` lie on opposite sides of `1 - quantile`. */
+/** `good` and `good + gap` are shares of slow requests just below and just above `1 - quantile`. */
 const LATENCY_TESTS = [
   { name: "median", quantile: 0.5, good: 0.4, gap: 0.2 },
   { name: "90th percentile", quantile: 0.9, good: 0.07, gap: 0.07 },
@@ -65,7 +65,7 @@ interface Pair {
 
 interface Test {
   readonly hypotheses: Hypotheses;
-  /** The hypotheses for passing a single operation. They also detect a severe fault sooner. */
+  /** Looser hypotheses, which a single operation must pass. They also detect a severe fault sooner. */
   readonly coarse: Hypotheses;
   readonly most?: number;
   /** A latency test, which counts only successful requests. */
@@ -111,7 +111,7 @@ export function compareVersionSamples(
   const frequent = [...old].filter(([, { requests }]) => requests >= FREQUENT * oldTotal.requests);
   const lagging = (needsEach && pairs.length > 1 ? frequent : []).find(([operation]) => {
     const own = pairs.filter((pair) => pair.operation === operation);
-    // A route rule may keep an operation away from the new version.
+    // Skip an operation without samples, because a route rule may keep it away from the new version.
     return (
       own.length > 0 && ![errors, ...others].every((test) => passes(alone(test), own, isRepair))
     );
@@ -192,7 +192,7 @@ function errorTest(how: string, badOf: (one: Sample) => number): Pick<Test, "sha
   };
 }
 
-/** Counts the successes slower than `limitMs`, excusing requests that the old version would have failed. */
+/** Counts successes slower than `limitMs`. Excludes as many requests as the old version would have failed. */
 function slowShares({ fresh, old }: Pair, limitMs: number): Shares {
   const first = halfBucketOf(limitMs) + 1;
   const [hits, count, oldCount] = [successesOf(fresh, first), successesOf(fresh), successesOf(old)];

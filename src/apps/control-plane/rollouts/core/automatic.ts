@@ -86,7 +86,7 @@ function isStandingIn(spec: RolloutSpec, { members }: RolloutContext): boolean {
   return mayReturn || (!isRolloutFinished(spec) && spec.percent !== 100);
 }
 
-/** Ignores the weight, because a version that waits for its rollout has none. */
+/** Checks only the health state, because a version that waits for its rollout has the weight 0. */
 function isUp({ state }: RolloutContext["members"][number]): boolean {
   return state === "healthy";
 }

@@ -6,8 +6,8 @@ import { COARSE_GAP, FALSE_ALARM, type Tolerance, type Verdict } from "./analysi
 import { evidenceOfBad, type Share } from "./share-test.ts";
 
 /**
- * Fails a version that leaves clearly more TCP connections or WebSockets without data than the old version. Such connections
- * count as successful requests, because only a comparison shows whether the protocol expects a reply.
+ * Fails a new version that drops or never answers clearly more TCP connections or WebSockets than the old version. Such
+ * connections count as successful requests, because only a comparison shows whether the protocol expects a reply.
  */
 export function connectionFailure(
   fresh: ConnectionCounts,
@@ -16,7 +16,7 @@ export function connectionFailure(
   falseAlarm: number = FALSE_ALARM,
 ): Verdict | undefined {
   const isOneWay = old.sentBytes > 0 && old.receivedBytes === 0;
-  // If both sides close after one message, timing decides between `dropped` and `unanswered`.
+  // No verdict: if both sides close after one message, only timing makes a connection `dropped` or `unanswered`.
   if (isOneWay && 2 * silentCount(old) > closedCount(old)) return undefined;
   const shareOf = (counts: ConnectionCounts): Share => ({
     // Some of the closed connections may have been opened before the step.

@@ -51,7 +51,7 @@ export class OutageFilter {
   }
 
   /**
-   * Filters a batch. A batch with failures is held until it is known not to be the start of an outage.
+   * Drops batches from outages. A batch with failures is delayed until it is clear that no outage has begun.
    * @param percent the new version's share, below 100
    * @returns the batches to include in the comparison, in order
    */
@@ -90,7 +90,7 @@ function isSpillover({ fresh, old }: Tallies, percent: number): boolean {
   const standardError = Math.sqrt(ratio * (fresh.requests + old.requests));
   const isDiverted = excess > Math.max(MIN_FAILURES, 3 * standardError) && excess <= 2 * old.failed;
   const isShared = rateOf(old) >= DEGRADED && rateOf(fresh) >= rateOf(old) / 2;
-  // A version that does not even answer its own share of the requests is itself faulty.
+  // A new version with less than half of its expected successes is faulty, even during an outage.
   const answersShare = fresh.requests - fresh.failed >= (ratio * (old.requests - old.failed)) / 2;
   return isDiverted && isShared && answersShare;
 }

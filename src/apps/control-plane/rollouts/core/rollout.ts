@@ -8,7 +8,7 @@ import {
 } from "./transitions.ts";
 import { hasHealthyInstance } from "./versions.ts";
 
-/** For how long one version may have no healthy instance while the other has. */
+/** How long one version may lack a healthy instance while the other version has one. */
 const MAX_GONE_MS = 60_000;
 
 /** How long each version has lacked a healthy instance, in milliseconds; 0 if the condition does not hold. */
@@ -37,7 +37,7 @@ export function comparisonOf(spec: RolloutSpec, traffic: StepTraffic, nowMs: num
       errorIncrease: spec.errorIncrease,
       latencyRatio: spec.latencyRatio,
       baseline: spec.step === last ? (spec.baseline ?? NO_BASELINE) : undefined,
-      // Require each operation to pass only in the second-last step: small shares would take too long.
+      // Test operations individually only in the second-last step; earlier steps get too few requests.
       needsEach: spec.step === last - 1,
     },
     nowMs,

@@ -14,7 +14,7 @@ export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Samples
   const rowsAt = Map.groupBy(all, ({ endpoint }) => endpoint);
   return traffic.endpoints.map((attempts) => {
     const own = rowsAt.get(attempts.id) ?? [];
-    // A very large report omits the endpoint from its rows.
+    // Very large reports have no request rows per endpoint, so fall back to the endpoint's attempt counts.
     const isWhole = countOf(own) >= attempts.succeeded - attempts.clientErrors;
     const rows = isWhole ? own : requestsOfAttempts([attempts]);
     const lastFailures = rows.filter(({ outcome: how }) => !isAnswered(how) && how !== "abandoned");
@@ -24,7 +24,7 @@ export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Samples
   });
 }
 
-/** Distributes retried attempts over the operations in proportion to the requests, because reports omit the operation. */
+/** Reports omit the operation of retried attempts, so they are split among operations by request count. */
 function retriedRows(count: number, all: readonly RequestCount[]): RequestCount[] {
   if (count <= 0) return [];
   const row = { ...RESULT_OF_ATTEMPT.failure, endpoint: "", latency: [], latencySumMs: 0 };

@@ -21,7 +21,7 @@ export interface Hypotheses {
   readonly gap: number;
 }
 
-/** The standard errors added to the old version's estimated share before the new version can fail against it. */
+/** The safety margin, in standard errors, added to the old version's estimated share of bad requests. */
 const CAUTION = 2;
 
 /**
@@ -46,14 +46,14 @@ export function poolShares(parts: readonly Shares[]): Shares {
 
 /** Returns the log-likelihood ratio that the new version is bad, against an upper bound of the old version's share. */
 export function evidenceOfBad({ fresh, old }: Shares, { good, gap }: Hypotheses): number {
-  // Real errors come in bursts, so one or two are weak evidence even against a flawless old version.
+  // Assume a minimum error rate for the old version, because one or two errors are weak evidence of a fault.
   const base = Math.max(good, gap / 10, upperBound(old));
   return base + gap >= 1 ? 0 : logRatio(fresh, base, base + gap);
 }
 
 /**
- * Returns the log-likelihood ratio that the new version is good; infinite if no share could be worse by the gap.
- * @param most caps the old version's estimated share
+ * Returns the log-likelihood ratio that the new version is good; infinite if the unacceptable share reaches 100 %.
+ * @param most caps the old version's estimated share of bad requests
  */
 export function evidenceOfGood(
   { fresh, old }: Shares,

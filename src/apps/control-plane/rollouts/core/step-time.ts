@@ -1,7 +1,7 @@
 /** A longer gap between two responses means that the traffic has stopped. Reports alone can be a few seconds late. */
 const MIN_GAP_MS = 5_000;
 
-/** The tolerated gap between responses, as a share of the step time. Long steps suit low-traffic services. */
+/** The longest tolerated gap between responses, as a share of the step time, so long steps allow sparse traffic. */
 const GAP_SHARE = 0.25;
 
 /** Measures a step by the time in which the new version answered requests, because an idle version proves nothing. */

@@ -41,7 +41,7 @@ export interface ComparisonOptions extends Tolerance {
 /** The sliding window for "the last minute", which covers 30 to 60 seconds. */
 const LAST_MINUTE: WindowOptions<Counts> = { sliceMs: 30_000, pastSlices: 1, newSlice: noCounts };
 
-/** Callers' counts decide, because they include lost requests, unless instances count this many times more. */
+/** Callers' counts include lost requests, so they are used unless instances count this many times more requests. */
 const SERVED_LEAD = 2;
 
 /** Each agent reports at most 100 operations, but different agents may report different ones. */
@@ -151,7 +151,7 @@ export class StepTraffic {
     { baseline, needsEach, ...tolerance }: ComparisonOptions,
     nowMs: number,
   ): Comparison {
-    // A replica that started during the rollout has only the stored sum of all operations.
+    // A replica that started during the rollout has no baseline per operation, so it compares the stored totals.
     const stored = baseline?.[side];
     const isSum = stored && 2 * totalOf(this.#earlier[side]).requests < stored.requests;
     const before = stored && (isSum ? new Map([["", stored]]) : this.#earlier[side]);

@@ -31,7 +31,7 @@ export function toStartedRollout(
     ...former.from,
     ...(isPromotedOrAdopted(former) ? [former.to] : []),
   ];
-  // Detect a manual redeployment of the replaced version. If it stayed retired, the new version would get all requests.
+  // If no old version runs, the version retired last may have been redeployed by hand, and must serve again.
   const isBack =
     former?.state === "promoted" &&
     withRole({ to, retired: kept, from: known }, "old", members).length === 0;

@@ -60,7 +60,7 @@ export function withoutVersions(all: readonly Labels[], others: readonly Labels[
   return all.filter((labels) => !texts.has(labelsText(labels)));
 }
 
-/** Drops the selectors that match an instance of `to`, as `track=canary` might match an instance of `version=v3`. */
+/** Drops the versions that match an instance of `to`. One instance can match `track=canary` and `version=v3`. */
 export function versionsDisjointFrom(
   to: Labels,
   all: readonly Labels[],

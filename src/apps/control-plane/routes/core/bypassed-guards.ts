@@ -80,7 +80,10 @@ function isCatchAll({ path, conditions }: Match<Rule>): boolean {
   return path === "" && conditions.length === 0;
 }
 
-/** @param overlaps all between the same two rules. @returns `undefined` if other rules capture all affected requests */
+/**
+ * Warns that a rule bypasses a guarded rule; `undefined` if other rules capture all affected requests.
+ * @param overlaps the overlaps between one pair of rules
+ */
 function describe(overlaps: readonly Overlap[], index: ServiceRules["index"]): string | undefined {
   let doubt: string | undefined;
   for (const { guarded, rival, lost } of overlaps) {

@@ -123,7 +123,7 @@ function hasPath({ pathKind, path: own, pattern }: AnyMatch, path: string): bool
   return pattern?.test(path) ?? (pathKind === "exact" ? own === path : isUnderPrefix(own, path));
 }
 
-/** Returns the literal prefix shared by all paths of the match, each taken with a trailing slash. */
+/** Returns the literal text with which every matching path starts, once a slash is appended to the path. */
 function startOf(match: AnyMatch): string {
   const known = literalStarts.get(match);
   if (known !== undefined) return known;

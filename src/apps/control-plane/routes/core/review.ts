@@ -56,7 +56,10 @@ export function mistakenSyntax({ rules, index }: ServiceRules): string[] {
   return [...new Set(groups), ...foreign];
 }
 
-/** Warns about filters that protect less than they seem to, or fail all requests. @param judged as in `emptyBackends` */
+/**
+ * Warns about filters that protect less than they seem to, or that fail all requests.
+ * @param judged returns `undefined` for a service whose health is not to be checked
+ */
 export function weakGuardWarnings(
   rules: ServiceRules,
   known: EndpointsOf,

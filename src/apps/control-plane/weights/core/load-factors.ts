@@ -49,7 +49,7 @@ export function nextFactors(
     if (atMs !== nowMs) continue;
     const { level: former, error: formerError, factor } = present(id) ?? NEUTRAL;
     const error = clampLevel(usualLogMs - logMs) - former;
-    // Use at least the median variance: a sample that missed the rare slow requests understates its own.
+    // Use at least the median variance, because a sample without the rare slow requests underestimates the variance.
     const noise = Math.max(variance, usualVariance) + usualVariance / costs.size + BASE_VARIANCE;
     // Only an error that persists for two rounds raises the gain, so a single burst or pause has little effect.
     const lasting = error * formerError > 0 ? Math.min(error ** 2, formerError ** 2) : 0;

@@ -71,8 +71,8 @@ export interface Assignment {
 }
 
 /**
- * Builds an endpoint list that all xDS clients accept. The list has no duplicate address, and only endpoints of the
- * best class, because gRPC clients use every listed endpoint. Other endpoints appear only for sessions.
+ * Builds an endpoint list that all xDS clients accept, without duplicate addresses. gRPC clients use every listed
+ * endpoint, so only the best-ranked endpoints are listed. Other endpoints appear only for existing sessions.
  */
 export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRules): Assignment {
   const usable = usableOf(endpoints, rules);
@@ -149,7 +149,7 @@ function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | und
   return speaksMeshTls(endpoint) ? { ...member, isMarked: true } : member;
 }
 
-/** Names the locality by registered priority, not rank, so connections survive when another priority empties. */
+/** Names a locality after the registered priority, so that the name stays when another priority has no endpoints. */
 function localityOf(
   { locality, weight }: Endpoint,
   priority: number,

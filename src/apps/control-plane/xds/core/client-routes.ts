@@ -147,7 +147,7 @@ function ignoredSplitSettings({ split }: Rule, { service: own }: ServiceRules): 
 
 function ignoredHandlingSettings(client: XdsClientKind, rule: Rule, rules: ServiceRules): string[] {
   const { spec, handling } = rule;
-  // `sticky` applies only to splits, so `ignoredSplitSettings` reports it.
+  // Omit `sticky` here: it applies only to splits, so `ignoredSplitSettings` reports it.
   const whole = ignoredFields(isEnvoy(client) ? "envoy" : "xdsGrpc", {
     ...(rule === rules.fallback ? rules.spec : spec),
     sticky: undefined,

@@ -56,8 +56,8 @@ function outliersOf({ client, hasSpare }: ClusterContent): Cluster["outlierDetec
 }
 
 /**
- * The statuses at which sessions stay. `UNHEALTHY` can only mean ejected, as unhealthy endpoints are never listed. It
- * is included so that one user's errors do not move other users' sessions.
+ * The health statuses at which an endpoint keeps its sessions. `UNHEALTHY` means ejected here, because unhealthy
+ * endpoints are never listed. It is included so that one user's errors do not move other users' sessions.
  */
 const SESSIONS_STAY = {
   statuses: [

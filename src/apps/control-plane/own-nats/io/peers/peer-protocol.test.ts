@@ -137,7 +137,7 @@ test("altered requests and replayed responses are rejected", async () => {
 });
 
 test.each(["a", "b"] as const)(
-  "a founder restored from an early backup receives the cluster's CA state when replica %s runs the check",
+  "the first replica, restored from an old backup, receives the current CA state when replica %s runs the check",
   async (caller) => {
     const { start } = aNetwork();
     const replicas = {

@@ -42,7 +42,7 @@ export interface PeerProtocolOptions {
   readonly onExcluded: (reason: string) => void;
 }
 
-/** Both sides of a direct check. The replica with the newer CA state passes that state on, so that NATS can reconnect. */
+/** Sends and answers direct checks between replicas. Both adopt the newer CA state, so that NATS can reconnect. */
 export class PeerProtocol {
   readonly #options: PeerProtocolOptions;
   readonly #runId = randomUUID();
