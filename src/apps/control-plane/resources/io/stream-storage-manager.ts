@@ -189,6 +189,7 @@ export class StreamStorageManager {
     const { stream, usage, limits, watchedRevision } = this.#bucket;
     if (!limits.allowsRemoval) {
       const below = Math.min(usage.firstWithin(this.#leastDepth), watchedRevision);
+      // NATS would purge everything if `below` were less than 2.
       if (below > 1) await stream.purge({ below });
       return;
     }
