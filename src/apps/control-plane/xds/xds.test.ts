@@ -107,7 +107,7 @@ test("endpoints are sent again after each change of their cluster", async () => 
   ]);
 });
 
-test("a proxy receives endpoint changes individually, and a full endpoint list only when a priority group is added", async () => {
+test("a proxy receives endpoint changes individually, and a new list only when the endpoint groups change", async () => {
   register(1, 2);
   const proxy = aProxy(plane);
   expect(proxy.resourcesOf("member")).toEqual(["10.0.0.1:8080*100, 10.0.0.2:8080*100"]);

@@ -207,7 +207,7 @@ test("the import plan reports a reason for each skipped Service or endpoint", ()
   );
 });
 
-test("an imported instance's hash ignores operator drains and weights, unless its pod is terminating", () => {
+test("an imported instance's hash ignores the weight, and ignores a drain unless the pod is terminating", () => {
   const { instances } = new Cluster().slice(aSlice("shop-a", "p1 p2!"));
   const alike = [...instances.values()].map((instance) =>
     (["healthy", "draining"] as const).map(

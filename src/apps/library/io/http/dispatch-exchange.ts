@@ -133,6 +133,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     return headerValue(this.#options.headers, name);
   }
 
+  /** Never called, because the library ignores the `maxBody` filter. */
   limitBody(): boolean {
     return false;
   }
