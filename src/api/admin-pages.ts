@@ -27,7 +27,7 @@ export interface AdminPages {
     })[];
   };
   readonly findings: readonly Finding[];
-  /** The gateways, by the names that they have as callers in `traffic`. */
+  /** The names under which the gateways appear as callers in `traffic`. */
   readonly gateways: { readonly gateways: readonly string[] };
   readonly traffic: { readonly services: readonly ServiceRow[] };
   /** Per-minute values for the last hour, oldest first, by `NAMESPACE/NAME`. */

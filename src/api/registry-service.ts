@@ -92,7 +92,7 @@ export interface RegistryService {
   readonly isRestored: boolean;
   /** @param read decodes the registration; an error that it throws also counts as a rejected registration */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
-  /** Why callers will not reach an instance that `caller` has just registered. */
+  /** Returns the reasons why clients will be unable to reach an instance that `caller` has just registered. */
   warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
   /** Checks a permission, for protocols that act on a registration without calling the other methods. */
   checkRight(caller: Principal, verb: Verb, target: ServiceKey | LeaseKey): void;
@@ -118,8 +118,8 @@ export interface RegistryService {
   /** Resolves after the removal is journaled. @returns the id of the removed registration */
   deregister(caller: Principal, lease: LeaseKey): Promise<string>;
   /**
-   * Defers a deregistration until an unreachable replica sends the instance that `find` looks up. Applies only if the
-   * instance registered before this call.
+   * Deregisters the instance that `find` returns, once its state arrives from a replica that is unreachable now. An
+   * instance that registered after this call is kept.
    */
   deregisterOnArrival(caller: Principal, key: string, find: () => InstanceRecord | undefined): void;
   /** An operator's deregistration, which the client cannot undo. */

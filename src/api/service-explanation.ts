@@ -69,7 +69,7 @@ export interface EndpointExplanation {
     readonly idleMs: number;
     readonly errorRate: number;
     readonly ageMs: number;
-    /** Whether `adaptive` has consumed this report. A report guides one request, whose response brings the next one. */
+    /** Whether the `adaptive` policy has used this report. Each report is used for only one request. */
     readonly isUsed: boolean;
   } | null;
 }

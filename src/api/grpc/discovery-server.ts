@@ -126,7 +126,7 @@ const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/;
 const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
 
 class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
-  /** True for data plane agents, because drains stop waiting for an agent that half-closes its stream. */
+  /** Set for data plane agents. Their half-close must be confirmed, because it makes drains stop waiting for them. */
   confirmsHalfClose = false;
   readonly #caller: Principal;
   #session: WatchSession | undefined;

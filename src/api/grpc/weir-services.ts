@@ -22,7 +22,6 @@ export function weirServices(options: {
   readonly admin: AdminService;
   readonly traffic: TrafficService;
   readonly policies: PolicyService;
-  /** Default: none. */
   readonly alarms?: () => AlarmReport;
   readonly health: HealthRegistry;
 }): GrpcService[] {

@@ -5,7 +5,7 @@ import type { ClientCertificate } from "../../shared/tls/certificates.ts";
 /** An agent that takes longer to respond is considered unhealthy. */
 const TIMEOUT_MS = 2_000;
 
-/** Far more than the listing of 100,000 endpoints. */
+/** Far larger than a page that lists 100,000 endpoints. */
 const MAX_PAGE_BYTES = 256 * 1_024 ** 2;
 
 export interface AgentPageAccess {

@@ -4,6 +4,6 @@ import { adaptCommandsToInstall } from "./as-installed.ts";
 test.each([
   [{ npm_execpath: "/npm" }, "  npx weir server"],
   [{}, "  weir server"],
-])("with the environment %j, the next command is %s", (env, line) => {
+])("with the environment %j, a suggested command is printed as %s", (env, line) => {
   expect(adaptCommandsToInstall("  npx weir server", { env })).toBe(line);
 });

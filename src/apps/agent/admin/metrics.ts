@@ -32,7 +32,7 @@ export interface MetricsInput {
   /** The request outcome counts of each inbound port. */
   readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
   readonly inFlight: number;
-  /** Whether a local port of each TCP service refuses connections. */
+  /** For each TCP service, whether one of its local ports refuses connections. */
   readonly closedUpstreams?: readonly (readonly [ServiceKey, boolean])[];
   readonly rejectedCount?: number;
   readonly unroutedCount?: number;

@@ -30,7 +30,7 @@ export interface ApplicationOptions extends ProxyOptions {
   readonly choosePorts?: (config: ApplicationConfig) => PortChoice;
 }
 
-/** A proxy for local applications. It has no configuration applied until `start` is called. */
+/** A proxy for local applications. It has no configuration until `start` is called. */
 export interface Application {
   readonly proxy: MeshProxy;
   /** The configuration in effect. */

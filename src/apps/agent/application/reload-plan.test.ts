@@ -31,7 +31,7 @@ test.each([
     [],
   ],
 ])(
-  "from %j to %j: %j is applied, and %j needs a restart",
+  "reloading from %j to %j applies %j, and needs a restart for %j",
   (before, after, applied, needRestart) => {
     const plan = planApplicationReload(config(before), config(after));
     expect([plan.applied.toSorted(), plan.needRestart.toSorted()]).toEqual([

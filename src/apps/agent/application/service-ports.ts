@@ -73,7 +73,7 @@ export class ServicePorts {
     return [...this.#ports.values()].flatMap(({ problem }) => problem ?? []);
   }
 
-  /** Whether any port of each TCP service refuses connections. */
+  /** Returns, for each TCP service, whether one of its local ports refuses connections. */
   closedUpstreams(): Map<ServiceKey, boolean> {
     const closed = new Map<ServiceKey, boolean>();
     for (const [{ service }, { isTcp, isAccepting, problem }] of this.#ports)

@@ -7,7 +7,7 @@ const LIVE: readonly string[] = liveKeysOf(gatewaySchema.shape);
 const PORTS = ["http", "https", "listeners", "redirect", "redirectPort"];
 const CERTIFICATES = ["httpsCert", "httpsKey", "certificates"];
 
-/** A new port must not expose the previous Route, or accept connections without the PROXY header that it expects. */
+/** Port changes wait for these settings, or a new port could expose the old Route or ignore PROXY headers. */
 const DEPENDENTS: Dependents = { namespace: PORTS, route: PORTS, proxyProtocol: PORTS };
 
 /**

@@ -27,7 +27,7 @@ import { machinePages, type ProgramView, programView } from "./pages.ts";
 import { type OpenProgram, Programs } from "./programs.ts";
 import { requireSvid, ServiceIdentity } from "./service-identity.ts";
 
-/** Settings that the process reads only at startup. If one changes, a reload applies no entry changes. */
+/** Settings that the process reads only at startup. If one of them changes, a reload leaves all programs unchanged. */
 const FIXED_FOR_ALL: readonly string[] = [
   "controlPlane",
   "stateDir",

@@ -53,7 +53,7 @@ export class Programs {
   readonly #deps: ProgramsDependencies;
   readonly #backoff: Backoff;
   #programs: readonly Program[] = [];
-  /** Start attempts, and removed entries that are draining or still have open connections. */
+  /** The pending background work: start attempts, and removed entries that still drain or have open connections. */
   readonly #background = new Set<Promise<void>>();
   #cancelRetry: (() => void) | undefined;
   #isStopped = false;
@@ -78,7 +78,7 @@ export class Programs {
     if (first !== undefined && !this.#programs.some(hasHope)) throw first.problem;
   }
 
-  /** Tries to start the entries that are not running, each in its own change. Schedules a retry for those that fail. */
+  /** Starts each entry that is not running, in a separate `Change`. Schedules a retry for entries that fail. */
   async startWaiting(
     signal?: AbortSignal,
   ): Promise<Required<Omit<SettingsReloadResult, "needRestart">>> {
@@ -221,7 +221,7 @@ export class Programs {
     void work.then(() => this.#background.delete(work));
   }
 
-  /** The change ends when the instances have drained. Open connections may outlast it, up to `closeTimeout`. */
+  /** The reload completes when the instances have drained. Connections may stay open longer, up to `closeTimeout`. */
   #prepareRemoval({ application, cleanup }: RunningProgram, change: Change): void {
     const { proxy } = application;
     proxy.listeners.offer(change);

@@ -10,7 +10,7 @@ export class ServiceIdentity implements MeshIdentity {
   readonly #listeners = new Set<() => void>();
   #source: MeshIdentity;
   #unsubscribe: () => void = () => undefined;
-  /** The source's certificates from which `#own` was taken. */
+  /** The last seen certificates of the source identity. `#own` is one of them. */
   #known: readonly Svid[];
   #own: readonly [Svid];
 

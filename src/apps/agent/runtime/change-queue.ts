@@ -96,7 +96,7 @@ export class ChangeQueue {
   }
 }
 
-/** Awaits `work` but drops its result, which would keep the last change's removed objects in memory. */
+/** Awaits `work` and discards its result. A retained result would keep removed components in memory. */
 async function settled(work: Promise<unknown>): Promise<void> {
   await work.catch(() => undefined);
 }

@@ -90,10 +90,10 @@ export class InstanceReview {
   async #findOtherProtocol(): Promise<string | undefined> {
     const { placed, hasServed } = this.#instance;
     const host = this.located?.probe?.target.host;
-    // An HTTP health check proves the protocol, and `probe: none` asks the agent to make no connections of its own.
+    // Only TCP-probed ports are tested: an HTTP probe already proves HTTP, and `probe: none` forbids any connection.
     if (host === undefined || placed.probe?.target.kind !== "tcp") return undefined;
-    // Test bytes are sent only behind an inbound listener. Otherwise any client-first protocol works, and its server
-    // might act on them.
+    // Send test bytes only if an inbound listener requires HTTP. Otherwise the server may use any protocol, and might
+    // act on the bytes.
     const maySend = placed.inbound !== undefined;
     for (const [index, { port, protocol }] of placed.instance.ports.entries()) {
       if (protocol !== "http1" || hasServed(index)) continue;

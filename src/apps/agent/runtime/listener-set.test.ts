@@ -33,7 +33,7 @@ test("a reload opens new listeners, serves them after the commit, and keeps unch
   expect(events).toEqual(["open c", "stop b", "serve c"]);
 });
 
-test("a change that fails closes only what it has opened", async () => {
+test("a failed reload closes only the listeners that it opened", async () => {
   const { events, spec, one, apply } = fixture();
   await apply([spec("a", 1)]);
   await expect(apply([spec("b", 1), spec("c", 2), spec("taken", 3)])).rejects.toThrow("in use");
@@ -48,7 +48,7 @@ test("two listener sets can swap their ports in one reload", async () => {
   expect(events).toEqual(["inherit a", "inherit b", "stop a", "stop b", "serve a", "serve b"]);
 });
 
-test("a stop rolls back the change that is being prepared", async () => {
+test("closing the change queue rolls back a reload that is being prepared", async () => {
   const { events, spec, changes, one } = fixture();
   const applied = changes.apply((change) => {
     one.prepare([spec("a", 1)], change);

@@ -30,7 +30,7 @@ import {
 import { ListenerSet } from "./listener-set.ts";
 import type { ProxyConfig } from "./settings.ts";
 
-/** How long a removed instance keeps its traffic while the instances that the same reload added are starting. */
+/** How long a reload delays the drain of a removed instance, while the instances that it added are starting. */
 const HANDOVER = { maxMs: 5_000, checkMs: 50 };
 
 /** Time for callers to learn that an instance has moved, after its new registration was accepted. */
@@ -242,7 +242,7 @@ export class LocalInstances {
     this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }
 
-  /** First waits for a replacement to serve, because a drain without one ends immediately. */
+  /** Waits until a replacement instance serves, because a drain without a replacement ends immediately. */
   async #remove(local: InboundInstance, started: readonly InboundInstance[]): Promise<void> {
     const { clock } = this.#deps;
     const { drainDeadline } = this.#config();

@@ -40,7 +40,7 @@ export interface StartOptions {
   readonly signal?: AbortSignal | undefined;
   /** Whether a default port that is in use may be replaced by a free one. Default: `false`. */
   readonly movesDefaultPorts?: boolean;
-  /** Turns on mutual TLS between agents. Default: the identity that the agent joined with, if any. */
+  /** The identity for mutual TLS between agents. Default: the identity that the agent joined with, if any. */
   readonly identity?: MeshIdentity | undefined;
 }
 
@@ -98,7 +98,7 @@ export interface ProxyOptions {
   readonly identity?: MeshIdentity | undefined;
   /** Runs the health checks. Default: over the network. */
   readonly prober?: Prober | undefined;
-  /** The service that calls through this proxy. Default: that of the local instances. */
+  /** The service on whose behalf this proxy sends requests. Default: the service of the local instances. */
   readonly caller?: ServiceKey | undefined;
 }
 
@@ -194,7 +194,7 @@ export async function openProxy(
       );
       await proxy.prepare(plan, requests, change);
       const settings = () => ({ plan, id: proxy.id, addresses: proxy.listeners.addresses });
-      // Workers bind the same ports as the primary, so they are updated only after the commit.
+      // Reconfigure the workers last, because they bind the ports that the primary has just opened.
       change.onRetire(async () => {
         if (!change.isStart) return workers?.reload(settings());
         if (workers) await cleanup.waitFor(workers.start(settings()));

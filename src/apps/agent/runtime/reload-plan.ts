@@ -17,7 +17,7 @@ const SETTING_OF: Readonly<Record<string, string>> = {
 export type Dependents = Readonly<Record<string, readonly string[]>>;
 
 const DEPENDENTS: Dependents = {
-  // Unqualified service names in these settings were resolved with the new namespace.
+  // These settings contain service names that were already qualified with the new namespace.
   namespace: ["subscribe", "services"],
   subscribeAll: ["subscribe"],
   // A new address may be safe only with the new certificate or tokens.

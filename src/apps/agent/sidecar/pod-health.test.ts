@@ -55,7 +55,7 @@ it("pod health follows the kubelet's result, and the agent runs no probes of its
   expect([seen, asked]).toEqual([[false, true, false, true], []]);
 });
 
-it("a pod stays unhealthy and labelled unselected while its Service selects other pods, even without a current result", async () => {
+it("a pod stays unhealthy and labelled unselected until a current kubelet result shows that it is selected again", async () => {
   const { hear, health, isHealthyAfter } = aPod([READY]);
   const config = agentConfigFrom({ flags: { service: "site", port: "80" }, env: {} });
   const marks: unknown[] = [];

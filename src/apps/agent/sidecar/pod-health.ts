@@ -11,7 +11,7 @@ const CLOSED_MS = 10_000;
 /** How long a deselected pod keeps serving, so that callers can learn of the change and close their tunnels. */
 const UNSELECTED_GRACE_MS = 3_000;
 
-/** How long a reselected pod keeps its unselected label, so that it is healthy before callers return. */
+/** How long a pod keeps its unselected label after it is selected again, so that it is healthy before callers return. */
 const RESELECTED_MS = 1_000;
 
 const ONLY_PORT =
@@ -32,7 +32,7 @@ export class PodHealth implements Prober {
   #markedUntilMs: number | undefined;
   #wasReady: boolean | undefined;
   #own: PodProbes | undefined;
-  /** The host at which the port accepted a connection since the pod last became ready. */
+  /** The host on which the application accepted a connection since the pod last became ready. */
   #openAt: string | undefined;
   #programHost: string = LOOPBACK;
   #isFound = false;
@@ -81,7 +81,7 @@ export class PodHealth implements Prober {
     this.#programHost = target.host;
     if (problem !== undefined) {
       [this.#openAt, this.#closedSinceMs] = [undefined, undefined];
-      // Returning a refused connection starts the search for the application's address.
+      // A refused connection is returned as is, so that the health check looks for the application at other addresses.
       const opened = this.#isFound ? undefined : await prober.probe(target, timeoutMs, signal);
       this.#isFound ||= opened?.ok === true;
       return opened?.isRefused ? opened : { ok: false, detail: problem, isStarting: true };

@@ -24,7 +24,7 @@ function aSidecar(steps = new Set<string>()) {
   return { clock, state, drain, status };
 }
 
-it("/started passes when the agent is ready, and /serving stays passing once the instances have served", async () => {
+it("/started passes when the agent is ready, and /serving keeps passing after it has passed once", async () => {
   const { state, status } = aSidecar();
   const both = async () => [await status("/started"), await status("/serving")];
   expect(await both()).toEqual([503, 503]);
@@ -36,7 +36,7 @@ it("/started passes when the agent is ready, and /serving stays passing once the
   expect(await both()).toEqual([200, 200]);
 });
 
-it("without a control plane, the probes fail for a new pod but pass after an agent restart", async () => {
+it("without a control plane, the kubelet's probes fail in a new pod, but pass in a pod whose agent only restarted", async () => {
   const steps = new Set<string>();
   const both = async (facts: object) => {
     const { state, status } = aSidecar(steps);

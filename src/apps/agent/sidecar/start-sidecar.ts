@@ -23,7 +23,7 @@ import type { SidecarSettings } from "./pod-probes.ts";
 import { followSelection } from "./selection.ts";
 import { type SidecarOptions, startSidecar } from "./sidecar.ts";
 
-/** The rejoin interval while a service certificate is missing: older replicas certify only the pod's account name. */
+/** How often to rejoin while a service's certificate is missing. Older replicas certify only the pod's account name. */
 const REJOIN_MS = 30_000;
 
 /** Settings that cannot be reloaded, because the pod's other containers received these addresses at creation. */

@@ -18,7 +18,7 @@ test.each([
   ["with an identity that only calls others", {}, false, true, "127.0.0.1:15001", false],
   ["with an identity and an instance", SERVICE, false, true, "127.0.0.1:15001", true],
 ])(
-  "the request port of an agent %s",
+  "choosePorts selects the request port of an agent %s",
   (_, flags, hasCommand, hasIdentity, listen, mayMoveListen) => {
     const config = agentConfigFrom({ flags, env: {} });
     expect(choosePorts(config, { hasCommand, hasIdentity })).toMatchObject({

@@ -14,9 +14,8 @@ export interface PortChoiceContext {
  * Ports from a flag or a file are fixed, because other programs rely on them. With a command, `WEIR_*` variables count
  * as defaults: they often apply to a whole machine, and the command gets the agent's address from its environment.
  *
- * Any local caller of the request port uses the agent's identity. An agent with an identity therefore avoids the
- * default port if it has a command or has yielded the port before, and requires the default port if it has no
- * instances.
+ * Any local caller can use the agent's identity through the request port. So an agent with an identity avoids the
+ * default port if it runs a command, or found that port in use before. Without instances, it requires that port.
  */
 export function choosePorts(
   config: ApplicationConfig,

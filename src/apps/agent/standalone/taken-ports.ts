@@ -2,10 +2,7 @@ import { isUpstreamAddress } from "../../../routing/core/upstream.ts";
 import type { LocalNetwork } from "../../../shared/network/local-network-types.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 
-/**
- * Warns about application ports that another agent has bound for an upstream; the application's bind error would not
- * say so.
- */
+/** Warns if another agent's upstream listener occupies an application port. A bind error would not name the cause. */
 export async function takenPortWarnings(
   { instances }: ApplicationConfig,
   network: LocalNetwork,

@@ -52,7 +52,7 @@ export class Upstreams {
   placed: readonly PlacedUpstream[] = [];
   /** Set when the command needs a hosts file of its own, and can have one. */
   hosts: PrivateHostsFile | undefined;
-  /** The host names that resolve to one of the agent's listeners for the command. */
+  /** The host names that the agent's command can use directly, because they resolve to the agent's listeners. */
   direct: readonly string[] = [];
   readonly #options: UpstreamOptions;
   /** The address salt. It is fixed at startup, because running applications keep the addresses they have resolved. */
@@ -143,7 +143,7 @@ export class Upstreams {
       log.warn({}, OWN_NAME);
   }
 
-  /** Writes the hosts file for a supervisor's application. @returns advice to add to the unresolved-names warning */
+  /** Writes the hosts file for a supervised application. @returns advice for the warning about unresolved names */
   #saveHosts(placed: readonly PlacedUpstream[], change: Change): string {
     const { cache, log } = this.#options;
     const path = hostsPathIn(cache);
@@ -208,8 +208,7 @@ function saltOf(config: ApplicationConfig, hasCommand: boolean, isInPod: boolean
   if (id !== "") return id;
   // Commands without an id may run in parallel. The pid is safe to use, because each command has its own hosts file.
   if (!isCaptured) return hasCommand ? String(process.pid) : listen;
-  // Capture rules outlast a crash, so the salt must be stable. Ports are added as agents may share the default
-  // `listen`.
+  // Capture rules outlast a crash, so the salt must be stable. Add ports, as agents may all use the default `listen`.
   const ownPorts = ownPortsOf(config);
   return [
     listen,

@@ -34,7 +34,7 @@ export interface Credentials {
 export interface WorkerResponses {
   readonly metrics: readonly MetricFamily[];
   readonly traffic: TrafficCounters;
-  /** Answered when all reloads that were sent earlier have been applied. */
+  /** The worker answers this query once it has applied all reloads that were sent before it. */
   readonly reloaded: true;
 }
 

@@ -52,7 +52,7 @@ export class PrimaryLink implements Uplink {
   changed(change: ServiceChange): void {
     const { table } = this.options;
     const { key, sequence, record } = change;
-    // Ignores a delta that was in flight during an unsubscribe, because its base endpoint list was deleted.
+    // Ignores a delta that was sent before an unsubscribe, because the endpoint list that it updates is gone.
     if (table.entry(key) !== undefined && (change.isWhole || this.#endpoints.has(key))) {
       const named = { ...splitServiceKey(key), version: sequence, settled: true };
       if (record !== undefined) table.apply({ type: "service", ...named, ...record }, 0);

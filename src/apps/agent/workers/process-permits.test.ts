@@ -60,7 +60,7 @@ test("one process may use all connection permits, and its exit releases them", (
 });
 
 test.each(Array.from({ length: 30 }, (_, seed) => seed + 1))(
-  "the limit is never exceeded, and every request gets a connection (seed %d)",
+  "processes never exceed the connection limit, and every request gets a connection (seed %d)",
   (seed) => {
     const random = seededRandom(seed);
     const [ledger, limit] = [new PermitLedger(), 1 + (seed % 6)];

@@ -6,7 +6,7 @@ interface PoolPermits {
   readonly used: Set<{ readonly holder: PermitHolder }>;
   readonly waiting: Set<PermitHolder>;
   isAsking: boolean;
-  /** A granted permit that is being offered to the waiting holders. */
+  /** Whether a granted permit is currently being offered to the waiting holders. */
   hasSpare: boolean;
   share: number | undefined;
 }

@@ -87,7 +87,7 @@ export class SharedWatch {
       send({ type: "shares", shares: this.#sharesOf(view, message.demands) });
     else if (message.type === "busy") {
       view.recordInFlight(message);
-      // The counts are sent before the acknowledgement, after which the server relies on them.
+      // Report the in-flight counts first, because the server relies on them as soon as it gets the acknowledgement.
       watch.reportRequests(
         message.key,
         message.counts.map(([endpoint]) => endpoint),

@@ -13,7 +13,6 @@ const CLOCK_ERROR_MS = 30_000;
 /** The probe results that mean no connection was established. */
 const UNREACHABLE: readonly PortAnswer["kind"][] = ["closed", "no-host", "unroutable", "timeout"];
 
-/** Error codes that have their own rules. */
 const EXPLAINED_CODES: readonly MeshErrorCode[] = [
   "UNIMPLEMENTED",
   "UNAUTHENTICATED",

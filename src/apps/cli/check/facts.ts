@@ -24,7 +24,7 @@ export interface KubernetesFacts {
   /** The first Kubernetes API error, which left `accounts` or `podsWithoutAgent` undefined. */
   readonly failure: string | undefined;
   readonly accounts: readonly KubernetesAccountFacts[] | undefined;
-  /** `key` is `NAMESPACE/NAME`. Pods without the agent label are listed because they have a service annotation. */
+  /** `key` is `NAMESPACE/NAME`. A pod without the agent label is included if it has a service annotation. */
   readonly podsWithoutAgent:
     | readonly { readonly key: string; readonly isLabelled: boolean }[]
     | undefined;

@@ -55,7 +55,7 @@ export async function gatherAgent(
   return { ...none, ...(await firstProgram(probe, address)) };
 }
 
-/** Reads the admin pages of a machine agent's first program. These ports are reachable only on that machine. */
+/** Reads the admin pages of a machine agent's first program. They are reachable only from the same machine. */
 async function firstProgram(probe: CheckProbe, machine: string) {
   const listed = isLoopback(machine)
     ? await read(probe, machine, "/programs", PROGRAMS)
@@ -142,7 +142,7 @@ function openFilesOf(metrics: string): AgentPages["openFiles"] {
   };
 }
 
-/** Counts by service, from the agent's Prometheus metrics. */
+/** Reads the retry counts of each service from the agent's Prometheus metrics. */
 function retriesOf(metrics: string): AgentPages["retries"] {
   const made = countsOf(metrics, "weir_agent_retries_total");
   const refused = countsOf(metrics, "weir_agent_retries_refused_total");

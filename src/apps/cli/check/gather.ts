@@ -26,13 +26,13 @@ import type {
 import { gatherAgent } from "./gather-agent.ts";
 import { gatherNats } from "./gather-nats.ts";
 
-/** The maximum number of services whose instances are listed, least healthy first. This many take about a second. */
+/** The maximum number of services whose instances are listed, least healthy first. Listing them takes about 1 s. */
 const MAX_LISTED_SERVICES = 200;
 
 /** The number of concurrent list calls, kept low to limit the load on the control plane. */
 const LISTS_AT_ONCE = 8;
 
-/** The default ports of the programs, except for the control plane's API. */
+/** The default ports of Weir's programs, except for the control plane's API port. */
 const DEFAULT_PORTS = {
   admin: { port: 7401, use: "the control plane's admin port", flag: "weir server --admin" },
   agentAdmin: { port: 15_000, use: "the agent's admin port", flag: "weir agent --admin" },
@@ -146,7 +146,7 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
   return facts;
 }
 
-/** Fetches the cloned replicas and shared holders. Errors are ignored, because a replica without a CA rejects the call. */
+/** Fetches the replica ids and identities that were copied. Ignores errors, as a replica without a CA rejects the call. */
 async function gatherClones(api: ControlPlaneApi) {
   const authority = await api.identity.getAuthority({}).catch((error: unknown) => {
     if (error instanceof MeshError) return undefined;
@@ -155,7 +155,7 @@ async function gatherClones(api: ControlPlaneApi) {
   return { clonedReplicaIds: authority?.clonedReplicaIds, sharedHolders: authority?.sharedHolders };
 }
 
-/** @param namespace omits the service alarms of other namespaces; empty to keep all */
+/** @param namespace keep only this namespace's service alarms; `""` keeps all */
 async function gatherAlarms(
   api: ControlPlaneApi,
   namespace: string,
@@ -183,7 +183,7 @@ async function gatherClock(
 async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<ServiceFacts[]> {
   const listing = api.registry.listServices({ namespace });
   const { services: summaries } = await listing.catch((error: unknown) => {
-    // The cluster rules report why the replica is not in sync.
+    // Not an error here, because the cluster rules report why the replica is not in sync.
     if (error instanceof MeshError && error.code === "NOT_SYNCED") return { services: [] };
     throw error;
   });
@@ -222,7 +222,7 @@ async function instancesOf(
   }
 }
 
-/** Higher for services that are more likely to have a fault. */
+/** Returns a score that is higher for services that are more likely to have a fault. */
 function suspicion({
   instanceCount,
   healthyCount,

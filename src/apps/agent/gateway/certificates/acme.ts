@@ -33,7 +33,7 @@ export type OrderState = { readonly retryAfterMs?: number | undefined } & (
   | { readonly status: "processing" }
   | { readonly status: "valid"; readonly cert: string }
   | { readonly status: "invalid"; readonly problem: string }
-  /** The authority does not show the order to this account. */
+  /** The CA does not find the order for this account. */
   | { readonly status: "unknown"; readonly problem: string }
 );
 
@@ -51,7 +51,7 @@ export interface SavedOrder extends OpenedOrder {
   readonly challenge?: Challenge | undefined;
   /** The last step that may have reached the authority. It is saved before the request is sent. */
   readonly requested?: "validation" | "finalization" | undefined;
-  /** Whether the order is still open, but the CA rejected a request of the last attempt or never finished validating. */
+  /** Whether the CA rejected a request in the last attempt, or never finished validating. The order is still open. */
   readonly isRejected?: boolean | undefined;
 }
 

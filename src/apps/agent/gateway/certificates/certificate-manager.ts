@@ -207,7 +207,7 @@ export class CertificateManager {
     if (turn() === "wait") return;
     const busy = this.#wanted.filter((one) => claimOf(one) !== undefined);
     if (busy.length >= MAX_ORDERS || (claimedRounds === 0 && !this.#time.isReachable())) return;
-    // Reloads the site, because this process's predecessor may have saved it in the meantime.
+    // Rereads the host's file, because the previous gateway process may have written it in the meantime.
     if (turn() === "order") site.load();
     if (turn() === "claim") site.claimedRounds = claimedRounds;
     if (turn() === "order") void this.#order(site);

@@ -50,7 +50,7 @@ async function aCustomer() {
 }
 
 test.each([HOST, `${"a".repeat(60)}.example.com`])(
-  "an order for %s requests each step and one nonce only once",
+  "an order for %s sends each ACME request once, and fetches only one nonce",
   async (host) => {
     const { attempt, counts } = await aCustomer();
     const outcome = await attempt(host);
@@ -66,7 +66,7 @@ test.each(
     ["request", step],
     ["response", step],
   ]),
-)("an order continues after the %s of the step %s is lost", async (lost, step) => {
+)("an ACME order continues after the %s of the step %s is lost", async (lost, step) => {
   const { mock, attempt, counts } = await aCustomer();
   let failure: Reply | undefined = acmeProblem(503, "rateLimited");
   if (lost === "request") mock.before = (one) => (one === step ? failure : undefined);
@@ -79,7 +79,7 @@ test.each(
   ]);
 });
 
-test("an unreachable host costs one validation, and its order is dropped", async () => {
+test("an order for an unreachable host is dropped after one validation", async () => {
   const { mock, store, attempt } = await aCustomer();
   mock.fetchAnswer = async () => undefined;
   expect(await attempt()).toEqual({
@@ -121,7 +121,7 @@ test.each([
   expect(time.nowMs > 200_000).toBe(expiresAtMs === undefined);
 });
 
-test("a long polling interval postpones the order", async () => {
+test("an ACME order is postponed if the CA asks for a long polling interval", async () => {
   const { mock, attempt } = await aCustomer();
   mock.after = async (_, [status, body, headers = {}]) => [
     status,

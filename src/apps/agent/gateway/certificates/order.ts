@@ -27,7 +27,7 @@ const REPEAT_AFTER_MS = 45_000;
 /** The assumed lifetime of an order without an expiry time. Source: Let's Encrypt's order lifetime. */
 const DEFAULT_LIFE_MS = 7 * 86_400_000;
 
-/** Let's Encrypt allows five failed validations an hour, which the short backoff after an outage would exceed. */
+/** The minimum time between validations. Let's Encrypt allows five failures an hour; the normal backoff is too short. */
 const VALIDATION_SPACING_MS = 20 * 60_000;
 
 const UNFINISHED: AuthorityFailure = {
@@ -57,7 +57,7 @@ export async function completeOrder(
   if (site.order !== undefined) {
     const resumed = new OrderAttempt(site, site.order, deps);
     const outcome = await resumed.run();
-    // An order may have failed only because this gateway was down, so its replacement needs no backoff.
+    // A resumed order may have failed only because this gateway was down. Then a new order starts without backoff.
     if (!resumed.isDropped || resumed.hasRequested) return outcome;
   }
   const opened = await deps.authority.open(site.host);
@@ -68,7 +68,7 @@ export async function completeOrder(
     deps,
   ).run();
   if ("value" in outcome || !wasInterrupted || !isValidating(site)) return outcome;
-  // Backs off longer, because this validation may also fail unnoticed and the next attempt would start another.
+  // Back off longer: the validation may fail without this gateway noticing, and a retry would start another one.
   return { ...outcome, retryAfterMs: Math.max(outcome.retryAfterMs ?? 0, VALIDATION_SPACING_MS) };
 }
 

@@ -47,8 +47,7 @@ export class Peers {
   receiveNotes(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, Site>): void {
     if (answer?.complete) this.#unsureSinceMs = undefined;
     else this.#unsureSinceMs ??= this.#deps.clock.nowMs();
-    // Without a response, peers' challenges are kept, but their claims and backoffs are dropped as they could never
-    // end.
+    // Without a control plane, keep the peers' challenges. Drop their claims and backoffs, which no update would end.
     if (answer !== undefined) this.#all = answer.notes.flatMap((note) => parsePeerNote(note) ?? []);
     const alike = answer === undefined ? [] : this.#alike();
     for (const runId of this.#refused.keys())

@@ -12,7 +12,7 @@ import type { CertificateManager } from "./certificate-manager.ts";
 /** The interval between coordination rounds. An order takes about six rounds. */
 const ROUND_MS = 1_000;
 
-/** The report interval without ACME, when only alarms use the reports. It tolerates one lost report. */
+/** The report interval without ACME, where only alarms use the reports. One report may be lost without expiring. */
 const REPORT_MS = REPORT_LIFE_MS / 3;
 
 export interface CertificateReportDependencies {
@@ -60,7 +60,7 @@ export function startCertificateReports({
   return async () => {
     isStopped = true;
     cancel();
-    // Withdraws the report, unless other gateways should wait for this gateway's restart instead of ordering.
+    // Withdraws the report, unless this gateway has an order or a newer certificate that its peers should wait for.
     if (hasReported && !manager?.isAhead) await report([], "").catch(() => undefined);
   };
 }

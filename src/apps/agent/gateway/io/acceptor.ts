@@ -30,7 +30,8 @@ export function publicAcceptor({
     const clients = new Map<string, { readonly address: string | undefined }>();
     const accepted = (socket: Socket): void => {
       const announced = clients.size === 0 ? undefined : clients.get(connectionOf(socket))?.address;
-      // Forwarding headers, rules, limits and logs all read the client's address from the socket.
+      // Overrides `remoteAddress`, because forwarding headers, rules, limits and logs all read the client's address
+      // there.
       const value = announced ?? withoutIpv4Mapping(socket.remoteAddress ?? "");
       if (value !== socket.remoteAddress) Object.defineProperty(socket, "remoteAddress", { value });
       accept(socket);

@@ -23,7 +23,7 @@ test("capture rules redirect named upstreams but not local ports, and list excep
   ]);
 });
 
-test("changed capture rules replace the agent's table, and have a different proof address", () => {
+test("changed capture rules replace the agent's nftables table, and are verified at a different address", () => {
   const [before, after] = [captureRules(OPTIONS), captureRules({ ...OPTIONS, closedPorts: [] })];
   expect(after.script).toContain(`delete table inet ${before.table}\n`);
   expect(after.script).not.toContain("reject");

@@ -67,7 +67,7 @@ export function restorerOf(path: string): () => void {
   return () => (content ? overwrite(path, content) : rmSync(path, { force: true }));
 }
 
-/** Writes in place, because a bind mount does not follow a rename, and truncates last, so that a lookup never finds an empty file. */
+/** Writes in place, because a bind mount does not follow a rename. Truncates last, so the file is never empty. */
 function overwrite(path: string, content: Buffer): void {
   const file = openSync(path, constants.O_WRONLY | constants.O_CREAT);
   try {

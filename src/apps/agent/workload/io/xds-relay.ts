@@ -11,7 +11,7 @@ import type { WorkloadIdentity } from "./workload-identity.ts";
 /** A timeout is needed because a frozen replica accepts connections, but never finishes the handshake. */
 const CONNECT_TIMEOUT_MS = 5_000;
 
-/** The xDS clients of three languages open one connection for each service that they call. */
+/** The limit is high because some xDS clients open one connection for each service that they call. */
 const MAX_CONNECTIONS = 1_000;
 
 /** After a certificate renewal, each connection is replaced at a random time within this window. */

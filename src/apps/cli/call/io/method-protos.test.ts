@@ -65,7 +65,7 @@ test("every kind of proto field survives a JSON round trip", async () => {
   };
   const message = registry.request(method, JSON.stringify(json));
   expect(toJson(method.input, message, { registry: registry.types })).toEqual(json);
-  // order {"a": {id: "1"}} comes first: field 1, 8 bytes.
+  // The first bytes encode the map `order` = {"a": {id: "1"}}: field 1, with a length of 8 bytes.
   const bytes = toBinary(method.input, message);
   expect([...bytes.subarray(0, 10)]).toEqual([10, 8, 10, 1, 97, 18, 3, 10, 1, 49]);
 });

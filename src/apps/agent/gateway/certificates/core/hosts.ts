@@ -10,7 +10,6 @@ export function isDnsName(host: string): boolean {
   return DNS_NAME.test(host);
 }
 
-/** In lower case. */
 export function hostsOf({ rules = [] }: RouteSpec): string[] {
   const hosts = rules.flatMap(({ matches = [] }) => matches.flatMap(({ host }) => host ?? []));
   return [...new Set(hosts.map((host) => host.toLowerCase()))].sort();

@@ -11,7 +11,7 @@ import type {
 import { AcmeError, type AcmeResponse, problemText } from "./acme-http.ts";
 import { AcmeSession, locationOf, type SessionOptions } from "./acme-session.ts";
 
-/** An order for one host normally has one authorization. Each costs a request per poll. */
+/** An order for one host normally has one authorization. Each authorization adds a request to every poll. */
 const MAX_AUTHORIZATIONS = 8;
 
 const orderSchema = z.object({
@@ -129,7 +129,7 @@ async function download(session: AcmeSession, url: string): Promise<OrderState> 
       status: "invalid",
       problem: "the issued chain contains something other than certificates",
     };
-  // A truncated download or a proxy's error page throws, so that the order is kept and retried.
+  // Throws for a truncated download or a proxy's error page, so that the order is kept and retried.
   const isComplete = text.lastIndexOf("-----END CERTIFICATE-----") > text.lastIndexOf("-----BEGIN");
   if (!isComplete) throw new Error("its response is not a complete PEM chain");
   return { status: "valid", cert: text };

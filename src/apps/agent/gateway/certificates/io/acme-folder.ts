@@ -86,7 +86,7 @@ export class AcmeFolder implements HostStore, AccountStore {
   }
 
   async write(saved: SavedHost): Promise<void> {
-    // Retries a failed account write first: orders need the account, and nothing else may write it again.
+    // First retries a failed write of the account file. Orders need the account, and no other retry may happen.
     if (this.#unsavedAccount !== undefined) await this.writeAccount(this.#unsavedAccount);
     return this.#write(saved.host, ACME_HOST_FILE, saved);
   }

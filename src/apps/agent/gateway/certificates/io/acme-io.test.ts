@@ -107,7 +107,7 @@ test("the CA's time is read from its directory, and an invalid or unreachable di
   });
 });
 
-test("a failed account write is retried with the next host write", async () => {
+test("a failed write of the ACME account file is retried when a host's file is next written", async () => {
   const { store, path, problems } = aFolder();
   mkdirSync(path("account"));
   await store.writeAccount({ key: "first" });

@@ -74,7 +74,7 @@ export class AcmeSession {
     try {
       return await this.#signed(url, payload, accountUrl);
     } catch (error) {
-      // CAs report a lost account with various errors, so the next request looks it up by key, which is harmless.
+      // CAs report a lost account with various errors. After any of them, the next request looks the account up by key.
       if (error instanceof AcmeError && [400, 401, 403].includes(error.status))
         [this.#accountUrl, this.#trustsSavedUrl] = [undefined, false];
       throw error;
@@ -97,7 +97,7 @@ export class AcmeSession {
     const payload = { termsOfServiceAgreed: true, ...(email !== undefined && { contact }) };
     const response = await this.#signed(await this.urlOf("newAccount"), payload, undefined);
     const url = locationOf(response, directory);
-    // The authority ignores the contact of a request that finds an existing account.
+    // For an existing account, the CA ignores the contact in this request, so it is set separately.
     const hasContact =
       response.status === 201 || known?.email === email || (await this.#setContact(url, contact));
     this.#account = {
