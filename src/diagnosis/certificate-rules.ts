@@ -16,7 +16,7 @@ const RENEW =
 const COMPARE_CLOCKS =
   "date -u    # compare the clocks of this machine and the replica. Replicas renew their certificates automatically, so a clock is probably wrong";
 
-/** Uses the address if a rejected certificate left the replica's id unknown. */
+/** Names the replica in a finding. Uses its address if a rejected certificate left its id unknown. */
 function subjectOf(facts: MeshFacts): string {
   return facts.server === undefined
     ? `certificate of ${facts.target.address}`

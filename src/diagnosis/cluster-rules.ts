@@ -23,7 +23,7 @@ const FAR_BEHIND = 1_000;
 
 type ClusterCheck = (cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
-/** The check finds nothing for a standalone server. */
+/** Builds a check of the cluster. The check finds nothing for a standalone server. */
 function ofCluster(find: ClusterCheck): Rule["find"] {
   return (facts) =>
     facts.cluster && (facts.cluster.members.length === 0 ? [] : find(facts.cluster, facts));

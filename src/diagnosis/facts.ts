@@ -73,9 +73,9 @@ export type InstanceFacts = Omit<
 >;
 
 export interface ServiceFacts extends ServiceSummary {
-  /** `undefined` when there were too many services to list each. */
+  /** `undefined` if there were too many services to list the instances of each. */
   readonly instances: readonly InstanceFacts[] | undefined;
-  /** The operator's override of `policy`, which the instances register. */
+  /** The policy that an operator set. It overrides the `policy` that the instances registered. */
   readonly operatorPolicy?: string | undefined;
   /** Traffic measurements, available only to a replica's alarms. */
   readonly measured?: ServiceMeasures | undefined;
@@ -108,7 +108,7 @@ export interface RolloutFacts {
 }
 
 export interface GatewayCertificateFacts extends CertificateState {
-  /** The gateway's identity, or else its first Route: `NAMESPACE/NAME`. */
+  /** `NAMESPACE/NAME` of the gateway's identity, or of its first Route if it has no identity. */
   readonly gateway: string;
 }
 

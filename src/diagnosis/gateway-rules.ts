@@ -6,7 +6,7 @@ import { type Rule, type RuleViolation, toSentence, weirCommand } from "./rule.t
 
 const DAY_MS = 86_400_000;
 
-/** Longer than a first ACME order takes. */
+/** How long a certificate may be missing. Longer than a first ACME order takes. */
 const MISSING_FOR_MS = 300_000;
 
 /** Limits the alarm text, which is replicated and sent in notifications. `weir apply` prints the full list. */

@@ -12,7 +12,7 @@ import {
   toSentence,
 } from "./rule.ts";
 
-/** Pulls use chunks of up to 256 KiB; below this limit, even ordinary batches have to be split. */
+/** Below this NATS payload limit, even ordinary batches must be split. Replicas fetch chunks of up to 256 KiB. */
 const SMALL_PAYLOAD_BYTES = 64 * 1024;
 
 /** Below this NATS payload limit, a record with maximum metadata does not fit. */
@@ -21,7 +21,7 @@ const TINY_PAYLOAD_BYTES = 16 * 1024;
 /** A NATS round trip within a region takes less than 5 ms, and an update needs two round trips. */
 const RTT_WARNING_MS = 50;
 
-/** Heartbeats are sent every second, so at this round-trip time their sender is soon suspected. */
+/** At this round-trip time, peers soon suspect the replica, because heartbeats are sent every second. */
 const RTT_ERROR_MS = 1_000;
 
 /** One NATS restart cannot explain this many reconnects. Reported only if the latest was within five minutes. */
@@ -33,7 +33,7 @@ const OVERLOAD_KEPT_MS = 10 * 60_000;
 
 type BusCheck = (bus: BusSummary, cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
-/** The check finds nothing for a standalone server. */
+/** Builds a check of the NATS connection. The check finds nothing for a standalone server. */
 function ofBus(find: BusCheck): Rule["find"] {
   return (facts) => {
     const { cluster } = facts;

@@ -12,7 +12,7 @@ const MUCH_STORAGE = 0.8;
 const MORE_STORAGE =
   "nats server report jetstream    # shows what uses the storage. Delete unused streams, or raise the account's limit or max_file_store in nats-server.conf";
 
-/** The check finds nothing for stores other than NATS. */
+/** Builds a check of the NATS policy store. The check finds nothing for other stores. */
 function ofStore(
   find: (store: PolicyStoreState, facts: MeshFacts) => RuleViolation[] | undefined,
 ): Rule["find"] {
@@ -111,7 +111,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     why: "Policies and other resources cannot be changed. Traffic continues under the last known policies.",
     alarm: { forMs: 300_000, isPaused: isWithoutNats },
     find: ofStore((store, facts) => {
-      // The NATS rules report a lost connection.
+      // Skip a lost NATS connection, which the NATS rules report.
       if (store.isWritable || isWithoutNats(facts)) return [];
       const fix = `nats stream info KV_${store.where}    # shows the state of the store; then run weir check again`;
       return troubled(store, ["other", "disconnected"], fix).map((one) => ({

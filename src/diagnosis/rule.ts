@@ -16,7 +16,7 @@ export interface RuleViolation {
   readonly what: string;
   /** The exact command or configuration line that fixes the problem. */
   readonly fix: string;
-  /** The rule's own severity when left out. */
+  /** Defaults to the rule's severity. */
   readonly severity?: Severity;
   /** Whether an operator is working on the subject. A muted finding neither starts nor ends an alarm. */
   readonly isMuted?: boolean;
@@ -51,7 +51,7 @@ interface AlarmTerms {
 }
 
 export interface DiagnosisResults {
-  /** Errors first, then by rule. */
+  /** Sorted by severity (errors first), then by rule. */
   readonly findings: readonly Finding[];
   /** Ids of rules that had the facts they need. */
   readonly checked: readonly string[];

@@ -12,7 +12,7 @@ const HEAP_ERROR = 0.95;
 /** Event loop lag above this is noticeable to users and delays heartbeats. */
 const LAG_WARNING_MS = 200;
 
-/** A third of the shortest lease. At this lag, sessions appear to miss their heartbeats. */
+/** The event loop lag at which sessions appear to miss heartbeats: a third of the shortest lease. */
 const LAG_ERROR_MS = 1_000;
 
 const GIB = 2 ** 30;
@@ -25,7 +25,7 @@ const DISK_WARNING_BYTES = 5 * GIB;
 /** Roughly the size of a snapshot of 100,000 instances. */
 const DISK_ERROR_BYTES = 64 * MIB;
 
-/** A file limit that suffices for a medium fleet, at one or two streams per agent. Node raises the soft limit itself. */
+/** Open files that suffice for a medium fleet, at one or two streams per agent. Node raises the soft limit itself. */
 const LOW_OPEN_FILES = 8_192;
 
 type ServerCheck = (server: ServerState, facts: MeshFacts) => RuleViolation[] | undefined;
@@ -104,7 +104,7 @@ export const SERVER_RULES: readonly Rule[] = [
         .filter(({ used, limit }) => used >= limit * NEAR_LIMIT)
         .map(({ name, used, limit }) => ({
           subject: name,
-          // A full fence table evicts its oldest entry and rejects nothing, so that is only a warning.
+          // A full table of fences (recently removed instances) evicts an entry and rejects nothing, so only warn.
           severity: used >= limit && name !== "fences" ? "error" : "warning",
           what: `${used} of ${limit} ${name} are in use (${inPercent(used, limit)}).`,
           fix: weirCommand(facts, LIMIT_FIXES[name] ?? "health"),

@@ -39,7 +39,7 @@ export function perServiceCheck(find: OfService): Rule["find"] {
 
 type Listed = ServiceFacts & { readonly instances: readonly InstanceFacts[] };
 
-/** Skips services whose instances were not listed. */
+/** Builds a check of each service's instances. Skips services whose instances were not listed. */
 function ofInstances(
   find: (service: Listed, facts: MeshFacts) => readonly Omit<RuleViolation, "subject">[],
 ): Rule["find"] {

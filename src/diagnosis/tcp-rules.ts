@@ -48,7 +48,7 @@ export const TCP_RULES: readonly Rule[] = [
   },
 ];
 
-/** Whether the instance sees callers as loopback. Older agents set no label and always connect from loopback. */
+/** Whether callers appear to come from loopback. Older agents set no label and always connect from loopback. */
 function seesLoopback({ instance }: InstanceFacts): boolean {
   const source = instance.metadata.get(SOURCE_LABEL);
   if (source !== undefined) return source === FROM_LOOPBACK;

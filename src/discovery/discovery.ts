@@ -71,7 +71,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (record.isDraining) this.#isUrgent = true;
   }
 
-  /** Stages an endpoint whose content has not changed. */
+  /** Queues an endpoint for publication although its content has not changed. */
   republish(key: ServiceKey, endpoint: Endpoint): void {
     this.#stage(key).stage(endpoint);
   }

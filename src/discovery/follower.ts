@@ -15,7 +15,7 @@ export interface Follower {
   changed(view: ServiceView, before: number): boolean;
   /** Called when `isComplete` becomes true, after which an unlisted service is known not to exist. */
   completed?(): void;
-  /** Called before `completed`, when instances were restored from disk or from peers, so that more lists can be served. */
+  /** Called before `completed`, once instances are restored from disk or from peers and can be served. */
   restored?(): void;
   /** The agents that may send requests to the service. The follower reports changes to `FollowedServices.progressed`. */
   agentsOf(service: ServiceKey): Iterable<ServiceAgent>;

@@ -58,7 +58,7 @@ test("a removed service is announced to a watcher of all services, freed, and se
   expect(kindsOf(agent)).toEqual(["unknown", ...life, ...life]);
 });
 
-test("a watcher by name stays subscribed to a removed service, which returns without its previous defaults", async () => {
+test("a subscription by name survives the service's removal, and the returning service has no old defaults", async () => {
   const { clock, plane, comeAndGo } = aMesh();
   clock.advance(10);
   const [named, all] = [new TestAgent(plane, "a", false).watch(), new TestAgent(plane, "b", false)];

@@ -4,8 +4,8 @@ import { ServedEndpoint } from "../registry/core/served-endpoint.ts";
 import type { Discovery } from "./discovery.ts";
 
 /**
- * A process that registers again with the same content normally causes no update. A partitioned replica publishes its higher content
- * version anyway, because an agent may hold a different state from another replica until it sees that version.
+ * Makes a partitioned replica publish a process that registers again with unchanged content. An agent may have a
+ * different state from another replica, and keeps that state until it sees a higher content version.
  */
 export function partitionVersions(registry: Registry, discovery: Discovery): RegistryObserver {
   return {

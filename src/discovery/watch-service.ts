@@ -17,7 +17,7 @@ export interface ServiceList extends EndpointList {
 }
 
 export interface SimpleMode {
-  /** Whether the client has lists from an earlier stream, which older state must not replace. */
+  /** Whether the client has endpoint lists from an earlier stream. Older state must not replace those lists. */
   readonly hasLists: boolean;
   /** Only endpoints with these labels are considered. Default: all. */
   readonly metadata?: Metadata | undefined;
@@ -29,7 +29,7 @@ export interface WatchSink {
   readonly isPinned?: boolean;
   /** Sends one encoded message. @returns false on back-pressure; send nothing more until `writable`. */
   send(frame: Uint8Array): boolean;
-  /** Sends a list in simple mode. @returns as `send` */
+  /** Sends an endpoint list in simple mode. @returns false on back-pressure */
   sendList?(list: ServiceList, positions: readonly OriginPosition[]): boolean;
   /** @param reportSeconds the interval at which the replica wants traffic reports. Default: 1. */
   heartbeat(reportSeconds?: number): void;

@@ -10,7 +10,7 @@ import type { OpenIdentity } from "./member/open-identity.ts";
 
 export interface IdentitySettings extends JoinSettings {
   readonly identity?: string | undefined;
-  /** `""` for none. */
+  /** `""` if there is no state directory. */
   readonly stateDir: string;
   readonly controlPlane: readonly string[];
   readonly isControlPlaneDefault?: boolean;

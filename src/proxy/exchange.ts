@@ -43,8 +43,8 @@ export interface AttemptListener {
   responseBegan(): void;
 
   /**
-   * Called, possibly repeatedly, on the headers of a response that statistics time until its end. Balancing uses the
-   * time to first byte, because the duration of a download or WebSocket does not reflect the endpoint's speed.
+   * Called, possibly repeatedly, on the headers of a response whose latency is measured until its end. Balancing uses
+   * the time to first byte, because the duration of a download or WebSocket does not reflect the endpoint's speed.
    */
   headReceived?(): void;
 
@@ -266,7 +266,7 @@ export interface ExchangeHandler {
 }
 
 export interface AddedHeader {
-  /** In lower case. */
+  /** The header name, in lower case. */
   readonly name: string;
   readonly values: readonly string[];
 }

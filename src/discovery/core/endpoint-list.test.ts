@@ -29,6 +29,6 @@ test.each([
   ["draining unhealthy", "a100", ""],
   ["draining healthy:0", "b1", ""],
   ["unhealthy", "", ""],
-])("%s gives the endpoints %j and the backups %j", (all, endpoints, backups) => {
+])("the instances '%s' yield the active endpoints %j and the backups %j", (all, endpoints, backups) => {
   expect(listOf(all)).toEqual([endpoints, backups]);
 });

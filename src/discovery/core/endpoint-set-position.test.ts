@@ -37,7 +37,7 @@ describe("an unusable endpoint", () => {
     expect(set.resumeToken()?.digest).toEqual(digestOf([B]));
   });
 
-  test("an unusable update still drains the endpoint, and the drain is reported", () => {
+  test("an update with an unusable endpoint still drains that endpoint, and the drain is reported", () => {
     const set = endpointSetOf(A);
     const worse = endpoint("a", { port: 0, state: "draining", revision: 1 });
     const result = set.apply(delta(1, [worse], { upserts: [worse] }), EPOCH);
@@ -79,7 +79,7 @@ describe("the version and epoch of an endpoint set", () => {
   test.each([
     { name: "another version", from: 4, epoch: EPOCH },
     { name: "another epoch", from: 1, epoch: EPOCH + 1 },
-  ])("a delta based on $name is out-of-step", ({ from, epoch }) => {
+  ])("the endpoint set rejects a delta that is based on $name", ({ from, epoch }) => {
     const set = endpointSetOf(A);
     const result = set.apply(delta(from, [A, B], { upserts: [B] }), epoch);
     expect(result).toMatchObject({ outcome: "out-of-step", changed: false });
@@ -124,7 +124,7 @@ test.each([
   { name: "settled", settled: true, left: [] },
   { name: "unsettled", settled: false, left: ["a"] },
 ])(
-  "a lagging, $name server's removal of an older process does not retire the newer process",
+  "when a lagging, $name server removes an older process, the newer process stays usable",
   ({ settled, left }) => {
     const former = endpoint("a", { since: 1 });
     const newer = endpoint("a", { process: "a-2", since: 2, weight: 1 });

@@ -97,7 +97,7 @@ describe("unsettled updates are merged into the set", () => {
     });
   });
 
-  test("a held endpoint that is listed again is no longer held", () => {
+  test("an endpoint that an unsettled update omitted is confirmed when the server lists it again", () => {
     const set = endpointSetOf(A);
     set.apply({ ...EMPTY_SNAPSHOT, kind: "absent", version: 2, settled: false }, EPOCH);
     expect(set.heldCount).toBe(1);
@@ -117,7 +117,7 @@ describe("stale updates do not restore old state", () => {
       because: "another process was never drained",
     },
   ])(
-    "a drained endpoint is listed as healthy again ($because), and the set holds $left",
+    "when a snapshot lists a drained endpoint as healthy ($because), the endpoint set contains $left",
     ({ sent, left }) => {
       const set = endpointSetOf(A_DRAINING);
       const result = set.apply(snapshot([sent], { version: 2 }), EPOCH);
@@ -150,7 +150,7 @@ describe("stale updates do not restore old state", () => {
     expect(set.endpoints()).toEqual([a2]);
   });
 
-  test("a lagging replica does not restore the predecessor of a process that came and went within one update", () => {
+  test("a lagging replica does not restore an old process whose successor was added and removed within one update", () => {
     const set = endpointSetOf(A, B);
     set.apply(delta(1, [B], { removals: [removal("a", "deregistered", "a-2")] }), EPOCH);
     expect(endpointIds(set)).toEqual(["b"]);
@@ -163,7 +163,7 @@ describe("stale updates do not restore old state", () => {
     const newer = endpoint("a", { process: "a-2", since: 2 });
     const behind = { version: 5, settled: false };
 
-    test("the set keeps the newer process of an id while an unsettled replica lists the older process", () => {
+    test("the endpoint set keeps the newer process with an instance id while an unsettled replica lists the older one", () => {
       const set = endpointSetOf(newer, B);
       const result = set.apply(snapshot([older, B], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer, B]);
@@ -185,7 +185,7 @@ describe("stale updates do not restore old state", () => {
       { name: "the older one leaves there", removed: "a-1", left: [newer] },
       { name: "the newer one leaves there", removed: "a-2", left: [] },
     ])(
-      "a lagging replica removes one of two processes with the same id: $name",
+      "a lagging replica's removal affects only the named one of two processes with the same id: $name",
       ({ removed, left }) => {
         const set = endpointSetOf(newer);
         set.apply(snapshot([older], behind), EPOCH + 1);
@@ -205,7 +205,7 @@ describe("stale updates do not restore old state", () => {
       expect(set.endpoints()).toEqual([newer]);
     });
 
-    test("the set remembers a drain of an id's older process that a lagging replica reported", () => {
+    test("the endpoint set remembers a lagging replica's drain of a process that was already replaced", () => {
       const set = endpointSetOf(newer);
       const drained = endpoint("a", { process: "a-1", since: 1, state: "draining", revision: 3 });
       set.apply(snapshot([drained], behind), EPOCH + 1);

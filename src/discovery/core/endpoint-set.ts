@@ -13,7 +13,7 @@ import { RetiredRegistrations } from "./retired-registrations.ts";
 import type { EndpointsUpdate, RejectedEndpoint, ResumeToken } from "./update.ts";
 import { whyUnusable } from "./usable-endpoint.ts";
 
-/** Far above the largest service (40 MB of endpoints); a server that sends more is faulty. */
+/** The maximum endpoints per service (about 40 MB). A server that sends more is faulty. */
 const MAX_ENDPOINTS = 100_000;
 
 /** One digest mismatch may be a race that the next update repairs. Two in a row mean that the set is wrong. */
@@ -25,7 +25,7 @@ type Freshness = Pick<EndpointsUpdate, "settled" | "lacksResources">;
 const SETTLED: Freshness = { settled: true };
 
 interface Slot {
-  /** The endpoint as the server lists it, even if rejected, ended or held; `undefined` if it is not listed. */
+  /** The endpoint as the server lists it, even if the agent does not use it; `undefined` if it is not listed. */
   listed: Endpoint | undefined;
   /** The endpoint used for routing; `undefined` if it was unusable or had already ended when first listed. */
   readonly content: Endpoint | undefined;
@@ -53,7 +53,7 @@ export class EndpointSet {
     this.#retired = retired;
   }
 
-  /** Returns the endpoints to route to, including held endpoints. Returns the same array until the set changes. */
+  /** Returns the endpoints to route to, including retained ones. Returns the same array until the set changes. */
   endpoints(): readonly Endpoint[] {
     if (this.#endpoints === undefined) {
       const list: Endpoint[] = [];
@@ -234,7 +234,7 @@ export class EndpointSet {
     if (slot === undefined) return;
     const { listed, content } = slot;
     if (content?.registrationId !== removal.registrationId) {
-      // The server did not list the held process, which may be newer than the removed process.
+      // The server did not list the process that the agent retains, which may be newer than the removed process.
       if (listed === undefined) return;
       // A lagging server removed an older process, which does not affect the newer process.
       if (isOlderProcess(listed, content)) {
@@ -317,9 +317,9 @@ function noteDraining(content: Endpoint | undefined, { draining }: Effects): voi
 }
 
 /**
- * Merges a received endpoint with the held content of the same process; returns the same object when
- * nothing changed. The highest operator revision seen is kept, because a server that lost its disk counts
- * from 0 again. The hash covers everything but that revision.
+ * Merges a received endpoint with the stored endpoint of the same process. Returns the stored object if nothing
+ * changed. Keeps the highest operator revision, because a server that lost its disk counts from 0 again. The hash
+ * covers everything but that revision.
  */
 function newestOf(former: Endpoint | undefined, endpoint: Endpoint): Endpoint {
   if (former?.registrationId !== endpoint.registrationId) return endpoint;

@@ -27,7 +27,7 @@ function keptAgainst(offered: Endpoint, known: Endpoint): Endpoint | undefined {
   if (startsDrain && operatorRevision < known.operatorRevision) return known;
   if (isOlderContent(offered.contentVersion, known.contentVersion))
     return startsDrain ? combined(known, { state, operatorRevision }) : known;
-  // Adopting a silent lease raises the version, although the replica has no new information from the process.
+  // Adopting a silent instance raises its content version, although the replica has learned nothing new about it.
   const isSameGeneration = offered.contentVersion?.[0] === (known.contentVersion?.[0] ?? -1);
   return isSameGeneration && state === "suspect" && known.state === "unhealthy" ? known : undefined;
 }

@@ -9,7 +9,7 @@ import { isOlderContent } from "./older-state.ts";
 export const MAX_RETIRED = 10_000;
 
 interface Retirement {
-  /** `draining`: listed but not picked. `gone`: neither listed nor picked. */
+  /** `draining`: listed, but gets no requests. `gone`: not listed, and gets no requests. */
   readonly kind: "draining" | "gone";
   /** Only a higher operator revision makes the registration usable again. */
   readonly operatorRevision: number;
@@ -74,7 +74,7 @@ export class RetiredRegistrations {
     if (this.judge(endpoint) === "allowed") this.accepted(endpoint);
   }
 
-  /** Records a removal. @param held the agent's copy of the endpoint; without it, the removal is permanent. */
+  /** Records a removal. @param held the agent's current endpoint; if `undefined`, the removal is permanent */
   removed(removal: Removal, held: Endpoint | undefined): void {
     if (removal.reason === "expired") return void this.left(removal);
     if (removal.registrationId === "") return;

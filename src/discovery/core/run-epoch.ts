@@ -1,6 +1,6 @@
 import { hash64 } from "../../shared/core/hash.ts";
 
-/** The precision of JavaScript's integers. */
+/** The number of bits in a safe JavaScript integer. */
 const BITS = 53;
 
 /**

@@ -44,7 +44,7 @@ test("undoing a drain clears its version, and a second drain gets a new version"
   expect(outSince(3)).toBe(6);
 });
 
-test("a drain with a higher revision gets a new version even if the undrain in between was missed", () => {
+test("a drain with a higher revision gets a new version, even if the replica missed the first drain's cancellation", () => {
   view.upsert(draining(1), 4);
   expect(outSince(3)).toBeUndefined();
   view.upsert(draining(3), 7);

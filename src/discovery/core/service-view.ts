@@ -168,7 +168,7 @@ export class ServiceView {
     this.exists = true;
   }
 
-  /** Marks the service as nonexistent and clears its history. Followers are then sent a list that reports this. */
+  /** Marks the service as nonexistent and clears its history. Followers are then told that it does not exist. */
   forget(version: number): void {
     this.exists = false;
     this.version = version;
@@ -284,7 +284,7 @@ export class ServiceView {
       former?.state === "draining" &&
       former.registrationId === registrationId &&
       former.operatorRevision === operatorRevision;
-    // A higher revision means a new drain: the instance served in between, although this replica missed the undrain.
+    // A higher revision means a new drain: the previous drain was cancelled, although this replica missed that.
     if (!isKnown) this.#drains.set(id, version);
   }
 

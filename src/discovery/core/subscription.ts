@@ -5,7 +5,7 @@ import type { InFlightReport, Nonce, ResourceAck } from "./update.ts";
 /** The limit per stream, far above one agent's needs. A stream that needs more must subscribe to all services. */
 export const MAX_SUBSCRIPTIONS = 10_000;
 
-/** The limit on unacknowledged updates per stream. Beyond it, the watcher later gets one merged delta. */
+/** The limit on unacknowledged updates per stream. A watcher at the limit later gets one merged delta. */
 export const MAX_UNACKED_UPDATES = 64;
 export const MAX_UNACKED_BYTES = 1024 * 1024;
 
@@ -46,7 +46,7 @@ interface Trouble {
 export class Subscription<Owner extends WatcherState = WatcherState> implements ServiceAgent {
   readonly watcher: Owner;
   readonly view: ServiceView;
-  /** -1 before the first update. */
+  /** The last endpoints version sent; -1 before the first update. */
   sentVersion = -1;
   serviceSentVersion = -1;
   /** The last acknowledged endpoints version; -1 before the first ACK. */
@@ -58,7 +58,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   lastSent: "nothing" | "by-other-replica" | "unsettled" | "settled" = "nothing";
   trouble: Trouble | undefined;
   chunks: PendingChunks | undefined;
-  /** Requests in flight to leaving processes, by registration id. Set only in simple mode, after the first list. */
+  /** Requests in flight to draining or removed processes, by registration id. Only in simple mode, after a list. */
   declare busy: ReadonlyMap<string, number> | undefined;
   #sent: UnackedUpdate[] | undefined;
 

@@ -53,7 +53,7 @@ test("an agent that saw newer changes waits, and then gets a settled answer", as
   expect(asked).toHaveLength(1);
 });
 
-test("the settled answer includes changes that arrived a moment ago", async () => {
+test("a deferred subscription's settled update includes changes that have only just arrived", async () => {
   const agent = agentThatSaw(SEEN);
   plane.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
   plane.replica.register(aRegisterInput({ id: "c", registrationId: "r-c" as never }));

@@ -40,7 +40,7 @@ export class DeferredSubscriptions {
     return (this.#held ?? []).some(({ wanted }) => wanted === "all" || wanted.includes(key));
   }
 
-  /** @param all returns every known service */
+  /** Returns the services that the deferred requests subscribe to. @param all returns every known service */
   wanted(all: () => ServiceKey[]): ServiceKey[] {
     const held = this.#held ?? [];
     if (held.some(({ wanted }) => wanted === "all")) return all();

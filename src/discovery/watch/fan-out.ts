@@ -89,7 +89,7 @@ export class FanOut {
     });
   }
 
-  /** Settles a watcher once this replica has all changes that its agent saw at other replicas. */
+  /** Allows settled updates to a watcher, because this replica now has all changes that its agent saw elsewhere. */
   caughtUp(watcher: Watcher): void {
     watcher.isBehind = false;
     this.#discovery.commit();
@@ -118,7 +118,7 @@ export class FanOut {
 
   subscribeAll(watcher: Watcher): void {
     for (const { key, exists } of this.#discovery.views()) {
-      // A service that was subscribed by name before keeps its cursor, and with it its resume token.
+      // Leave an existing subscription alone, so that it keeps its cursor and resume token.
       if (exists && !watcher.subscriptions.has(key)) this.subscribe(watcher, key, undefined);
     }
     this.#all.add(watcher);
@@ -266,7 +266,7 @@ function sendNext(step: Step): boolean {
   return sendNotice(step, view.size === 0 ? "absent" : "resumed");
 }
 
-/** For a watcher in simple mode. @returns false when the watcher is up to date */
+/** Sends the endpoint list to a watcher in simple mode. @returns false if the watcher is up to date */
 function sendList(
   { subscription, service, isSettled, nowMs }: Step,
   positions: () => readonly OriginPosition[],
@@ -274,7 +274,7 @@ function sendList(
   const { watcher, view } = subscription;
   subscription.serviceSentVersion = view.serviceVersion;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
-  // An empty list would claim that the service has no instances.
+  // Send no list for a service that may still exist: an empty list would claim that it has no instances.
   const isUnknown = !view.exists && !isSettled;
   if (subscription.sentVersion === view.version || isUnknown) return false;
   const list = service.list(watcher.hello.simple?.metadata);

@@ -69,7 +69,7 @@ test("an agent that resumes at another replica with the same set gets no snapsho
   expect(agent.ids).toEqual(["a", "b", "c"]);
 });
 
-test("an agent that returns to its first replica is synchronized by its current set, not by its old version", () => {
+test("an agent that returns to its first replica resumes by its endpoint digest, not by its old version", () => {
   register(here, "a");
   register(there, "a");
   register(there, "b");

@@ -2,7 +2,7 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import { isBefore, type OriginPosition } from "../../shared/core/version-vector.ts";
 import { LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
 
-/** The number of tracked lag states, far more than the combinations of origins that can lag at one time. */
+/** The maximum number of remembered lag start times. Far more than can be in use at once. */
 const MAX_REMEMBERED = 1_000;
 
 export interface ReplicaFreshness {

@@ -25,7 +25,7 @@ export class SubscriptionTable<Member extends Keyed> {
     return this.get(key) !== undefined;
   }
 
-  /** @param subscription its service must not be in the table yet. */
+  /** @param subscription must be for a service that is not in the table yet */
   add(subscription: Member): void {
     if (this.#byKey === undefined && this.#list.length === MAX_LISTED) {
       this.#byKey = new Map(this.#list.map((each) => [each.view.key, each]));

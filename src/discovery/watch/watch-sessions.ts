@@ -110,7 +110,7 @@ export class WatchSessions implements Follower {
     return this.#fanOut.watchers.size;
   }
 
-  /** Oldest first. */
+  /** The open Watch streams, oldest first. */
   get watchers(): ReadonlySet<Watcher> {
     return this.#fanOut.watchers;
   }
@@ -228,7 +228,7 @@ export class WatchSessions implements Follower {
     this.#fanOut.caughtUp(watcher);
   }
 
-  /** A client in simple mode cannot merge, so it receives only lists that are at least as new as its own. */
+  /** Admits a client in simple mode only if this replica's lists are at least as new, as the client cannot merge. */
   async #admitSimple(watcher: Watcher, held: DeferredSubscriptions): Promise<void> {
     const { clock, discovery, whenCaughtUp, positions, hasKnownAll, silentMsOf } = this.#options;
     const { seen = [] } = watcher.hello;

@@ -111,7 +111,7 @@ export class WatchedService {
     return frame;
   }
 
-  /** Encodes a notice that the agent's set equals this replica's `version`; `undefined` if that version is evicted. */
+  /** Encodes a `resumed` update for a past version; `undefined` if the version is too old. */
   formerFrame(version: number): Uint8Array | undefined {
     const known = this.#formers.get(version);
     if (known !== undefined) return known;

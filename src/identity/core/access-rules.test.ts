@@ -13,7 +13,7 @@ test.each([
   ["/a/%2e%2E/%62", "/b"],
   ["/a%2fb%c3%a4", "/a%2Fb%C3%A4"],
   ["/.well-known/..a", "/.well-known/..a"],
-])("%s is normalised to %s", (path, normal) => {
+])("the request path %s is normalised to %s", (path, normal) => {
   expect(normalPath(path)).toBe(normal);
   expect(normalPath(normal)).toBe(normal);
 });

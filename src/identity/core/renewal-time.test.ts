@@ -17,6 +17,6 @@ test.each([
   [{ isOwnRenewed: true, failures: 2_000 }, 51_000],
   [{ isPeerDistrusted: true, failures: 9 }, 1_500],
   [{ expiresAtMs: 0 }, 1_500],
-])("a connection with %j is renewed at %i", (change, dueAtMs) => {
+])("a connection with the state %j is due for renewal at %i ms", (change, dueAtMs) => {
   expect(renewalDueAtMs({ ...OPEN, ...change })).toBe(dueAtMs);
 });

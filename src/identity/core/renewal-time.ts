@@ -16,8 +16,8 @@ const SHORTEST_MS = 500;
 
 /**
  * Returns when to renew a connection. The caller presents its own new certificate immediately, because the previous
- * root may be removed next. It is not notified of the peer's renewals, so it checks whenever half of the remaining
- * validity has passed.
+ * root may be removed next. The caller is not notified of the peer's renewals, so it checks whenever half of the
+ * remaining validity has passed.
  */
 export function renewalDueAtMs(state: RenewalState): number {
   const { triedAtMs, expiresAtMs, failures, isOwnRenewed, isPeerDistrusted } = state;

@@ -19,7 +19,7 @@ export function joinTokenText({ id, secret, pin, addresses }: JoinToken): string
   return `weir-join-1.${id}.${secret}.${pin}.${addresses.join(",")}`;
 }
 
-/** Never includes the token. */
+/** An error message that omits the token, because the token is secret. */
 export const NOT_A_JOIN_TOKEN =
   "this is not a whole join token; `weir token create` prints one that begins with weir-join-1";
 

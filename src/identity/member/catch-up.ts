@@ -3,7 +3,7 @@ import { connectIdentity, isCertificateRejection, trustFromWire } from "./identi
 import type { ManagedIdentity } from "./managed-identity.ts";
 import { certificateOf, meshAccess } from "./member-certificate.ts";
 
-/** Short, so that a dead replica does not delay a command that can use another replica. */
+/** A short timeout, so that a dead replica does not delay a command that can use another replica. */
 const TIMEOUT_MS = 1_500;
 
 /** Refreshes an identity once: fetches the trust data from the fastest replica, and renews if due. @throws MeshError */

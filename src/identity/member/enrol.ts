@@ -17,7 +17,7 @@ import {
 import { idAndHolderOf, type SavedIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
 
-/** Generous, because a fleet that starts at once queues at the certificate signer. */
+/** A generous timeout, because a fleet that starts at once queues at the certificate signer. */
 const ISSUE_TIMEOUT_MS = 15_000;
 
 export interface EnrolmentOptions {
@@ -106,7 +106,7 @@ export async function joinWithNewKey(
   const presentId = present === undefined ? "" : idAndHolderOf(present).id;
   const response = await redeemJoinCredential(token, { key, replicaId: "", presentId }, enrolling);
   const saved = savedOf(response, key, enrolling.addresses, enrolling.clock);
-  // Checked here too, because replicas of an earlier release do not compare the ids.
+  // Compare the ids here too, because older replicas do not.
   const { id } = idAndHolderOf(saved);
   if (presentId !== "" && id !== presentId) throw identityMismatchError(id, presentId);
   return saved;

@@ -28,7 +28,7 @@ export function followTrust(
   const failed = (error: MeshError): void => {
     connection?.close();
     if (isStopped) return;
-    // A long poll also fails when its certificate expires, so only a rejected retry shows that the current one is bad.
+    // A long poll also fails when its old certificate expires, so blame the current certificate only on a retry.
     if (isCertificateRejection(error) && backoff.failures > 0) identity.markRefusedByReplica();
     cancel = clock.after(backoff.nextMs(), () => void follow().catch(failed));
   };

@@ -108,7 +108,7 @@ export async function saveIdentity(
   if (!mayReplace) checkSameIdentity(folder, saved);
   for (const [name, content] of Object.entries(files)) {
     const path = join(folder, name);
-    // Several commands may renew one identity at the same time.
+    // The temporary name is unique, because several commands may renew one identity at the same time.
     await replaceFile(
       path,
       (file) => inheritAccess(file, path).then(() => file.writeFile(content)),
@@ -117,7 +117,7 @@ export async function saveIdentity(
   }
 }
 
-/** A corrupt file is ignored, and overwritten by the next save. */
+/** Throws if the folder holds a different identity. Ignores a corrupt file, which the next save overwrites. */
 function checkSameIdentity(folder: string, saved: SavedIdentity): void {
   const file = readChecksummed(join(folder, FILE), IDENTITY_FILE);
   const present = file.kind === "ok" ? parsed(file.body.toString()) : undefined;

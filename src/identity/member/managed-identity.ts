@@ -126,7 +126,7 @@ export class ManagedIdentity implements MeshIdentity {
     return this.#renewing;
   }
 
-  /** Makes a renewal due after an authentication failure with a replica. The renewal fixes it or reports why not. */
+  /** Makes a renewal due after authentication with a replica failed. The renewal fixes or explains the failure. */
   markRefusedByReplica(): void {
     this.#isRefused = true;
   }

@@ -13,7 +13,7 @@ import {
 import { credentialOf, type JoinCredential, type JoinSettings } from "./join-credential.ts";
 import { ManagedIdentity } from "./managed-identity.ts";
 
-/** An identity's folder and join settings. The token is skipped if the folder holds the identity it was exchanged for. */
+/** An identity's folder and join settings. The token is ignored if it already produced the saved identity. */
 export interface IdentitySource extends EnrolmentOptions, JoinSettings {
   readonly folder: string;
 }

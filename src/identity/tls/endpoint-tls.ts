@@ -24,7 +24,7 @@ export interface TlsDial {
   readonly address: AttemptTarget["address"];
   /** Offered by ALPN. */
   readonly protocols: readonly string[];
-  /** Where to connect, or a socket that is connected. */
+  /** The address to connect to, or an already connected socket. */
   readonly options: ConnectionOptions & { readonly onread?: OnReadOpts };
   /** Called when new requests should move to another connection, because a certificate is about to become invalid. */
   readonly replace: () => void;

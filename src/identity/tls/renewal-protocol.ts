@@ -15,7 +15,7 @@ export const RENEWAL_PROTOCOL = "weir-renew";
 /** Limits the channel bindings that an agent buffers per renewal. Further connections need another handshake. */
 export const MAX_BINDINGS = 4_000;
 
-/** Generous, because both sides may be busy, and no request waits for a renewal. */
+/** A generous timeout, because both sides may be busy, and no request waits for a renewal. */
 const TIMEOUT_MS = 10_000;
 
 const BINDING_BYTES = 16;

@@ -106,7 +106,7 @@ export class EndpointConnection implements RequestCarrier {
   isUpgraded = false;
   /** The `performance.now()` time from which the current response counts as a stream. */
   streamSinceMs: number | undefined;
-  /** For protocols that write frames directly. */
+  /** The socket, exposed for protocols that write frames directly. */
   socket: Socket & { readonly isDeaf?: boolean };
   /** Releases the connection's permit under a limit that several processes share. Called on close. */
   releasePermit: (() => void) | undefined;
@@ -218,7 +218,7 @@ export class EndpointConnection implements RequestCarrier {
     this.socket.resume();
   }
 
-  /** Does nothing, because no other request uses this connection, and it is closed after the timeout. */
+  /** Ignores a response timeout, because this connection serves only that request and is then closed. */
   doubt(): void {}
 
   streamBegan(isEventStream: boolean): void {
@@ -253,8 +253,8 @@ export class EndpointConnection implements RequestCarrier {
   startOpenTimeout(timeoutMs: number, problem: string): () => void {
     const { readCount, openedCount } = this.#owner;
     return peerTimeout(systemClock, timeoutMs, () => {
-      // If TCP is connected and the endpoint has responded before, it may only be slow. Waiting requests have their own
-      // timeouts.
+      // An endpoint that accepted this connection and has responded before may only be slow. Waiting requests have
+      // their own timeouts.
       const awaitsKnownProcess = !this.socket.connecting && Boolean(readCount);
       const hasMoved =
         this.#owner.readCount !== readCount || this.#owner.openedCount !== openedCount;

@@ -87,7 +87,7 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
   #sweep(): void {
     for (const [key, pools] of this.#pools) {
       for (const pool of pools) pool.sweep();
-      // Endpoints may leave without a call of `retire`.
+      // Drop unused pools, because an endpoint may leave without a `retire` call.
       if (pools.every(({ isUnused }) => isUnused)) this.#pools.delete(key);
       else if (pools.some(leadsToFormerAddress)) this.retire(key);
     }

@@ -22,13 +22,13 @@ export class RecordGatherer {
   readonly #received: (bytes: Buffer) => boolean;
   readonly #pause: () => void;
 
-  /** @param received gets borrowed bytes, and returns `false` to pause */
+  /** @param received gets bytes that are valid only during the call, and returns `false` to pause */
   constructor(received: (bytes: Buffer) => boolean, pause: () => void) {
     this.#received = received;
     this.#pause = pause;
   }
 
-  /** @param record is borrowed. @returns `false` to pause */
+  /** @param record valid only during the call. @returns `false` to pause */
   add(record: Buffer): boolean {
     if (holder !== this || record.length > RECORD_BYTES) holder?.flush();
     // A full record is usually followed by another record.

@@ -19,8 +19,8 @@ function carrierOf(socket: Socket): Socket | undefined {
 }
 
 /**
- * Whether the kernel has ended a connection, after a reset or a failed keep-alive probe. Node does not report that once it has read
- * the peer's end, and its public `remoteAddress` is cached.
+ * Whether the kernel has ended a connection, after a reset or a failed keep-alive probe. Node reports neither after the
+ * peer has half-closed, and its public `remoteAddress` is cached.
  */
 export function isDisconnected(
   socket: Socket & { readonly _handle?: { getpeername?(address: object): number } | null },

@@ -28,7 +28,7 @@ test.each(
     { headBytes: 0, partBytes: 100_001 },
   ].flatMap((size) => [0, 37, 250].map((from) => ({ ...size, from }))),
 )(
-  "heads of $headBytes and parts of $partBytes bytes from offset $from arrive intact when the kernel's buffer is full",
+  "$headBytes header bytes and $partBytes body bytes from offset $from arrive intact when the kernel's buffer is full",
   async (size) => {
     const { client, accepted } = await connected();
     const lent = Buffer.alloc(size.from + size.partBytes);

@@ -4,7 +4,7 @@ import { MuxStream } from "../mux/mux-stream.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
-/** Fits a 64 KiB body together with its head. */
+/** Large enough for a 64 KiB body plus HTTP headers. */
 export const READ_BYTES = 112 * 1024;
 
 /** Shared by all clients, because bytes are forwarded before the next read. */
@@ -42,10 +42,10 @@ export function readBorrowedBytes(socket: Socket, received: (bytes: Buffer) => v
 
 /**
  * Reads one side of a TCP tunnel until it closes. TLS records that arrive together are passed on together.
- * @param received gets borrowed bytes, and returns `false` to pause the socket
+ * @param received gets bytes that are valid only during the call, and returns `false` to pause the socket
  */
 export function readTunnel(socket: Socket, received: (bytes: Buffer) => boolean): void {
-  // Reading ahead would copy a third of a bulk transfer into new buffers, which cause full garbage collections.
+  // Stop reading entirely. Read-ahead would copy a third of a bulk transfer into new buffers, causing full GCs.
   const pause = (): void => void Socket.prototype.pause.call(socket);
   if (!("encrypted" in socket))
     return void readBorrowedBytes(socket, (bytes) => received(bytes) || pause());
@@ -60,6 +60,6 @@ function useSharedBuffer(socket: Internals, direct: (bytes: Buffer) => boolean):
   if (socket[BUFFER] === null) socket._handle.useUserBuffer(READ_BUFFER.whole);
   socket[BUFFER] = READ_BUFFER.whole;
   socket[CALLBACK] = (length: number) => direct(READ_BUFFER.first(length));
-  // With `onread` a paused socket would read nothing at all, and miss that its client has left.
+  // Use the stream's `pause`. With `onread`, the socket's `pause` stops all reads and would miss a disconnect.
   (socket as Duplex).pause = Duplex.prototype.pause;
 }

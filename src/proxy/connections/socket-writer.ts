@@ -7,12 +7,12 @@ import { SharedBuffer } from "./shared-buffer.ts";
 /** The size up to which head and body are joined before writing. Equals Node's own stack buffer. */
 const MAX_TEXT_BYTES = 16 * 1024;
 
-/** Fits the bytes of one read, with a head before them. */
+/** Large enough for the bytes of one read plus HTTP headers. */
 const BUFFER_BYTES = 128 * 1024;
 
 const JOINED = new SharedBuffer(2 * MAX_TEXT_BYTES);
 
-/** Caches `fd`, which is a native getter. A connected handle keeps its descriptor, and a socket drops its handle when it closes it. */
+/** Caches `fd`, a slow native getter. This is safe because a handle keeps its descriptor until the socket drops it. */
 const DESCRIPTOR = Symbol("descriptor");
 
 interface Handle {
@@ -20,7 +20,7 @@ interface Handle {
   [DESCRIPTOR]?: number;
 }
 
-/** Block pools by ascending size. `spare` is reused once the kernel has copied its bytes, usually at once. */
+/** Buffer pools by ascending size. `spare` is reused once the kernel has copied its bytes, usually at once. */
 const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
   { pool: sharedBlockPool },
   { pool: new BlockPool(BUFFER_BYTES) },
@@ -76,7 +76,7 @@ function sendNow(socket: Socket, head: string, part: Buffer, from: number): numb
   }
 }
 
-/** Copies all of `part`, and then writes the head over the skipped bytes. @returns the length, from offset `from` of `JOINED`. */
+/** Joins `head` and `part` in `JOINED`, from offset `from`. `head` overwrites the skipped bytes. @returns the length */
 function join(head: string, part: Buffer, from: number): number {
   if (part.length > 0) JOINED.whole.set(part, head.length);
   writeLatin1(JOINED.whole, head, from);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 
-test("shed requests lower the concurrency limit, which grows while it is reached and is lifted otherwise", () => {
+test("the concurrency limit falls when requests are shed, grows while it is reached, and is lifted when unused", () => {
   const limit = new ConcurrencyLimit();
   expect(limit.allows(5_000)).toBe(true);
   for (let inFlight = 300; inFlight > 200; inFlight--) limit.requestShed(inFlight);

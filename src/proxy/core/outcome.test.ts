@@ -61,7 +61,7 @@ test.each([
   ["DATA_LOSS", 15, "failure"],
   ["UNAUTHENTICATED", 16, "client_error"],
   ["an undefined code", 99, "failure"],
-] as const)("a call that ends with %s (%i) is a %s", (_name, code, outcome) => {
+] as const)("a gRPC call that ends with %s (%i) counts as a %s", (_name, code, outcome) => {
   expect(outcomeOfCall(code)).toBe(outcome);
 });
 
@@ -74,7 +74,7 @@ test.each([
   [429, "failure"],
   [503, "failure"],
 ] as const)(
-  "a call that is answered with HTTP %i and no grpc-status is a %s",
+  "a gRPC call that gets HTTP %i without grpc-status counts as a %s",
   (status, outcome) => {
     expect(outcomeOfCall(grpcCodeOfPlainHttpResponse(status))).toBe(outcome);
   },

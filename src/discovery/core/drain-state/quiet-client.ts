@@ -12,18 +12,18 @@ interface Step {
   readonly atMs: number;
 }
 
-/** Steps closer than this are merged into the later step, so a client under churn stores about a dozen. */
+/** Entries closer together than this are merged into the later one, so a client stores about a dozen at most. */
 const STEP_MS = 1_000;
 
 /** Records when a client applied each version of a service, for as long as earlier calls may still run. */
 export class AppliedVersions {
-  /** The latest step, stored in plain fields because a control plane has millions of these objects. */
+  /** The latest version and its apply time. Plain fields save memory, as there are millions of these objects. */
   #version = -1;
   #atMs = 0;
-  /** The earlier steps, oldest first. The first step may be older than needed. */
+  /** The earlier versions and their apply times, oldest first. The first entry may be older than needed. */
   #earlier: Step[] | undefined;
 
-  /** -1 before the first. */
+  /** The latest applied version; -1 if there is none. */
   get version(): number {
     return this.#version;
   }
@@ -43,7 +43,7 @@ export class AppliedVersions {
     this.#earlier = earlier;
   }
 
-  /** Returns when the client applied this version or a later one, erring late; `undefined` if it has not. */
+  /** Returns when the client applied this version or a later one (maybe too late a time); `undefined` if it has not. */
   sinceMs(version: number): number | undefined {
     if (this.#version < version) return undefined;
     return this.#earlier?.find((step) => step.version >= version)?.atMs ?? this.#atMs;

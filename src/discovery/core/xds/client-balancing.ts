@@ -39,7 +39,7 @@ export function balancingFor(client: XdsClientKind, text: string): Balancing {
   return followed;
 }
 
-/** With outlier detection on, grpc-java 1.85 can leave calls hanging past their deadline when the cluster changes. */
+/** False for grpc-java: with outlier detection, 1.85 can hang calls past their deadline when the cluster changes. */
 export function detectsOutliers(client: XdsClientKind): boolean {
   return client !== "java";
 }

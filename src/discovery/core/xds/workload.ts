@@ -12,8 +12,8 @@ export const WORKLOAD_FILES = {
 } as const;
 
 /**
- * The name of the certificate provider in gRPC's bootstrap, and of Envoy's SDS cluster. A client signals that it has
- * this source by using the name as its node's cluster; a client without it would reject every TLS cluster.
+ * The name of the certificate provider in gRPC's bootstrap, and of Envoy's SDS cluster. A client that has the provider
+ * uses this name as its node's cluster. Other clients would reject every TLS cluster.
  */
 export const IDENTITY_SOURCE = "weir-identity";
 
