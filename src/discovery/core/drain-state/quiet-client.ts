@@ -43,7 +43,7 @@ export class AppliedVersions {
     this.#earlier = earlier;
   }
 
-  /** Returns when the client applied this version or a later one (maybe too late a time); `undefined` if it has not. */
+  /** Returns an upper bound on when the client applied this version or a later one; `undefined` if it has not. */
   sinceMs(version: number): number | undefined {
     if (this.#version < version) return undefined;
     return this.#earlier?.find((step) => step.version >= version)?.atMs ?? this.#atMs;
