@@ -5,7 +5,7 @@ import { registryStoreFuzzCases } from "./registry-stores.ts";
 /** The cases per API that share one control plane, so that later requests see the state left by earlier requests. */
 const CASES_A_ROUND = 100;
 
-/** Kept low, because each session opens a connection. */
+/** The number is low, because each session opens a connection. */
 const SESSIONS_A_ROUND = 10;
 
 /** A generous timeout that only detects hangs. */

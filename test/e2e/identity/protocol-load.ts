@@ -70,7 +70,6 @@ export async function startEchoServers(stage: Stage, seen: (word: string) => voi
   };
 }
 
-/** The ports of a caller's agent. */
 export interface Listener {
   readonly port: number;
   readonly tcpPort: number;

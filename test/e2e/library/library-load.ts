@@ -11,7 +11,7 @@ const TICK_MS = 5;
 const SLOW_EVERY = 50;
 const POST_EVERY = 5;
 
-/** Longer than any response time, and shorter than a run. */
+/** The timeout is longer than any response time, and shorter than a run. */
 const CALL_TIMEOUT_MS = 10_000;
 
 const MAX_FAILURES_KEPT = 10;

@@ -18,7 +18,7 @@ const [kind = "", id = "", controlPlane = ""] = process.argv.slice(2);
 /** The duration of slow responses, which give a drain requests to wait for. */
 const SLOW_MS = 300;
 
-/** Short enough for a killed instance to expire during the run. */
+/** The lease is short enough for a killed instance to expire during the run. */
 const LEASE = "5s";
 
 async function serveHttp(): Promise<number> {

@@ -9,7 +9,7 @@ import { PORTS } from "./zones.ts";
 /** The interval between each caller's requests. Four callers send 32 requests per second in total. */
 const PAUSE_MS = 125;
 
-/** Longer than the agent's request timeout, so that the agent's error is recorded. */
+/** The timeout is longer than the agent's request timeout, so that the agent's error is recorded. */
 const REQUEST_TIMEOUT_MS = 20_000;
 
 /** The gateway's ports, which must differ from those of the agent on the same machine. */

@@ -27,7 +27,7 @@ export async function changeRoute(mesh: Mesh, random: Random): Promise<void> {
   changes.push({ service, stamp, ...record });
 }
 
-/** Reads the stamps of the changed Routes from each replica. */
+/** Reads the version stamps of the changed Routes from each replica. */
 export async function readStamps(mesh: Mesh): Promise<StampRecord[]> {
   const readings = mesh.replicas.map(async (replica) => {
     const { exit, stdout, startMs, endMs } = await mesh.recorder.timed(() =>

@@ -16,7 +16,7 @@ const PLAIN = new PlainAgent(KEEP_ALIVE);
 export interface HttpCallOutcome {
   /** The HTTP status, or 0 if no response arrived. */
   readonly status: number;
-  /** The body, or the error. */
+  /** The response body, or the error message. */
   readonly text: string;
   readonly headers: Readonly<Record<string, unknown>>;
   /** Whether the server may still act on the request. */

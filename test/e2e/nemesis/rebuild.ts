@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Mesh } from "./mesh.ts";
 import type { ZoneReplica } from "./zones.ts";
 
-/** Long enough for two returning NATS servers to elect a leader, if their replicas keep running. */
+/** The wait for a revoked replica to exit. Two returning NATS servers could elect a leader in this time. */
 const EXIT_TIMEOUT_MS = 30_000;
 
 /**

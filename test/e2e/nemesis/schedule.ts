@@ -86,7 +86,7 @@ export const SMALL_SCHEDULE: readonly PlannedFault[] = [
 
 /** Schedules that have found bugs. They are fixed, because a new kind of fault changes what a seed generates. */
 const KEPT_SCHEDULES: Readonly<Record<number, readonly PlannedFault[]>> = {
-  // A replica that started with its clock months ahead stayed excluded.
+  // This schedule found that a replica stayed excluded after it started with its clock months ahead.
   4711: [
     { kind: "cut-replica-from-all", zone: 2, atMs: 0, forMs: 6000 },
     { kind: "clone-replica", zone: 2, atMs: 2434, forMs: 851 },
@@ -115,7 +115,7 @@ const MEMBER_LOSSES: Partial<Record<FaultKind, FaultKind>> = {
   "rebuild-cluster": "kill-all-replicas",
 };
 
-/** The usual duration of a rebuild, which takes the place of the longest episode. */
+/** The usual duration of a cluster rebuild, which replaces the longest network fault of a schedule. */
 const REBUILD_MS = 50_000;
 
 /**
@@ -163,7 +163,6 @@ function survivable(faults: readonly PlannedFault[], hasOwnNats: boolean): Plann
   });
 }
 
-/** Returns a random element. */
 export function pick<T>(random: Random, choices: readonly T[]): T {
   return choices[Math.floor(random() * choices.length)] as T;
 }
@@ -209,7 +208,7 @@ function longPartition(random: Random): PlannedFault[] {
     atMs: 0,
     forMs: LONG_MS,
   };
-  // The replica fault is early and in the majority: restarting the minority would reset its five-minute timer.
+  // Fail a majority replica, early on. Restarting the minority's replica would reset its five-minute timer.
   const early = { ...outer, forMs: 50_000 };
   const zone = (outer.zone + pick(random, [1, 2])) % ZONES.length;
   const ofReplica = ["kill-replica", "pause-replica", "restore-replica"] as const;

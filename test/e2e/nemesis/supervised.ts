@@ -4,7 +4,7 @@ import type { Program, ProgramSignal } from "../harness/stage.ts";
 import { httpCall } from "./http-call.ts";
 import type { Recorder } from "./recorder.ts";
 
-/** Generous, because a joining replica may have to wait for three partitions in a row. */
+/** The timeout is generous, because a joining replica may have to wait for three partitions in a row. */
 const START_TIMEOUT_MS = 300_000;
 
 /** The delay before a restart, like systemd's RestartSec. */

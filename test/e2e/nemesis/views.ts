@@ -8,7 +8,7 @@ import type { ZoneReplica } from "./zones.ts";
 /** Each view of each service is read every four seconds. */
 const PAUSE_MS = 650;
 
-/** Generous, so that a slow response on a busy machine is not recorded as a failure. */
+/** The timeout is generous, so that a slow response on a busy machine is not recorded as a failure. */
 const READ_TIMEOUT_MS = 8_000;
 
 type Listing = Pick<ViewRecord, "serving" | "failing" | "refusal" | "isPartial">;

@@ -12,7 +12,7 @@ import type { OutcomeTestCase } from "./situations.ts";
 
 export const PATIENCE_MS = 120_000;
 
-/** Shorter than the measurement, so that a service without instances would be forgotten. */
+/** The retention is shorter than the measurement, so the server could forget a service without instances. */
 const RETENTION = "20s";
 
 export interface OutcomeMesh {

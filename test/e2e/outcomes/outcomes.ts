@@ -10,7 +10,7 @@ import { OUTCOME_CALLER_KINDS, outcomeTestCasesOf } from "./situations.ts";
 
 const MAX_ERROR = 0.02;
 
-/** A larger tolerance, because stalls beside other tests make one window's requests differ from the whole run's. */
+/** The small run's tolerance. Parallel tests cause stalls, so one time window can differ from the whole run. */
 const MAX_ERROR_WHEN_SMALL = 0.15;
 
 /** The rate per test case. At a lower rate, the edges of `weir stat`'s window would exceed the allowed error. */

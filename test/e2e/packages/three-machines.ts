@@ -177,7 +177,7 @@ async function loseEach(site: Site): Promise<void> {
     site.replicas.push(machine === a ? d : machine);
     await site.redundant();
   }
-  // With `b` lost as well, a confirmed change proves that the new machine is part of the quorum.
+  // Lose `b` too. A confirmed change then proves that the replacement machine is part of the quorum.
   b.lose();
   site.replicas = [c, d];
   await site.apply();

@@ -18,7 +18,7 @@ const PYTHON_PACKAGES = [
   ...["gunicorn==27.0.1", "uvicorn==0.58.0", "h11==0.16.0"],
 ];
 
-/** Longer than the run. Without retries, a request that races an idle close fails, regardless of any shutdown. */
+/** The keep-alive time outlasts the run. Without retries, a request fails if it races an idle close. */
 const KEEP_ALIVE_SECONDS = "600";
 
 /** Caches downloads between runs. */

@@ -24,7 +24,7 @@ import { type ProgramMaker, SIGNALLED_PROGRAMS } from "./signalled-programs.ts";
 /** The request rate limit. gunicorn has only 32 threads, and each slow request occupies one. */
 const MAX_RATE = 200;
 
-/** Longer than a slow request, so that requests are in flight when each signal arrives. */
+/** The wait is longer than a slow request, so that requests are in flight when each signal arrives. */
 const STEADY_MS = 3_000;
 
 /**

@@ -21,7 +21,7 @@ export type ProgramMaker = (folder: string, port: number) => Promise<SignalledPr
  */
 export const SIGNALLED_PROGRAMS: readonly ProgramMaker[] = [nginx, gunicorn, node];
 
-/** With a master and two workers, as in its image. */
+/** Runs nginx with a master and two workers, as its container image does. */
 async function nginx(folder: string, port: number): Promise<SignalledProgram> {
   const binary = findNginx();
   if (binary === undefined)

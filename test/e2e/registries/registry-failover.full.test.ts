@@ -5,7 +5,7 @@ import { registryFailover, traefikBinary } from "./registry-failover.ts";
 
 test("Traefik keeps following Consul health checks after the replica that ran them is killed, and no request fails", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
-  // Optional also in CI, because the set-up does not install micromamba.
+  // Skip the test without Traefik even in CI, which does not install micromamba.
   const failure = await traefikBinary().then(() => undefined, String);
   context.skip(failure !== undefined, failure);
   const { result, shortfalls } = await registryFailover(SMALL_SCALE, () => undefined);

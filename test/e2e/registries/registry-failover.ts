@@ -1,4 +1,3 @@
-/** The instances' IP addresses. */
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { connect, createServer as createTcpServer, type Socket } from "node:net";
@@ -15,7 +14,7 @@ import { Stage } from "../harness/stage.ts";
 
 const HOSTS = ["127.0.0.2", "127.0.0.3"];
 
-/** Longer than the time that another replica may need to take over the health checks. */
+/** The wait is longer than another replica may need to take over the health checks. */
 const TAKEOVER_MS = 60_000;
 
 /** The time for Traefik to notice a health change: one check interval plus two Traefik refreshes. */

@@ -14,7 +14,7 @@ export const CALLED_SERVICE_PROTOCOLS = {
 } as const;
 export type CalledServiceName = keyof typeof CALLED_SERVICE_PROTOCOLS;
 
-/** The services that the agent under test registers or calls as. A machine has one entry for each. */
+/** The services whose identity the agent under test can have. A machine agent runs one program for each. */
 export const OWNERS = ["web", "cart", "jobs"] as const;
 export type Owner = (typeof OWNERS)[number];
 
@@ -99,7 +99,7 @@ export function mutateSettingsModel(role: Role, former: Model, random: Random): 
   const model = structuredClone(former);
   const owners = () => OWNERS.filter((name) => model.owners[name]);
   const services = Object.keys(CALLED_SERVICE_PROTOCOLS) as CalledServiceName[];
-  // The first port of a gateway has the Route that names the gateway, and a pod's upstreams are in its manifest.
+  // Keep the fixed ports: a gateway's first Route names the gateway, and a pod's manifest sets its upstreams.
   const free = model.slots.flatMap((_, i) =>
     i < { gateway: 1, sidecar: 2 }[role as string as "gateway"] ? [] : i,
   );

@@ -252,7 +252,7 @@ class Trial {
     return differences;
   }
 
-  /** The flows through the agent's own ports, and those from another agent to its instances. */
+  /** Returns the calls that must succeed: through the agent's ports, and from another agent to its instances. */
   #expectations(model: Model): Expectation[] {
     const { site, mesh } = this.#subject;
     const inbound = ownersWithInstances(model).map((owner) => ({
@@ -283,7 +283,7 @@ class Trial {
     for (const { name, call, answer } of this.#expectations(model))
       if (!this.#flows.has(name))
         this.#flows.set(name, new Flow(`${this.#role}, ${name}`, call(), answer, results));
-    // The balancer picks each connection's instance, so the flow is named after the first response.
+    // The balancer picks an instance per connection, so name the flow after the instance that responds first.
     for (const owner of ownersWithInstances(model)) {
       const call = {
         protocol: "websocket",
@@ -310,7 +310,7 @@ class Trial {
     await Promise.all(touched.map(([, flow]) => flow.stop()));
   }
 
-  /** Each instance's registration id and drain state, keyed by the settings whose change allows re-registration. */
+  /** Returns each instance's registration id and state. Keys hold the settings that force a new registration. */
   async #registrations(): Promise<Map<string, string>> {
     const listed = ownersWithInstances(this.#model).map(async (owner) =>
       (await this.#subject.mesh.listed(owner)).map(

@@ -170,7 +170,7 @@ class Previews {
       const { statusCode, body } = await request(origin, { headers: { host: `${name}.weir` } });
       return { statusCode, text: await body.text() };
     };
-    // An agent waits 2 s for a new name, which a busy machine can exceed.
+    // An agent waits 2 s for a new service's endpoints. A busy machine can exceed that time, so retry.
     const isInTime = ({ text }: { text: string }) => !text.includes(`${SERVICE_WAIT_MS} ms`);
     const { statusCode, text } = await measureWithRetries(this.#scale, ask, isInTime);
     if (statusCode !== 200) this.failures.push(`${name} through ${id}: ${text}`);

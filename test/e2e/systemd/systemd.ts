@@ -130,7 +130,7 @@ async function upgrade({ machines, operator }: Site): Promise<void> {
     /previous process keeps running/,
   );
   await operator.run(a, "sudo sed -i /typo/d /etc/weir/gateway.yaml");
-  // This upgrade starts from the current units.
+  // Reinstall, to also test an upgrade that starts from the current release's systemd units.
   await operator.run(a, `sudo apt-get reinstall -y /packages/new/*.deb; ${ALL_ACTIVE}`);
   await operator.verify(machines);
   await operator.follow("health", [a]);

@@ -6,7 +6,7 @@ import type { Session } from "./sessions.ts";
 /** The number of transactions per session. */
 const TRANSACTIONS = 40;
 
-/** Slow enough that every drain has sessions in progress. */
+/** The rate is low enough that every drain has sessions in progress. */
 const TRANSACTIONS_PER_SECOND = 40;
 
 const MESSAGES = 10;

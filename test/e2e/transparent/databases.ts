@@ -184,8 +184,8 @@ export const databases = (): ServerUnderTest[] => [
     "PGSSLMODE=verify-full PGSSLROOTCERT=billing-data/server.crt",
   ),
   mariadb(),
-  // Listed before `redis`: an agent also probes loopback for a stopped node, so the cluster must be running whenever
-  // the single server holds that port.
+  // Must run before `redis`. An agent also probes loopback for a stopped cluster node, and would mistake the single
+  // server on the same port for that node.
   redisCluster(),
   redis(),
 ];

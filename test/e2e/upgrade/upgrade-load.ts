@@ -18,7 +18,7 @@ const MAX_REQUESTS_PER_SECOND = 400;
 
 interface Losses {
   readonly lost: ReadonlyMap<string, string>;
-  /** How many facts were checked. */
+  /** The number of confirmed changes that were checked for loss. */
   readonly size: number;
 }
 

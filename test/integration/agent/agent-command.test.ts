@@ -111,9 +111,9 @@ test("a second agent falls back to free ports and logs them, unless its ports we
 });
 
 /**
- * A Python script that runs its arguments in a terminal, closes the terminal once the program listens, and exits with
- * the command's exit code. The marker must not occur in the agent's log: Node exits with 1 if it loses its terminal
- * during startup, and the agent would pass that code on.
+ * A Python script that runs a command in a terminal, closes the terminal at `PROGRAM-LISTENS`, and exits with the
+ * command's exit code. The agent's log must not contain that text: Node exits with 1 if it loses its terminal during
+ * startup, and the agent would pass that code on.
  */
 const WINDOW = `
 import os, pty, sys

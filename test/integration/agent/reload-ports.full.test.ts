@@ -43,7 +43,7 @@ async function aReloadedAgent(settings: object) {
   };
 }
 
-test("an inbound port serves the old program until its successor is up, and cannot move to another service", async () => {
+test("an inbound port serves the old program until the new program listens, and cannot move to another service", async () => {
   const [inbound, next] = [await anAddress(), await freePort()];
   const first = { service: "app", id: "app", port: await aProgram("first"), inbound };
   const { reload, call } = await aReloadedAgent({ instances: [first] });
@@ -60,7 +60,7 @@ test("an inbound port serves the old program until its successor is up, and cann
   await waitUntil(async () => expect(await call()).toBe("second"));
 });
 
-test("a reload that points to a program that never starts can be undone, and a stop still drains the running program", async () => {
+test("after a reload to a program that never starts, the agent can still revert to or drain the running program", async () => {
   let finish: (() => void) | undefined;
   const { port } = await aServer(({ url }, response) => {
     if (url === "/slow") finish = () => response.end("finished");
@@ -101,7 +101,7 @@ test("a reload can change the service of a port bound by host name, and rejects 
   await expect(reload(twice)).rejects.toThrow("two listeners have the address");
 });
 
-test.runIf(IS_LINUX)("a named upstream gets a port that the same reload releases", async () => {
+test.runIf(IS_LINUX)("a reload can move a port from a TCP listener to a named upstream", async () => {
   const port = await freePort();
   const { agent, reload } = await aReloadedAgent({
     tcp: [{ listen: `0.0.0.0:${port}`, service: "db" }],
@@ -111,7 +111,7 @@ test.runIf(IS_LINUX)("a named upstream gets a port that the same reload releases
   expect(agent.upstreams?.placed).toMatchObject([{ listen: expect.stringMatching(/^127\./) }]);
 });
 
-test("a connection accepted before a listener is committed keeps its data and its half-close", async () => {
+test("a connection that arrives before a listener starts serving keeps its data and its half-close", async () => {
   const committed = Promise.withResolvers<void>();
   const options = { name: "test", flag: "", serveAfter: committed.promise };
   const listener = await listen("127.0.0.1:0", options, (socket) => {
@@ -145,7 +145,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("of two agent identities, the first to start keeps the default port, regardless of later start order", async () => {
+test("the agent identity that first took the default port keeps it, in whichever order the agents restart", async () => {
   const [{ address: controlPlane }, authority] = [
     await aControlPlaneServer(),
     await testAuthority(),

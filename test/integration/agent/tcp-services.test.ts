@@ -148,7 +148,7 @@ test.each([
   expect(() => agentConfigFrom({ flags: { upstream }, env: {} })).toThrow(message);
 });
 
-test("an agent labels a TCP service that is registered as HTTP [full]", async () => {
+test("an agent marks an instance that is registered as HTTP but does not speak HTTP [full]", async () => {
   const mesh = await aJoinedMesh();
   const port = await greeter("220 ready\r\n");
   const agent = await mesh.agent(orders, settings({ instances: [{ service: "orders", port }] }));
@@ -158,7 +158,7 @@ test("an agent labels a TCP service that is registered as HTTP [full]", async ()
   expect(await page(agent, "/endpoints")).toContain("weir-tls");
 });
 
-test("concurrent transfers that end with a full TLS record arrive complete before the half-close [full]", async () => {
+test("the agent relays all bytes of a transfer that ends on a TLS record boundary before it half-closes [full]", async () => {
   const mesh = await aJoinedMesh();
   await mesh.beside(orders, (await tcpService(echo)).port, AS_TCP);
   const caller = await mesh.agent(
@@ -206,7 +206,7 @@ test("a TCP caller that the access rules deny counts as refused [full]", async (
   expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="refused".* 1$/m);
 });
 
-test("a failback under mutual TLS waits for the primary's application, and needs no new connection [full]", async () => {
+test("under mutual TLS, a connection to the standby stays open until the primary's application is up [full]", async () => {
   const mesh = await aJoinedMesh();
   const [primaryPort, local] = [await freePort(), await freePort()];
   const standby = await tcpService(echo);
@@ -227,7 +227,7 @@ test("a failback under mutual TLS waits for the primary's application, and needs
   await waitUntil("the connection to the standby is closed", () => client.destroyed);
 });
 
-test.runIf(IS_LINUX)("the port of a closed upstream stays bound [full]", async () => {
+test.runIf(IS_LINUX)("an upstream's port stays reserved while it refuses connections [full]", async () => {
   const [mesh, port] = [await aJoinedMesh(), await freePort()];
   await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
   await waitUntil(

@@ -84,7 +84,7 @@ test("a client that waits for a server greeting receives it, even if the service
   expect(String(await readUntilEnd(connect(port, "127.0.0.1")))).toBe("hello");
 });
 
-test("a client that waits for a greeting is refused while its service has no instance [full]", async () => {
+test("an upstream resets a client that waits for a server greeting while the service has no instance [full]", async () => {
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   await anAgent(address, `upstream: [db=127.0.0.1:${port}]`);
@@ -213,7 +213,7 @@ test.skipIf(!canBeUser).each([
 const hasNftables = spawnSync("unshare", ["-rn", "nft", "add", "table", "inet", "t"]).status === 0;
 
 test.skipIf(!hasNftables)(
-  "capture needs NET_ADMIN, or rules of `weir capture` for the same settings [full]",
+  "traffic capture needs NET_ADMIN, unless `weir capture` has installed matching rules [full]",
   () => {
     const weir = `${process.execPath} ${MAIN}`;
     const plain = "setpriv --bounding-set=-net_admin";
@@ -234,7 +234,7 @@ test.skipIf(!hasNftables)(
   },
 );
 
-test.skipIf(!hasNftables)("capture rules are restored after a firewall reload [full]", () => {
+test.skipIf(!hasNftables)("the agent restores its traffic capture rules after the firewall is flushed [full]", () => {
   const program = "nft flush ruleset; until nft list tables | grep weir_; do sleep 0.2; done";
   const script = `ip link set lo up; ${process.execPath} ${MAIN} agent --capture -- sh -c '${program}'`;
   const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;

@@ -73,7 +73,7 @@ describe.each<[string, (fails: boolean) => Promise<number>, (port: number) => Pr
   test.each([
     { what: "success", fails: false },
     { what: "failure", fails: true },
-  ])("the first load report counts the $what of its own request", async ({ fails }) => {
+  ])("an instance's first load report includes the $what of the request that it answers", async ({ fails }) => {
     const { rpsFractional, eps } = await ask(await start(fails));
     expect(rpsFractional).toBeGreaterThan(0);
     expect(eps).toBe(fails ? rpsFractional : 0);

@@ -45,7 +45,7 @@ const WAYS: Record<string, (controlPlane: string) => Promise<Send>> = {
   },
 };
 
-/** The token that older agents, which support only the shared cookie, store in that cookie. */
+/** Returns the session token that older agents store in the cookie that all services share. */
 const tokenOf = (id: string) => sessionSigner(undefined)(`default/${id.slice(0, 4)}/${id}`);
 
 describe.each(Object.entries(WAYS))("session cookies through %s", (_way, open) => {
@@ -96,7 +96,7 @@ describe.each(Object.entries(WAYS))("session cookies through %s", (_way, open) =
     }
   });
 
-  test("the shared cookie is still set for older agents, and a session that an older agent moves stays moved [full]", async () => {
+  test("the agent sets the cookie that older agents share between services, and follows their changes to it [full]", async () => {
     const { jar, visit, reached } = await aBrowser();
     const first = await visit("shop");
     expect(jar.get("home")).toBe(tokenOf(first));

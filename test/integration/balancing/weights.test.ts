@@ -78,7 +78,7 @@ test("an operator's weight reaches the library, DNS and Consul, and survives res
   ]);
 });
 
-test("a policy's slow start reaches clients as weights, and weights: auto reports missing load data [full]", async () => {
+test("slow start lowers the weights that clients receive, and explain reports missing load data [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const file = aFile({
     kind: "Policy",

@@ -7,7 +7,7 @@ import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** Long, because pip may have to download the packages first. */
+/** The timeout is long, because pip may have to download the packages first. */
 const PYTHON_TIMEOUT_MS = 300_000;
 
 const PYTHON_PACKAGES = [

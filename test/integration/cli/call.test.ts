@@ -44,7 +44,7 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "weir-call-"));
   address = await startServer("--replica-id", "first");
   await register("plane", address);
-  // Nothing listens on this port, so its share of the calls goes to the live instance.
+  // Register a dead instance. Calls to its closed port must go to the live instance instead.
   await register("plane", "127.0.0.1:9");
   const tokens = join(folder, "tokens");
   writeFileSync(tokens, "tester:0123456789abcdef0123456789abcdef\n");

@@ -134,7 +134,7 @@ test("weir check reports services with conflicting defaults, one instance, only 
   expect(run.ids).toContain("no-agents");
 });
 
-test("weir check reports frozen expiry and names the instances when a whole fleet stops heartbeating", async () => {
+test("weir check reports that lease expiry is suspended when all instances stop sending heartbeats", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   // Register concurrently: an instance registered a second earlier would expire before the others count as silent.

@@ -95,7 +95,7 @@ describe("examples", () => {
   );
 
   test.each(["help drain", "drain -h", "stat -wh", "token", "token help create"])(
-    "weir %s also shows examples",
+    "the help of weir %s shows examples",
     async (line) => {
       const cli = new FakeCli();
       await cli.run(line);
@@ -161,7 +161,7 @@ describe("flags", () => {
     },
   );
 
-  test("a negated switch describes what it turns off", async () => {
+  test("the help of a --no- flag describes what the flag turns off", async () => {
     expect(await helpOf("weir gateway")).toMatch(/--no-redirect +do not redirect HTTP requests/);
   });
 });

@@ -51,7 +51,7 @@ test("docs/reference/settings.md lists every setting", async () => {
   let page = HEAD;
   for (const name of PROGRAMS) {
     const bySchema = (await PROGRAM_SCHEMAS[name]()).map(settingsOf);
-    // Only the last schema describes the settings file.
+    // The keys of the settings file come only from the last schema.
     const inFile = new Set(bySchema.at(-1));
     page += `\n## weir ${name}\n`;
     for (const [title, settings] of groupSettings(name, bySchema.flat())) {
@@ -171,7 +171,7 @@ test("docs/reference/metrics.md lists every metric", async () => {
   const seen = readSnapshotLines("metrics").filter(
     (line) => !/_(bucket|sum|count)\{|_route$/.test(line),
   );
-  // The recording also contains the prefixes that programs pass to `connectionMetrics`.
+  // The recorded metrics also contain the name prefixes that programs pass to `connectionMetrics`.
   const known = [...read, "source | weir_agent", "source | weir_service"];
   expect(seen.filter((line) => !known.includes(line))).toEqual([]);
 });

@@ -15,7 +15,7 @@ test.skipIf(!existsSync(".git"))(
       version: VERSION,
       commit: expect.stringContaining(head),
     });
-    // The tests reuse the build of an earlier commit that has the same sources.
+    // Accept any commit, because the tests may reuse the build of an earlier commit with the same sources.
     expect(built.stdout).toMatch(/^weir \S+ \(Node \S+\) commit [0-9a-f]{12,}(-dirty)?\n$/);
   },
 );

@@ -58,9 +58,9 @@ function reasonsToRefuse(timeline: Timeline, probes: readonly ProbeRecord[]): Re
 }
 
 /**
- * Finds the first rejection that proves the viewer knew of a revocation or deletion. Clock and unknown-root errors do
- * not. A deleted token looks like an unknown one, so it counts only if the viewer accepted it earlier with the same
- * disk.
+ * Finds the first rejection which proves that the probed process knew of a revocation or deletion. Clock and
+ * unknown-root errors prove nothing. A deleted token looks like an unknown token, so its rejection counts only if the
+ * process accepted it earlier and has kept its disk.
  */
 function firstRefusal(
   { history }: Timeline,

@@ -15,7 +15,7 @@ export const RECOVERY_MS = 25_000;
 /** The time allowed for a change to propagate. It normally takes milliseconds; the rest is for a busy machine. */
 export const PROPAGATION_ALLOWANCE_MS = 8_000;
 
-/** A replica waits 30 s for its peers. This is shorter, because the replica starts before its fault ends. */
+/** Less than the 30 s that a replica waits for its peers, because the replica starts before its fault ends. */
 const WAITS_FOR_PEERS_MS = 20_000;
 
 /** The fraction of a lease within which a heartbeat counts as on time. */
@@ -55,7 +55,7 @@ export class Timeline {
     return !this.#troubles.some((trouble) => overlap(trouble, span));
   }
 
-  /** The deadline by which all nodes must know of an event at `atMs`. Later faults do not excuse losing it. */
+  /** The time by which all nodes must know of an event at `atMs`. Faults after that time do not extend it. */
   knownFrom(atMs: number): number {
     let fromMs = atMs;
     for (const trouble of this.#troubles) {

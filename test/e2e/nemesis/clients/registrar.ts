@@ -13,7 +13,6 @@ export interface Registrant {
 
 /** Keeps one process registered, and adds the replicas' confirmations to the process's record. */
 export interface Registrar {
-  /** Deregisters the process. */
   leave(): Promise<void>;
   /** Stops without deregistering. */
   crash(): Promise<void>;
@@ -24,5 +23,4 @@ export interface Registrar {
 /** The lease or TTL of all clients: the shortest value in common use. */
 export const LEASE_MS = 15_000;
 
-/** The interval between heartbeats. */
 export const REPORT_MS = 2_500;

@@ -23,7 +23,7 @@ type Outcome = Pick<TrustChangeRecord, "action" | "subjects" | "generation">;
  * which replica confirmed it.
  */
 export class Operator {
-  /** The credentials to probe. A join token is added only after its deletion, because each use creates a holder. */
+  /** The credentials to probe. A join token is added only once deleted, because each use issues a certificate. */
   readonly tried: Credential[] = [ANONYMOUS_CREDENTIAL];
   readonly backups: Backups;
   readonly #mesh: Mesh;
