@@ -310,7 +310,7 @@ class Trial {
     await Promise.all(touched.map(([, flow]) => flow.stop()));
   }
 
-  /** Returns each instance's registration id and state. Keys hold the settings that force a new registration. */
+  /** Returns each instance's registration id and state. An instance may re-register only if its key changes. */
   async #registrations(): Promise<Map<string, string>> {
     const listed = ownersWithInstances(this.#model).map(async (owner) =>
       (await this.#subject.mesh.listed(owner)).map(
