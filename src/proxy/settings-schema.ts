@@ -196,7 +196,7 @@ export const dataPlaneShape = {
           wholeNumber(1, 65_535).default(10_000),
           "<n> maximum number of connections to each instance; further requests wait",
         ),
-        // Applies per priority. Below 12, a single failure would have too much impact. Source: Finagle, minimum
+        // The limit is per priority. With fewer than 12, one failure has too much impact. Source: Finagle, minimum
         // aperture.
         maxEndpoints: setting(
           wholeNumber(12, 65_535).optional(),

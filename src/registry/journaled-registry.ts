@@ -167,7 +167,8 @@ export class JournaledRegistry {
       },
       removed: (record, reason, process) => {
         for (const observer of observers) observer.removed?.(record, reason, process);
-        // Also journal removals that another replica confirmed: on a busy machine the next snapshot may be much later.
+        // Also journal removals of own records that another replica handled, because the next snapshot may be much
+        // later.
         const kind = JOURNALED_ENDS[reason];
         const fence = savedEnd(record.service.key, record.id, process);
         if (kind !== undefined && record.isOwn && record !== this.#ending && fence !== undefined)
@@ -202,7 +203,7 @@ export class JournaledRegistry {
     return this.#journalEnd(reason === "evicted" ? "evict" : "deregister", lease);
   }
 
-  /** Writes a tombstone for an unknown registration, which removes it at an unreachable replica once replicated. */
+  /** Writes a tombstone for an unknown registration. An unreachable replica that holds it will remove it on merging. */
   async #endUnknown(lease: LeaseKey): Promise<void> {
     const isNews = this.records.endUnseen(lease, this.#clock.wallMs());
     if (isNews) await this.#journalEnd("deregister", lease);

@@ -60,7 +60,7 @@ export class Renewals {
     return this.#renewElsewhere(elsewhere, results).then((all) => this.#withEvictions(leases, all));
   }
 
-  /** Changes `superseded` to `evicted` where it applies. Peers send `superseded` for both, for older releases. */
+  /** Corrects `superseded` to `evicted` for evicted leases. Peers report both as `superseded`, for compatibility. */
   #withEvictions(leases: readonly LeaseKey[], results: LeaseResult[]): LeaseResult[] {
     for (const [at, lease] of leases.entries()) {
       if (results[at] === "superseded" && this.#registry.records.wasEvicted(lease))
@@ -105,7 +105,7 @@ export class Renewals {
     return results;
   }
 
-  /** @returns the leases that the asked owners no longer own. */
+  /** Forwards renewals to the leases' owners. @returns the leases that have since moved to another owner */
   async #askOwners(
     elsewhere: readonly ForeignLease[],
     results: LeaseResult[],

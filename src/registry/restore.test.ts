@@ -115,7 +115,7 @@ test("snapshots are written only after changes", async () => {
   expect(store.snapshotCount).toBe(written);
 });
 
-test("unowned instances are probed after a restart, not expired", async () => {
+test("after a restart, instances adopted from a dead replica are probed instead of expired", async () => {
   const cluster = new FakeCluster();
   const [kept, unowned] = ["kept", "unowned"].map((id) => input(id).instance);
   if (kept === undefined || unowned === undefined) throw new Error("unreachable");
@@ -140,7 +140,7 @@ const SIGNS_OF_LIFE: [string, (plane: ControlPlane, id: string) => unknown][] = 
 ];
 
 test.each(SIGNS_OF_LIFE)(
-  "restored instances that %s do not keep a silent instance alive",
+  "a silent restored instance expires while the other restored instances %s",
   async (_, speak) => {
     const store = new MemoryStore();
     const clock = new FakeClock();

@@ -213,7 +213,7 @@ test.each([
   { hashOn: "cookie:session", trusted: [], differs: true },
   { hashOn: "cookie:other", trusted: [], differs: true },
 ])(
-  "source_hash on $hashOn with trusted proxies $trusted spreads requests: $differs",
+  "source_hash on $hashOn (trusted proxies: $trusted) sends different clients to different endpoints: $differs",
   (expected) => {
     const { build } = pathTo(16, { policy: "source_hash", hashOn: expected.hashOn });
     const path = build({ trustedProxies: new TrustedProxies(expected.trusted) });
@@ -307,7 +307,7 @@ test.each([
     isPassedOn: false,
   },
 ])(
-  "$client reaches a host outside the mesh through the agent: $isPassedOn",
+  "the agent forwards a request from $client to a host outside the mesh: $isPassedOn",
   ({ isPassedOn, ...client }) => {
     const path = pathTo(1).build({ outside: new OutsideHosts() });
     const exchange = new ScriptedExchange(["responded"]);
@@ -332,7 +332,7 @@ test.each([
   { afterMs: 100, responds: false, ejections: 1 },
   { afterMs: 1, responds: true, ejections: 1 },
 ])(
-  "a connect that fails after $afterMs ms causes $ejections ejections (other responses: $responds)",
+  "a connect that fails after $afterMs ms causes $ejections ejections (endpoint answers other requests: $responds)",
   (expected) => {
     const { path, service, clock } = pathTo(2);
     const exchange = new ScriptedExchange(["connect-failed", "responded"]);

@@ -47,9 +47,9 @@ interface Decision {
 }
 
 /**
- * Decides whether a proxied host name that is not a declared upstream refers to a mesh service. In a pod, a Service's
- * DNS names do, unless the Service selects only pods outside the mesh. On a machine, a short name does unless it
- * resolves in DNS, since that host may have other ports.
+ * Decides whether a host name that is not a declared upstream refers to a mesh service.
+ * - In a pod, a Service's DNS names do, unless the Service selects only pods outside the mesh.
+ * - On a machine, a short name does, unless DNS resolves it: the real host may have other ports.
  */
 export class UndeclaredNames {
   readonly #options: UndeclaredNamesOptions;

@@ -66,7 +66,7 @@ export class ByteRelay implements ConnectionUser {
   endpointEnded(): void {
     this.meter.closing("instance");
     this.#client.end();
-    // An idle client pool keeps its half-closed socket, which would block drains and use up the connection limit.
+    // Polls for a full close: a client's pool may keep its idle socket open, which blocks drains and uses up the limit.
     this.#halfClosedCheck ??= setInterval(() => {
       if (!isDisconnected(this.#connection.socket)) return;
       this.#connection.destroy();

@@ -11,7 +11,7 @@ import {
 } from "../../telemetry/core/tap/tapped-requests.ts";
 import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
 
-/** The buffer size for failed requests, and for other requests. A person reads fewer between two polls. */
+/** The size of each of the two buffers (failed and other requests). More than a person can read between two polls. */
 const MAX_KEPT = 100;
 
 /** Longer paths are truncated, so that a poll response stays below half a megabyte. */

@@ -17,7 +17,7 @@ export class StreamBodyBuffer {
   readonly #held: HeldBytes;
   readonly #sink: BodySink;
   #isPaused = false;
-  /** Size of the part after which the sink paused. */
+  /** The size of the last written part, whose flow-control credit is withheld until the sink resumes. */
   #uncredited = 0;
   #finish: (() => void) | undefined;
 

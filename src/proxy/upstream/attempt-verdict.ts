@@ -18,7 +18,7 @@ export type Verdict = "serving" | "slow" | "silent" | "unknown";
 /** The minimum wait before an endpoint counts as silent. A client that leaves sooner may just be impatient. */
 const MIN_SILENCE_MS = 1_000;
 
-/** Requests that are abandoned within this time may belong to one client that has exited. */
+/** Requests abandoned within this interval count as one event, because one exiting client may have sent them all. */
 const SAME_EVENT_MS = 100;
 
 /** An overloaded process with a low CPU limit can be silent for this long. */
@@ -102,7 +102,7 @@ export function verdictOnFailure(
     return end === "pool-full" ? "unknown" : undefined;
   }
   const { shedAtMs, succeededAtMs, endpoint } = load;
-  // An agent can pause at the start of an overload, before it has shed anything.
+  // An endpoint's agent may pause when overload begins, before it sheds requests, so a recent success also counts.
   const workedAtMs = isBehindAgent(endpoint) ? Math.max(shedAtMs, succeededAtMs) : shedAtMs;
   return succeededAtMs > beganAtMs || nowMs - workedAtMs < MAX_PAUSE_MS ? "slow" : undefined;
 }

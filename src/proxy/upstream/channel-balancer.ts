@@ -40,10 +40,7 @@ export interface ChannelBalancerOptions {
 
 export class ChannelBalancer implements ChannelServices {
   readonly #options: ChannelBalancerOptions;
-  /**
-   * Replaces the client's address in hashing policies. A process is one client, so all of its channels
-   * use the same endpoint.
-   */
+  /** The hash key that stands in for a client address. All channels of a process share it, and use the same endpoint. */
   readonly #clientKey: number;
 
   constructor(options: ChannelBalancerOptions) {

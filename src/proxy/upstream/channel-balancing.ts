@@ -67,7 +67,7 @@ export interface CallRoute {
   /** Whether the call is routed to another service whose endpoints are not yet known. */
   readonly isWaiting: boolean;
 
-  /** Like `ChannelService.pick`. @param mayLeave treats a backend whose endpoints are all unreachable as empty */
+  /** Like `ChannelService.pick`. @param mayLeave allows another backend if all endpoints of this one are unreachable */
   pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined;
   whyEmpty(): string;
 

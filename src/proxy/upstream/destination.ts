@@ -3,7 +3,7 @@ import { choosePort, type Destination, portNameFor } from "../../routing/core/po
 import type { Port } from "../../shared/core/instance.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
-/** Returns an instance regardless of weight and priority, unless it is unhealthy, or draining and not a candidate. */
+/** Returns an instance regardless of weight and priority. Excludes unhealthy ones, and draining ones unless in use. */
 export function usableInstance(service: UpstreamService, id: string): EndpointLoad | undefined {
   const load = service.loadOf(id);
   if (load === undefined || !service.allows(load.endpoint)) return undefined;

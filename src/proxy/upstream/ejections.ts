@@ -23,7 +23,7 @@ export interface EjectionsDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober<TcpProbeTarget>;
-  /** Asks a TCP endpoint's agent to connect to its application. The library omits it, having no TCP ports. */
+  /** Asks a TCP endpoint's agent to connect to its application. Omitted by the Node library, which has no TCP ports. */
   readonly tunnelProber?: TunnelProber | undefined;
   /** Replaces the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;

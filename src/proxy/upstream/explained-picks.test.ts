@@ -79,7 +79,7 @@ test.each([
     const { endpoints } = explain(situation, undefined);
     told.push(new Map(endpoints.map(({ load, probability }) => [load.endpoint.id, probability])));
   });
-  // For correct predictions, the picked endpoint's probability averages the sum of all squared probabilities.
+  // If the predictions are correct, the picked endpoint's mean probability equals the sum of squared probabilities.
   const happened = told.map((chances, i) => chances.get(picked[i] ?? "") ?? 0);
   const expected = told.map((chances) => sumOf([...chances.values()].map((chance) => chance ** 2)));
   expect(Math.abs(sumOf(happened) - sumOf(expected)) / REQUESTS).toBeLessThan(0.05);

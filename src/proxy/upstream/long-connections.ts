@@ -23,7 +23,7 @@ export interface LongConnectionsDependencies {
 /** Closes long-lived connections and streams to instances that should not serve their clients any more. */
 export class LongConnections {
   readonly #deps: LongConnectionsDependencies;
-  /** The reason why each endpoint was cut. Kept while it applies, because sessions may still send new requests. */
+  /** Why each endpoint's connections were closed. Kept while the reason applies, as sessions may send new requests. */
   readonly #unwanted = new WeakMap<EndpointLoad, string>();
   readonly #cancels = new Set<() => void>();
 
@@ -62,7 +62,7 @@ export class LongConnections {
   #cut(service: UpstreamService, load: EndpointLoad, why: string): void {
     const former = this.#unwanted.get(load);
     this.#unwanted.set(load, why);
-    // Cut only once, except after a failback, which spares the connections that are pinned to this instance.
+    // Close the connections only once. A failback spares pinned connections, so a later reason closes those as well.
     if (former !== undefined && (former !== FAILBACK || why === FAILBACK)) return;
     if (load.inFlight === 0) return;
     const { clock, log, cutPool } = this.#deps;

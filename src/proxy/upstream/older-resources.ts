@@ -16,7 +16,7 @@ export interface HeldRecord {
 /** Prevents an agent that switches to a lagging replica from reverting a change, such as a new Access. */
 export class ResourceRollbackGuard<Entry extends ServiceRecord> {
   readonly #held = new Map<Entry, HeldRecord>();
-  /** The epoch of the replica that sent the active resources. A rollback within that epoch is an operator's decision. */
+  /** The epoch of the replica that sent the active resources. An older revision from that epoch is deliberate. */
   readonly #sources = new WeakMap<Entry, number>();
 
   /** @returns whether the record's resources should be applied. If so, stores their position in the entry. */

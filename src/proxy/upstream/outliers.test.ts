@@ -115,7 +115,7 @@ test("a hanging primary gets one trial request, and is restored when that reques
   expect(used()).toEqual(["e0"]);
 });
 
-test("a backup that has waited for a trial since an outage still replaces a failing primary", () => {
+test("a backup endpoint that still awaits its trial request takes over from a failing primary", () => {
   const { service, send, used } = serviceWith(2, ["e0"], "adaptive", 1);
   for (const backup of service.usable.slice(1)) service.offerTrial(backup);
   expect(send(50, 0)).toBe(OUTLIER_FAILURES);
@@ -218,7 +218,7 @@ test.each([
   { before: 50, clients: 50, failures: OUTLIER_FAILURES },
   { before: 1, clients: 1, failures: OUTLIER_FAILURES },
 ])(
-  "source_hash ejects after $failures failures that affect $clients out of $before clients",
+  "source_hash ejects an endpoint after $failures failures if $clients of its $before clients are affected",
   ({ before, clients, failures }) => {
     const failing: string[] = [];
     const { service, send } = serviceWith(3, failing, "source_hash");

@@ -12,7 +12,7 @@ import {
   OUTLIER_FAILURES,
 } from "../../balancing/core/outlier-evidence.ts";
 
-/** The ejection threshold under a hashing policy if only one client sees failures. Above a user's typical reloads. */
+/** The failures needed to eject under a hashing policy if only one client is affected; more than a user's reloads. */
 export const ONE_CLIENT_FAILURES = 25;
 
 /** Ejecting a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */
@@ -46,7 +46,7 @@ interface History {
   /** The number of consecutive ejections. */
   ejections: number;
   why: string;
-  /** When the endpoint's next trial is due, or when its last ejection ended. */
+  /** While the endpoint is ejected, when its next trial is due. Otherwise, when its last ejection ended. */
   returnsAtMs: number;
   /** When the endpoint's latest trial request began. Infinity before the first trial of an ejection. */
   trialAtMs: number;
@@ -66,7 +66,7 @@ export class Outliers {
   /** Includes endpoints that await a trial request. */
   readonly #ejected = new Set<EndpointLoad>();
   readonly #histories = new WeakMap<EndpointLoad, History>();
-  /** The alternatives when the first current ejection began. A later baseline would hide a gradual cascade. */
+  /** The other endpoints' failure rates when the current ejections began. A later baseline would hide a cascade. */
   #former: AlternativeFailureRates | undefined;
   #nextTrialAtMs = Number.POSITIVE_INFINITY;
   #requestsToTrial = 0;

@@ -150,7 +150,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     }
     const entry = this.#add(namespace, service);
     if (entry === undefined) return undefined;
-    // The server lists all services that exist, and does not answer for others.
+    // When all services are watched, the server sends nothing for a nonexistent service. Assume that this is one.
     if (this.wantsAll) this.#unused.set(entry.key, "unknown", this.#options.clock.nowMs());
     this.#options.onSubscribe(namespace, service);
     return entry;

@@ -323,7 +323,7 @@ export class UpstreamService {
     if (isAnswer) this.#outliers.answered(load, startedAtMs, nowMs);
     else if (scored === "failure" && verdict !== "slow") this.#outliers.failed(load, nowMs);
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
-    // The latency of a silent stream says nothing about its endpoint.
+    // A stream may stay silent for a long time by design, so its latency says nothing about the endpoint.
     const isSilentStream = outcome !== "failure" && responseMs > LONGEST_RESPONSE_MS;
     const latencyMs = isSilentStream ? load.ewmaMs : responseMs;
     this.stats.end(outcome, latencyMs);

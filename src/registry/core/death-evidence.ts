@@ -48,7 +48,7 @@ export function replacedAtAddress(
     if (heardAtMs !== undefined) return other.firstRegisteredHlc > hlcOf(heardAtMs + 1);
     const missedAtMs = unowned.missedAtMs.get(record) ?? nowMs;
     if (other.firstRegisteredHlc >= hlcOf(missedAtMs)) return true;
-    // After a restart, the two may have run concurrently, as behind one router. If so, the client returns within a
+    // After a restart, it is unknown whether both processes ran at once. If they did, the client returns within a
     // lease.
     return nowMs - missedAtMs >= record.instance.leaseMs;
   };

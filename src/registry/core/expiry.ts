@@ -43,7 +43,7 @@ export function wasPaused(last: RoundTime, now: RoundTime): boolean {
   return now.nowMs - last.nowMs > MAX_GAP_MS || now.wallMs - last.wallMs > MAX_GAP_MS;
 }
 
-/** Restarts every lease from now, and drops all evidence against unowned registrations. */
+/** Restarts every lease from now, and discards the probe results of unowned registrations. */
 export function rearmAll(registry: Registry, nowMs: number): void {
   registry.unowned.forgetEvidence();
   for (const group of registry.leases.groups()) group.heardAtMs = nowMs;
@@ -89,7 +89,7 @@ export function expireDue(
     const members = group.members();
     if (hold === undefined) expired.silent += members.filter(expireSilent).length;
     else for (const record of members) suspend(registry, record, hold, time.nowMs);
-    // Kept members are checked again in the next round. A renewal makes them healthy immediately.
+    // Check the remaining members again in the next round. A renewal makes them healthy immediately.
     if (group.size > 0) registry.leases.add(group);
   }
   return expired;
@@ -146,7 +146,7 @@ function end(
   guard.expired(record.service.key, nowMs);
 }
 
-/** Counts overdue instances before any expires, so that a mass failure freezes expiry before the first removal. */
+/** Counts overdue instances before removing any, so that a mass failure freezes expiry first. */
 function review(
   registry: Registry,
   guard: SelfPreservation,

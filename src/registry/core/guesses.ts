@@ -27,7 +27,7 @@ export function guessAbout(
   if (newest?.registrationId !== process.registrationId) return undefined;
   const { attachment, end } = newest;
   const { instance, owner } = process.attachment;
-  // Compare generations, because a higher generation means that the client itself has moved.
+  // Only the same generation can be a guess. A higher generation means that the client itself has moved.
   if (attachment === undefined) return end?.generation === instance.generation ? newest : undefined;
   const isTaken =
     attachment.instance.generation === instance.generation &&
@@ -60,8 +60,8 @@ export function withoutGuess(record: InstanceRecord, theirs: InstanceState): Ins
 }
 
 /**
- * Whether a manual registration was repeated here after it had ended or been superseded at another replica. If so, this
- * replica mistook a new registration for a repeat of the old one.
+ * Whether a manual registration was sent again here after another replica had ended or superseded it. If so, this
+ * replica mistook a new registration for a renewal of the old one.
  */
 export function isRepeatedSince(
   { process }: InstanceRecord,

@@ -107,7 +107,7 @@ test("a lease token from the future is rejected by a replica that cannot verify 
   expect(new Replica("one").register(1, 1, claim)).toBe("undated");
 });
 
-test("a silent process is not displaced while it may be attached elsewhere", () => {
+test("a silent process keeps its instance id while it may be attached to an unreachable replica", () => {
   const one = new Replica("one");
   one.register(1, 1);
   one.register(2, 2);

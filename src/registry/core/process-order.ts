@@ -80,7 +80,7 @@ export function identityOf(
   return { registrationId: derive(key, instance, state, mark), returnsAtHlc: newest.firstHlc + 1 };
 }
 
-/** Whether a later process, known only from an operator decision in the journal, may be live at an unreachable replica. */
+/** Whether a later process may be live at an unreachable replica. Only its journaled drain state is known here. */
 function mayBeAttachedElsewhere(
   newest: ProcessState,
   startHlc: number,

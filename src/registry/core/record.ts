@@ -177,7 +177,7 @@ export class ServiceEntry<Member extends Registered> {
     if (ports[0] !== undefined) this.protocols[ports[0].protocol] += change;
   }
 
-  /** Updates the defaults without a scan, unless the new member is the oldest. @returns true when they changed. */
+  /** Updates the defaults after an instance has joined. Scans only if it is the oldest. @returns whether they changed */
   joined(member: Member): boolean {
     if (member.defaults === undefined) return false;
     const decider = this.#decider;
@@ -186,7 +186,7 @@ export class ServiceEntry<Member extends Registered> {
     return false;
   }
 
-  /** Updates the defaults; needs a scan only while instances disagree. @returns true when they changed. */
+  /** Updates the defaults after an instance has left. Scans only if instances disagree. @returns whether they changed */
   left(member: Member): boolean {
     if (this.#decider === member) this.#decider = undefined;
     return member.defaults !== undefined && this.hasConflictingDefaults && this.refreshDefaults();

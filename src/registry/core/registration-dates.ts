@@ -36,7 +36,7 @@ export class RegistrationDates {
     // A timestamp from a clock that was ahead still shows that the process is older than its successor.
     if (claimed !== undefined && claimed > hlcAt(time.wallMs) && claimed < (newest?.firstHlc ?? 0))
       return { firstHlc: claimed, hearsAll: this.#hearsAll };
-    // A registration without a claim does not read the clock.
+    // The clock is read only if the client has claimed a registration time.
     const firstHlc = claimed === undefined ? undefined : this.#hlc.accepted(claimed, time.wallMs);
     return { firstHlc, hearsAll: this.#hearsAll };
   }
@@ -89,8 +89,8 @@ export class RegistrationDates {
   }
 
   /**
-   * Returns the minimum revision for an operator decision. An unreachable replica may have made other decisions, so the
-   * time in seconds is used, and the later decision wins at replicas of every release.
+   * Returns the minimum revision for a drain or undrain. While a replica is unreachable, this is the time in seconds,
+   * so that the later of two conflicting decisions wins, even at replicas of older releases.
    */
   leastRevision(wallMs: number): number {
     return this.#others?.hearsEveryone() === false ? Math.floor(wallMs / 1_000) : 0;

@@ -227,7 +227,7 @@ describe("a service's defaults", () => {
     ]);
   });
 
-  test("a service's defaults stay when the oldest of equal registrations leaves, and later conflicts are detected", () => {
+  test("a conflict with a service's defaults is still detected after the oldest instance that set them has left", () => {
     const first = registered(anInstance({ id: "a" }), say("random"));
     registered(anInstance({ id: "b", registrationId: named("r2") }), say("random"));
     registry.remove(first, "deregistered", WALL_MS);
@@ -307,12 +307,12 @@ describe("merging another replica's state", () => {
     expect([...registry.leases.groups()]).toHaveLength(1);
   });
 
-  test("a merged drain applies to a process that returns later", () => {
+  test("a drain received from another replica applies to a process that registers again later", () => {
     merge({ ...over("expired"), decision: { revision: 3, isDraining: true } });
     expect(registered(anInstance({ generation: 2 })).endpoint.state).toBe("draining");
   });
 
-  test("a merged end that is older than the retention time leaves no tombstone", () => {
+  test("merging a removal that is older than the retention time leaves no tombstone", () => {
     const hlc = hlcAt(WALL_MS - 2 * DEFAULT_RETENTION_MS);
     const end = { generation: FINAL_GENERATION, adoption: 0, reason: "evicted", hlc } as const;
     merge({ ...aProcess(), attachment: undefined, end });

@@ -139,7 +139,7 @@ export class Registry {
     const claim = this.dates.claimOf(input, time, state[0]);
     const { registrationId, returnsAtHlc = atHlc } = identityOf(key, instance, state, claim);
     const known = state.find((process) => process.registrationId === registrationId);
-    // The claimed time applies only to the id that the client sent, not to a derived id.
+    // Trust the client's claimed registration time only for the id that it sent, not for a derived id.
     const believed = registrationId === instance.registrationId ? claim.firstHlc : undefined;
     const firstHlc = known?.firstHlc ?? believed;
     const refusal =
@@ -151,7 +151,7 @@ export class Registry {
     const to = service ?? this.#table.directory.add(key, instance.namespace, instance.service);
     const attached = withRegistryFields(instance, to, registrationId, known);
     const group = groupFor(instance.leaseMs, record);
-    // An unchanged repeat, which is how manual registrations renew, only moves the record to the new lease.
+    // Manual registrations renew by registering again. If nothing has changed, only move the record to the new lease.
     if (record?.isOwn === true && record.holds(attached, defaults, input.isProvisional))
       this.regroup(record, group);
     else {
@@ -203,7 +203,7 @@ export class Registry {
   renew(lease: LeaseKey, nowMs: number): LeaseResult {
     const record = this.find(lease);
     if (record === undefined) return this.whyMissing(lease);
-    // Restored and unowned records share a group but not a client, so give this record its own lease.
+    // Restored or unowned records of different clients share one lease group, so give this record its own lease.
     if (record.isOwn && record.group.sessionId === "" && !this.hasSingleLease(record, nowMs))
       this.regroup(record, newLease(this.leases, record, nowMs));
     this.heard(record.group, nowMs);

@@ -112,7 +112,7 @@ export class SelfPreservation {
   #serviceBreach(key: ServiceKey, count: ScopeCount): string | undefined {
     const gone = this.#expiries.reduce((sum, { service }) => sum + (service === key ? 1 : 0), 0);
     const budget = (count.total + gone) * this.#limits.serviceShare;
-    // A single instance is the last endpoint: `lastEndpointMs` keeps it.
+    // Expiry never freezes for a single instance, because `lastEndpointMs` already protects it.
     if (count.total + gone < 2 || gone + count.overdue <= budget) return undefined;
     return `${count.overdue} of ${count.total} instances of ${key} are silent and ${gone} expired in the last minute; at most ${Math.floor(budget)} may`;
   }

@@ -29,7 +29,7 @@ export class Tombstones {
   /** Oldest first: a Map keeps the order of insertion. */
   readonly #ended = new Map<string, Tombstone>();
   readonly #unseen = new Map<string, Tombstone>();
-  /** Only a wrong clock makes a tombstone seem long overdue, so such a tombstone expires by the monotonic clock. */
+  /** Monotonic expiry times for tombstones that seem long expired, which only a wrong wall clock can cause. */
   readonly #keptUntilMs = new WeakMap<Tombstone, number>();
   /** The lowest offsets of the wall clock from the monotonic clock, in this retention period and the one before. */
   #offsetMs = Number.POSITIVE_INFINITY;

@@ -50,7 +50,7 @@ describe("an unowned registration", () => {
     expect(removed).toEqual([]);
   });
 
-  test("an unowned registration expires when its port is closed, and its client may return", () => {
+  test("a registration without a connected client expires when its port is closed, and the client may register again", () => {
     const [first] = adopted(3) as [InstanceRecord];
     registry.unowned.refused(first);
     rounds(0, 1_000);
@@ -59,7 +59,7 @@ describe("an unowned registration", () => {
     expect(process?.end).toMatchObject({ reason: "expired", generation: 1, adoption: 1 });
   });
 
-  test("an unowned registration stays if a later probe succeeds, or after a pause of this process", () => {
+  test("a registration without a connected client is kept if a later probe succeeds, or after this process was paused", () => {
     const [first, second] = adopted(3) as [InstanceRecord, InstanceRecord];
     registry.unowned.refused(first);
     registry.unowned.answered(first);
@@ -69,14 +69,14 @@ describe("an unowned registration", () => {
     expect(removed).toEqual([]);
   });
 
-  test("no unowned registration expires when many ports are closed at once", () => {
+  test("registrations without a connected client do not expire when many ports are closed at once", () => {
     for (const record of adopted(10)) registry.unowned.refused(record);
     rounds(0, 60_000);
     expect(removed).toEqual([]);
     expect(guard.frozenScopes()).not.toEqual([]);
   });
 
-  test("an unowned registration expires when its port is closed, even as its service's last instance", () => {
+  test("a registration without a connected client expires when its port is closed, even if it is the service's last", () => {
     const [only] = adopted(1) as [InstanceRecord];
     rounds(0, 60_000);
     expect(removed).toEqual([]);
@@ -85,7 +85,7 @@ describe("an unowned registration", () => {
     expect(removed).toEqual(["i0 expired"]);
   });
 
-  test("an unowned registration expires when another process registers its address", () => {
+  test("a registration without a connected client expires when another process registers its address", () => {
     adopted(1);
     const instance = anInstance({ service: "adverts", registrationId: "x" as RegistrationId });
     registry.register(
@@ -97,7 +97,7 @@ describe("an unowned registration", () => {
     expect(removed).toEqual(["i0 expired"]);
   });
 
-  test("an unowned registration gets a normal lease once its client renews it", () => {
+  test("a registration without a connected client gets a normal lease once its client renews it", () => {
     const [first] = adopted(4) as [InstanceRecord];
     registry.unowned.refused(first);
     expect(registry.renew(aLease("i0"), 2_000)).toBe("renewed");
@@ -161,7 +161,7 @@ test.each([
   { first: "unknown", heardAtMs: undefined },
   { first: "known", heardAtMs: 0 },
 ])(
-  "a registration that becomes unowned again is kept for a full lease (the time of its first silence is $first)",
+  "a registration that loses its client again is kept for a full lease (time of the client's last message: $first)",
   ({ heardAtMs }) => {
     const [record] = adopted(1) as [InstanceRecord];
     if (heardAtMs !== undefined) registry.unowned.heardAtMs.set(record, heardAtMs);

@@ -1,7 +1,7 @@
 import { DEFAULT_LEASE_MS, LeaseGroup, type LeaseWheel } from "./lease.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 
-/** Four consecutive probes, which is longer than a network needs to find another route. */
+/** The time of four consecutive probes, which is longer than a network needs to find another route. */
 export const UNREACHABLE_AFTER_MS = 30_000;
 
 /**

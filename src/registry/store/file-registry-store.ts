@@ -96,7 +96,7 @@ class FileRegistryStore implements RegistryStore {
     return this.#snapshots.run(() => this.#write(records, header));
   }
 
-  /** Writes a snapshot and deletes the old segments, whose changes the lazily read `records` includes. */
+  /** Writes a snapshot, and deletes the old journal segments. `records` is read lazily, so it includes their changes. */
   async #write(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
     const last = await this.#journal.startSegment();
     await writeChecksummed(this.#path, SNAPSHOT_FILE, encodeSnapshot(records, header));

@@ -8,16 +8,14 @@ import {
 import type { SavedTombstone, SnapshotHeader, SnapshotRecord } from "./registry-store.ts";
 
 /**
- * The body of a registry snapshot is a list of length-prefixed entries. The first byte of an entry is its
- * kind:
- *
- *     'h' header as JSON, without tombstones; always the first entry
- *     'f' one tombstone as JSON
- *     'r' hlc, operator revision and draining as varints; then, length-prefixed, the protobufs
- *         weir.v1.ServiceDefaults (empty without defaults) and weir.v1.Instance; then how often it was
- *         taken over from another replica, whether it is unowned, the epoch and revision of its state (0 for
- *         none), its native registration, length-prefixed, and when that was last made; those at the end may be missing
- *     'e' number of entries before it, as JSON; always the last entry
+ * The body of a registry snapshot is a list of length-prefixed entries. The first byte of an entry is its kind:
+ * - 'h': the header as JSON, without tombstones. Always the first entry.
+ * - 'f': one tombstone as JSON.
+ * - 'r': one instance. Varints: hlc, operator revision, draining. Length-prefixed protobufs: weir.v1.ServiceDefaults
+ *   (empty without defaults), weir.v1.Instance. Trailing fields, which may be missing: the number of takeovers, whether
+ *   it is unowned, its state's epoch and revision (0 for none), its native registration (length-prefixed), and the time
+ *   when that registration was last sent.
+ * - 'e': the number of preceding entries, as JSON. Always the last entry.
  */
 const HEADER = 0x68;
 const TOMBSTONE = 0x66;
