@@ -15,7 +15,7 @@ import { MeshError } from "../core/mesh-error.ts";
 import { echo, printableAscii, utf8Length } from "../core/text.ts";
 import { UnquotedScalar } from "./typed-values.ts";
 
-/** The deepest setting has six levels. The parser recurses, and would run out of stack. */
+/** The nesting limit, which keeps the recursive parser from overflowing the stack. Settings need only six levels. */
 const MAX_DEPTH = 32;
 
 /** The value limit per MiB of allowed file size. Real files have fewer, and each value needs 1 kB to parse. */
@@ -106,7 +106,7 @@ class YamlSource {
       // Indicators without values, such as a row of commas, also use memory.
       count += VALUE_TOKENS.test(CST.tokenType(lexeme) ?? "") ? 1 : 0;
       if (lexeme === ":" || lexeme === ",") indicators++;
-      // The stack also holds the document and a scalar.
+      // Subtract 2 for the document and a scalar, which are also on the parser's stack.
       this.#limit(parser.offset, Math.max(count, indicators), parser.stack.length - 2);
     }
     yield* parser.end();

@@ -48,7 +48,7 @@ test("light traffic never waits", () => {
   expect(started.filter(({ waitedMs }) => waitedMs === 0)).toHaveLength(300);
 });
 
-test("a burst starts in order, one quota per turn, and leaves no turn scheduled", () => {
+test("the admission queue starts a burst in order, a limited number per turn, and then goes idle", () => {
   const { queue, arrive, run, started, turns } = aQueue();
   arrive(30);
   run(1);
@@ -58,7 +58,7 @@ test("a burst starts in order, one quota per turn, and leaves no turn scheduled"
   expect(turns).toEqual([]);
 });
 
-test("at three times the capacity, most of the capacity serves work that has hardly waited", () => {
+test("at three times its capacity, the admission queue mostly starts work that has barely waited", () => {
   const { queue, run, started, rejected } = aQueue();
   run(1_000, 24);
   expect(started.filter(({ waitedMs }) => waitedMs <= 10).length).toBeGreaterThan(0.85 * 8_000);
@@ -66,7 +66,7 @@ test("at three times the capacity, most of the capacity serves work that has har
   expect(queue.stats.oldestWaitMs).toBeLessThan(POLICY.maxWaitMs);
 });
 
-test("old work is not starved by arrivals that match the capacity", () => {
+test("queued work is not starved when new work arrives exactly as fast as the queue can start it", () => {
   const { arrive, run, rejected } = aQueue();
   arrive(96);
   run(1_000, 8);
@@ -84,7 +84,7 @@ test.each([
   { requestsPerTurn: 50, connections: 10 },
   { requestsPerTurn: 10, connections: 160 },
 ])(
-  "with $requestsPerTurn higher-priority requests per turn, 20 turns start $connections connections",
+  "with $requestsPerTurn higher-priority requests per turn, the queue admits $connections connections in 20 turns",
   (row) => {
     const requests = aQueue({ ...POLICY, perTurn: 100 });
     const connections = aQueue(POLICY, { yieldsTo: () => requests.queue });
@@ -98,7 +98,7 @@ test.each([
   },
 );
 
-test("only a lasting backlog is reported as an overload", () => {
+test("the admission queue reports an overload for a lasting backlog, but not for a burst", () => {
   const overloaded = vi.fn();
   const { arrive, run } = aQueue(POLICY, { overloaded });
   arrive(300);
@@ -126,7 +126,7 @@ test("rejections that enqueue further work do not recurse", () => {
   expect(queue.stats).toMatchObject({ waiting: 1, rejected: 50_000 });
 });
 
-test("a lasting overload keeps the queue at one quota, but a burst or a pause loses nothing", () => {
+test("the admission queue sheds work during a lasting overload, but not after a burst or a pause", () => {
   const { queue, arrive, run, pause, rejected } = aQueue({
     ...POLICY,
     maxWaitMs: 60_000,

@@ -9,7 +9,7 @@ export interface WaitingWork {
 export interface AdmissionPolicy {
   /** How much work starts in one turn of the event loop. */
   readonly perTurn: number;
-  /** Longer turns reduce the quota, because a request needs several turns within its deadline. */
+  /** Turns longer than this reduce the per-turn quota, because a request needs several turns within its deadline. */
   readonly maxTurnMs?: number;
   /** When the backlog is this long, the newest work goes first, because its client is still waiting. */
   readonly newestFirstAfterMs: number;
@@ -17,7 +17,7 @@ export interface AdmissionPolicy {
   readonly oldestEvery: number;
   readonly maxWaitMs: number;
   readonly maxWaiting: number;
-  /** For work whose clients are not slowed by waiting: after a long backlog, arrivals displace older work. */
+  /** Whether new work evicts old work after a long backlog. For clients that keep sending while their work waits. */
   readonly shedsEarly?: boolean;
 }
 
@@ -30,8 +30,8 @@ export interface AdmissionLoop {
   /** A further condition for starting work. */
   readonly hasRoom?: () => boolean;
   /**
-   * Returns a queue that takes precedence for now. While that queue is busy, this queue starts only one piece of work
-   * for each of that queue's quotas.
+   * Returns a queue that currently has priority. While that queue is busy, this queue starts only one item for every
+   * `perTurn` items that the other queue starts.
    */
   readonly yieldsTo?: (() => AdmissionQueue | undefined) | undefined;
 }
@@ -46,9 +46,9 @@ export interface AdmissionStats {
 const OVERLOADED_WAIT_MS = 500;
 
 /**
- * After a long backlog, the queue is kept at one quota for a while, because waiting work survives garbage collections and makes
- * them expensive. The period ends even while work is rejected, since clients that retry at once would prolong it for ever.
- * It also ends when the queue has drained. Each turn empties such a short queue, so it must stay empty for a moment.
+ * Load shedding: after a long backlog, the queue holds only one turn's work, because queued work makes garbage
+ * collection expensive. Shedding ends after `forMs` even if work is still rejected, or retrying clients would prolong
+ * it forever. It also ends when the queue has stayed empty for `drainedMs`.
  */
 const SHEDDING = { backlogMs: 1_000, forMs: 10_000, displaced: 3, drainedMs: 250 };
 
@@ -64,7 +64,7 @@ export class AdmissionQueue {
   #quota: number;
   #started = 0;
   #total = 0;
-  /** The `#total` of the preferred queue at the previous two turns, and when this queue last started work. */
+  /** Readings of the `yieldsTo` queue's `#total`: at the last two turns, and when this queue last started work. */
   readonly #preferred = { oneTurnAgo: 0, twoTurnsAgo: 0, atLastStart: 0, isBusy: false };
   #rejected = 0;
   #isTurnAwaited = false;
@@ -86,8 +86,8 @@ export class AdmissionQueue {
   }
 
   /**
-   * Estimates how long the waiting work will take. The oldest wait limits the estimate, so that a fresh burst is not a backlog.
-   * That wait cannot be the estimate itself, because it stays long while the newest work goes first.
+   * Estimates how long the waiting work will take. The estimate is capped at twice the oldest item's wait, so that a
+   * new burst is not a backlog. That wait alone would mislead, because it stays long while the newest work goes first.
    */
   get backlogMs(): number {
     const standingMs = Math.max(0, this.#oldestWaitMs(this.#turnAtMs));
@@ -113,7 +113,7 @@ export class AdmissionQueue {
   tryStart(): boolean {
     if (this.#waiting.length > 0 || !this.#hasQuota()) return false;
     this.#count();
-    // Awaiting a turn costs a system call, so light traffic shares one count across many turns.
+    // Scheduling the quota reset costs a system call, so wait until a quarter of the quota is used.
     if (4 * this.#started >= this.#quota) this.awaitTurn();
     return true;
   }
@@ -128,7 +128,7 @@ export class AdmissionQueue {
     if (this.#isTrimming) return;
     this.#isTrimming = true;
     const { perTurn, maxWaiting, shedsEarly } = this.#policy;
-    // Each arrival displaces only a little, so that a burst without further arrivals is served whole.
+    // While shedding, each arrival evicts only a few items, so the rest of a burst is served once arrivals stop.
     const limit =
       shedsEarly && sinceMs < this.#shedsUntilMs
         ? Math.max(perTurn, count - SHEDDING.displaced)
@@ -172,7 +172,7 @@ export class AdmissionQueue {
     if (this.#waiting.length > 0) this.awaitTurn();
   };
 
-  /** Moves the quota gradually, because a CPU limit makes single turns very short or very long. */
+  /** Adjusts the per-turn quota gradually, because a CPU limit makes individual turns very short or very long. */
   #adaptQuota(): void {
     const { perTurn, maxTurnMs } = this.#policy;
     if (maxTurnMs === undefined) return;
@@ -192,7 +192,7 @@ export class AdmissionQueue {
   }
 
   /**
-   * Marks the preferred queue as busy if it used a full quota within two turns. One turn is too short, because a
+   * Marks the `yieldsTo` queue as busy if it started `perTurn` items within two turns. One turn is too short, because a
    * request and its response arrive in different turns.
    */
   #observePreferred(): void {

@@ -1,9 +1,9 @@
 import type { AdmissionLoop } from "./admission-queue.ts";
 
-/** A burst that is accepted within this time may use the whole backlog. */
+/** How long a port must lag before its accept queue is shortened, so that a short burst can use the whole queue. */
 const INTERVAL_MS = 500;
 
-/** A pause of the process between a few connections is not a flood. */
+/** The minimum connections that count as a flood, so that a process pause is not mistaken for one. */
 const MIN_ACCEPTED = 32;
 
 /** A flood has ended when the port has kept up for most of this time. */
@@ -50,7 +50,7 @@ export class BacklogLimit {
   }
 
   readonly #turn = (): void => {
-    // Each socket yields one connection per turn. If half of them had none, the port keeps up.
+    // A socket accepts at most one connection per turn. The port keeps up if at least half of its sockets were idle.
     const keepsUp = 2 * (this.#accepted - this.#acceptedBeforeTurn) <= this.#socketCount;
     if (this.#sinceMs === undefined || keepsUp) {
       this.#sinceMs = undefined;
@@ -70,8 +70,8 @@ export class BacklogLimit {
   };
 
   /**
-   * Keeps the short backlog until a review finds that the flood has ended. Restoring the backlog whenever it runs empty
-   * would admit seconds of retransmitted connection requests.
+   * Keeps the accept queue short until a periodic check finds that the flood has ended. Restoring its length whenever
+   * it runs empty would admit seconds of retransmitted connection requests.
    */
   #keepLimited(): void {
     this.#isLimited = true;

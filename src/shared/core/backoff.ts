@@ -9,7 +9,7 @@ export interface BackoffOptions {
   readonly minMs?: number;
 }
 
-/** 0.2 s hides a restart from users; 10 s keeps a waiting fleet from overloading a server that comes back. */
+/** The 0.2 s base hides a restart from users. The 10 s cap keeps many clients from overloading a restarted server. */
 export const DEFAULT_BACKOFF: BackoffOptions = { baseMs: 200, capMs: 10_000 };
 
 /**

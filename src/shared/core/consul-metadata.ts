@@ -33,7 +33,7 @@ const PIECE = new RegExp(
   "g",
 );
 
-/** Splits metadata values between tags, unless one tag exceeds the value size limit. */
+/** Encodes tags as metadata entries. Long lists are split between tags, unless one tag exceeds the value limit. */
 export function tagsToMetadata(tags: readonly string[]): [string, string][] {
   const all = tags
     .map((tag) => tag.toWellFormed().replace(NOT_PLAIN, encodeURIComponent))

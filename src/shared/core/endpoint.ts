@@ -24,7 +24,7 @@ export interface Endpoint {
   readonly locality: Locality;
   readonly state: EndpointState;
   readonly metadata: Metadata;
-  /** The server's 64-bit hash of everything above. */
+  /** The server's 64-bit hash of the fields above. */
   readonly hash: bigint;
   /** Incremented by each operator decision (drain, undrain). */
   readonly operatorRevision: number;

@@ -18,7 +18,7 @@ test.each([
     "INVALID_ARGUMENT",
     "the token is for another identity: a would replace b",
   ],
-] as const)("%s is recognised by the message of an older replica", (condition, code, message) => {
+] as const)("the error condition %s is recognised from the message text of an older replica", (condition, code, message) => {
   expect(hasCondition(new MeshError(code, message), condition)).toBe(true);
 });
 

@@ -19,7 +19,7 @@ export type ErrorCondition =
   /** The message lists invalid settings, each on an indented line. */
   | "INVALID_SETTINGS";
 
-/** The errors of released replicas that send no condition. Do not adapt these texts to later messages. */
+/** The error texts of older replicas, which send no condition. Do not update them when current messages change. */
 const OLDER_REPLICAS: readonly (readonly [ErrorCondition, MeshErrorCode, string])[] = [
   ["TOKEN_FOR_ANOTHER_IDENTITY", "INVALID_ARGUMENT", "the token is for another identity"],
   ["HOLDER_REVOKED", "UNAUTHENTICATED", "was revoked"],

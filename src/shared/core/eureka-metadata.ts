@@ -7,7 +7,7 @@ const PIECE = /^eureka\.\d+$/;
 
 const KEY = /^[A-Za-z0-9._/-]{1,63}$/;
 
-/** Plain pairs may use half of the metadata entries. The longest JSON text needs the other half. */
+/** Unencoded pairs may use half of the metadata entries. The JSON chunks may need the other half. */
 const MAX_PLAIN_PAIRS = MAX_METADATA_PAIRS / 2;
 
 type Pairs = Readonly<Record<string, string>>;
@@ -36,7 +36,7 @@ export function joinMetadata(pairs: Pairs, kept: object): Metadata {
   return metadata;
 }
 
-/** The inverse of `joinMetadata`, for any instance. @returns `text` is the JSON of the preserved fields, or `""` */
+/** The inverse of `joinMetadata`. In the result, `text` is the JSON of the Eureka-only fields, or `""`. */
 export function partsOfMetadata(metadata: Metadata): {
   readonly pairs: Pairs;
   readonly text: string;
@@ -50,7 +50,7 @@ export function partsOfMetadata(metadata: Metadata): {
   return { pairs, text };
 }
 
-/** The first key is a literal, so that nearly all instances share one string. */
+/** Returns the metadata key of a JSON chunk. The first key is a literal, so that all instances share that string. */
 function keyOfPiece(number: number): string {
   return number === 0 ? "eureka.0" : `eureka.${number}`;
 }

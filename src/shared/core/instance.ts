@@ -61,7 +61,7 @@ export interface Instance {
    * and JSON. Replicated and saved, but never sent to agents. Replicas of release 0.1 drop it.
    */
   readonly native?: string;
-  /** The identity that owns the registration, as determined by the guard. Earlier releases drop this field. */
+  /** The authenticated identity that owns the registration. Earlier releases drop this field. */
   readonly registeredBy?: string;
 }
 

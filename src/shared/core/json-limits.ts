@@ -1,9 +1,9 @@
 import { invalidArgument } from "./violations.ts";
 
-/** Real messages have five levels. Deeper nesting could overflow the stack in recursive code. */
+/** The nesting limit, because deep nesting could overflow the stack in recursive code. Real messages have five levels. */
 const MAX_DEPTH = 32;
 
-/** A registration with metadata and checks has a few hundred values. Each invalid value costs a validator 1 KB. */
+/** The limit on JSON values. A registration has a few hundred, and each invalid value costs the validator 1 KB. */
 const MAX_VALUES = 10_000;
 
 /**

@@ -9,8 +9,8 @@ export interface Origin {
 const MAX_AHEAD_MS = 1_000 * 365 * 86_400_000;
 
 /**
- * Whether later runs have room for higher epochs. An epoch only orders the runs of one replica, so an epoch from a
- * wrong clock is valid: the next run continues above it.
+ * Whether an epoch is small enough to leave room for later epochs. An epoch from a wrong clock is still valid, because
+ * epochs only order the runs of one replica, and the next run takes a higher epoch.
  */
 export function isPlausibleEpoch(epoch: number, wallMs: number): boolean {
   return epoch <= wallMs + MAX_AHEAD_MS;

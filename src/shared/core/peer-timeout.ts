@@ -1,6 +1,6 @@
 const PARTS = 4;
 
-/** A last, minimal step makes the event loop read its sockets once more, because after a pause it runs timers first. */
+/** After a pause, timers run before I/O. A short final timer lets the event loop read a waiting response first. */
 const LAST_STEP_MS = 1;
 
 /**

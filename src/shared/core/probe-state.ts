@@ -12,7 +12,7 @@ export interface ProbeThresholds {
   readonly fall: number;
 }
 
-/** `fall` is higher than `rise`: a wrong ejection costs capacity, a late one costs one retry. */
+/** `fall` is higher than `rise`, because a wrong ejection costs capacity, while a late ejection costs only a retry. */
 export const DEFAULT_PROBE_THRESHOLDS: ProbeThresholds = { rise: 2, fall: 3 };
 
 export interface ProbeState {

@@ -50,7 +50,7 @@ export function proxyVariables(
 }
 
 /**
- * Makes calls to these host names bypass proxies other than the agent, which cannot resolve mesh names.
+ * Makes calls to these mesh host names bypass other proxies, because only the agent can resolve the names.
  * @returns the environment variables to set, and advice if the user must act
  */
 export function bypassOtherProxies(

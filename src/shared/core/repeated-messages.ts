@@ -1,7 +1,7 @@
 /** The minimum interval between identical messages, so that a long outage does not fill the disk with logs. */
 const REPEAT_AFTER_MS = 60_000;
 
-/** Enough for all failures of a few servers. When full, the memory is cleared and messages repeat once. */
+/** Enough for all failures of a few servers. At the limit, all messages are forgotten and may repeat once. */
 const MAX_KEPT = 64;
 
 /** Suppresses repeated log messages. Remembers several, because several failing servers produce alternating ones. */

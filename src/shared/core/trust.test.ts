@@ -6,7 +6,7 @@ function trust(version: number, receipt: string): MemberTrust {
   return { ...same, revoked: [], version, receipt };
 }
 
-test("a response replaces a member's receipt only if the request carried that receipt", () => {
+test("a member ignores a response if its revocation list has changed since it sent the request", () => {
   const [asked, learned, late] = [trust(1, "first"), trust(2, "second"), trust(3, "third")];
   expect(laterTrust(learned, late, asked)).toBe(learned);
   expect(laterTrust(learned, late, learned)).toEqual(late);

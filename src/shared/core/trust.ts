@@ -32,13 +32,13 @@ export interface MemberTrust extends Trust {
   readonly pin: string;
   /** Certificates of a lower generation are renewed immediately. */
   readonly generation: number;
-  /** A signed record of what the cluster rejects, from which a replica can recover that state. Opaque to members. */
+  /** The signed revocation list. Members only store it, so that a restored replica can recover lost revocations. */
   readonly receipt?: string | undefined;
 }
 
 /**
- * Returns the trust that a member keeps after a replica's response.
- * @param asked the member's trust when it sent the request; the response may lack changes received since
+ * Returns the trust data that a member keeps after a replica's response.
+ * @param asked the member's trust data when it sent the request; the response may lack later changes
  * @returns `former` itself if the response contains nothing new
  */
 export function laterTrust(former: MemberTrust, sent: MemberTrust, asked = former): MemberTrust {

@@ -28,8 +28,8 @@ export class VersionVector {
   }
 
   /**
-   * Merges the positions of a response. A current epoch replaces an epoch from a clock that was ahead. Otherwise, if
-   * the cluster has forgotten that run, every replica would seem to lag until that date.
+   * Merges the positions of a response. A current epoch replaces a future epoch that a wrong clock caused. Otherwise,
+   * once the cluster had forgotten that run, every replica would seem to lag until the future date.
    */
   merge(positions: readonly OriginPosition[], wallMs = Number.POSITIVE_INFINITY): void {
     const isFuture = ({ epoch }: OriginPosition): boolean => epoch > wallMs + MAX_SKEW_MS;
@@ -53,7 +53,7 @@ export class VersionVector {
     return known !== undefined && (offered === undefined || isBefore(offered, known));
   }
 
-  /** Adopts a settled replica's resource store as the current store, even if an earlier store had a higher identity. */
+  /** Switches to a settled replica's resource store, even if the previous store had a higher epoch. */
   followStore(positions: readonly OriginPosition[]): void {
     const offered = positions.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
     if (offered !== undefined && offered.epoch !== this.#positions.get(RESOURCES_ORIGIN)?.epoch)

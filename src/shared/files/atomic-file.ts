@@ -35,7 +35,7 @@ export async function inheritAccess(file: FileHandle, path: string): Promise<voi
   try {
     if (own.uid !== uid || own.gid !== gid) await file.chown(uid, gid);
   } catch {
-    // Only the group could not be set. Skip the mode, which would open the file to a different group.
+    // Only the group could not be copied. Do not copy the mode, which would give access to the wrong group.
     if (own.uid === uid) return;
     throw new Error(`it belongs to the user ${uid}; run this as that user`);
   }

@@ -16,7 +16,7 @@ export type ChecksummedContent =
   | { readonly kind: "missing" }
   | { readonly kind: "corrupt"; readonly reason: string };
 
-/** Damaged files that are kept for inspection; few enough that a crash loop cannot fill the disk. */
+/** How many damaged files are kept for inspection. The limit keeps a crash loop from filling the disk. */
 const MAX_SET_ASIDE = 5;
 
 /**

@@ -105,8 +105,8 @@ function isAlive({ pid, started, token, uid }: Holder): boolean {
     process.kill(pid, 0);
   } catch (error) {
     if (errorCode(error) === "ESRCH") return false;
-    // Another user's process has the pid, which is likely after a power failure; systemd's ProtectProc may hide it.
-    // That process can be the holder only if the holder ran as another user, for example under sudo.
+    // Another user's process has the pid, as is likely after a power failure, and systemd's ProtectProc may hide it.
+    // That process can own the lock only if the lock was taken by another user, for example under sudo.
     const wasOtherUser = uid !== undefined && uid !== process.getuid?.();
     if (started !== "" && !wasOtherUser) return startOf(pid) === started;
   }

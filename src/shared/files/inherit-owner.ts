@@ -4,10 +4,9 @@ import { dirname } from "node:path";
 const WRITABLE_BY_ALL = 0o002;
 
 /**
- * Gives a file or directory that root has just created to the owner of its parent directory, so that a command under sudo
- * does not lock a service out of its own state. It does nothing for other users, or in a shared directory such as /tmp.
- *
- * @param descriptor of the new file, if it is open
+ * Gives a file or directory that root has just created to the parent directory's owner. Otherwise sudo could lock a
+ * service out of its own state. Does nothing for other users, or in a shared directory such as /tmp.
+ * @param descriptor the new file's descriptor, if it is open
  */
 export function inheritOwner(path: string, descriptor?: number): void {
   if (process.getuid?.() !== 0) return;

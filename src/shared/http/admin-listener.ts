@@ -19,7 +19,7 @@ import {
   runHttpHandler,
 } from "./http-caller.ts";
 
-/** Twice the limit of blocking queries, so that they leave connections free for other requests. */
+/** Twice the limit on blocking queries, so that connections remain free for other requests. */
 const MAX_CONNECTIONS = 2_048;
 
 const PORT = {
@@ -164,7 +164,7 @@ function pageFor(
     return { status: 404, body: `there is no such page; try ${Object.keys(routes).join(" ")}\n` };
   }
   const gone = new AbortController();
-  // Abort only if the response is unfinished: nothing waits afterwards, and an abort costs more than many responses.
+  // Aborting is expensive, so skip it after a finished response, when no handler is waiting.
   response.once("close", () => response.writableFinished || gone.abort(CALLER_DISCONNECTED));
   return runHttpHandler(admitted, gone, (of) => route({ ...target, ...of }));
 }

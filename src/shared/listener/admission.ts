@@ -42,7 +42,7 @@ export class Admission {
   /** The ports whose connections arrive faster than the program accepts them. */
   readonly #flooded = new Set<BacklogLimit>();
 
-  /** The event loop, for queues that report their overload to this program. */
+  /** The event loop adapter for admission queues. It records their overload in this object. */
   readonly loop = {
     nowMs: (): number => performance.now(),
     nextTurn: (task: () => void): void => void setImmediate(task),
@@ -130,7 +130,7 @@ export class Admission {
     this.unlessAbandoned(socket, () => admitConnection(this.#handshakes, socket, begin));
   }
 
-  /** During a flood, a client may have left while its connection was in the kernel's queue. Such a connection is closed instead of admitted. */
+  /** Calls `admit`, unless the port is flooded and the client left while it waited in the kernel's accept queue. */
   unlessAbandoned(socket: Socket, admit: () => void): void {
     if (this.#flooded.size === 0) return void admit();
     socket.on("error", ignore);

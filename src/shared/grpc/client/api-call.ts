@@ -50,7 +50,7 @@ export function withProbeAfterPause(call: Call, probe: () => Promise<unknown>, c
     if (pauseMs > TRUSTED_FOR_MS) {
       probing ??= probe()
         .catch((error: unknown) => {
-          // A frozen server must not cost two timeouts.
+          // Fail now if the probe timed out, so that the caller does not wait for a second timeout.
           if (error instanceof MeshError && error.code === "TIMEOUT") throw error;
         })
         .finally(() => {

@@ -65,7 +65,7 @@ export function authenticators(
     if (identity !== undefined) return identity;
     const why = authenticator.whyRefused(peer, token);
     if (why === undefined) return refusalOf(headers.length, token);
-    // The client's next connection may have a renewed certificate.
+    // Close the connection, because the client's next connection may present a renewed certificate.
     sessionOf(call)?.close();
     return unauthenticated(why);
   };
@@ -110,7 +110,7 @@ function sessionOf(call: ServerInterceptingCallInterface): Http2Session | undefi
   return http2StreamOf({ call })?.session;
 }
 
-/** Looks up a call's peer. Certificates are slow to read, so they are cached per connection, or skipped for tokens. */
+/** Looks up a call's peer. Certificates are slow to read, so they are cached per connection, or unread with tokens. */
 function peersOfCalls(security: ListenerSecurity) {
   const peers = new WeakMap<Http2Session, { readonly peer: Peer; readonly staleAtMs: number }>();
   return (call: ServerInterceptingCallInterface): Omit<Peer, "address"> => {

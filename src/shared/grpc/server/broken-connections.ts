@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 
-/** The most broken connections cleaned up per event loop turn. Each takes 0.15 ms, including its streams. */
+/** The limit on broken connections cleaned up per event loop turn. Each takes 0.15 ms, including its streams. */
 export const MAX_CLEANED_A_TURN = 32;
 
 /**

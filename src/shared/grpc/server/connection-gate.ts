@@ -9,18 +9,18 @@ import { BrokenConnections } from "./broken-connections.ts";
 import type { PendingHandshakes } from "./pending-handshakes.ts";
 
 /**
- * The most connections admitted per event loop turn, which takes 15 ms. While thousands of clients reconnect, a turn
- * takes 100 ms, and with a lower limit many clients would time out.
+ * The limit on connections admitted per event loop turn (15 ms of work). While thousands of clients reconnect, a turn
+ * takes 100 ms, so a lower limit would make many clients time out.
  */
 export const MAX_OPENED_A_TURN = 64;
 
-/** The connections admitted after each pause despite full handshake slots, so silent clients cannot block others. */
+/** How many connections each pause admits although the handshake slots are full, so silent clients block no one. */
 export const OPENED_AFTER_A_PAUSE = 2;
 
 /** The longest queue wait. Clients time out after 5 s, so an older connection is not worth admitting. */
 export const PATIENCE_MS = 4_000;
 
-/** The most queued connections. Each may buffer 64 KiB: 512 MiB at worst, and 40 MB in a reconnect storm. */
+/** The limit on queued connections. Each may buffer 64 KiB: 512 MiB at worst, and 40 MB in a reconnect storm. */
 export const MAX_WAITING = 8_192;
 
 export interface ConnectionGateOptions

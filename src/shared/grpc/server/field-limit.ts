@@ -2,8 +2,8 @@ import type { ServiceDefinition } from "@grpc/grpc-js";
 import { invalidArgument } from "../../core/violations.ts";
 
 /**
- * The most strings and nested messages in one request; a full batch of registrations has 140,000. Without this limit, 4
- * MiB of empty entries would become two million objects before the batch size could be checked.
+ * The limit on strings and nested messages per request; a full batch of registrations has 140,000. Without it, 4 MiB of
+ * empty entries would become two million objects before the batch size could be checked.
  */
 const MAX_FIELDS = 200_000;
 

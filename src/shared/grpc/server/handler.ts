@@ -33,8 +33,8 @@ const warn: UnexpectedErrorHandler = (error, path) => {
 };
 
 /**
- * The default for a handler's third argument, which counts calls by status (cheaper than an interceptor). A call that
- * the client cancelled, or whose deadline passed, counts as CANCELLED.
+ * A no-op default for a handler's third argument. That argument counts calls by status, more cheaply than an
+ * interceptor. A call that the client cancelled, or whose deadline passed, counts as CANCELLED.
  */
 const uncounted: CountFinishedCall = () => undefined;
 
@@ -149,7 +149,7 @@ export interface OutgoingStream<Response> {
   fail(error: unknown): void;
 }
 
-/** The most messages per stream that are processed concurrently. Beyond this, the server stops reading. */
+/** The limit on concurrently processed messages per stream. Beyond it, the server stops reading. */
 const MAX_PENDING = 64;
 
 /** Receives the events of a bidirectional stream. An exception or rejection in a callback ends the stream. */
@@ -195,7 +195,7 @@ type StreamingCall<Request, Response> =
   | ServerDuplexStream<Request, Response>
   | ServerWritableStream<Request, Response>;
 
-/** The key under which a call stores its stream, so that shared listeners replace five closures per idle watcher. */
+/** The key under which a call stores its stream. Calls can then share event listeners, saving five closures each. */
 const STREAM = Symbol("stream");
 
 interface CallWithStream {

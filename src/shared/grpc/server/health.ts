@@ -13,7 +13,7 @@ import { toServiceError } from "../status.ts";
 import { unary } from "./handler.ts";
 import type { GrpcService } from "./server.ts";
 
-/** The most health watch streams. Only probes use Watch, so more streams indicate a client that leaks them. */
+/** The limit on health watch streams. Only probes use Watch, so more streams indicate a client that leaks them. */
 const MAX_WATCHERS = 1_000;
 
 /** Names that a client may ask about; `""` is the server as a whole. */

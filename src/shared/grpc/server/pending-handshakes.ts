@@ -7,8 +7,8 @@ import type {
 import type { CountFinishedCall, FinishedCalls } from "./finished-calls.ts";
 
 /**
- * The most concurrent handshakes. Clients behind a slow machine or network respond in bursts, and the event loop
- * handles a whole burst in one turn, at half a millisecond each.
+ * The limit on concurrent handshakes. Clients behind a slow machine or network respond in bursts. The event loop
+ * handles a whole burst in one turn, at half a millisecond per handshake.
  */
 export const MAX_PENDING = 256;
 
@@ -71,7 +71,7 @@ type Handle = (
   finished?: CountFinishedCall,
 ) => void;
 
-/** Ends a connection's handshake once its first request was handled, and counts each call by how it ended. */
+/** Wraps handlers to free a connection's handshake slot after its first request, and to count calls by status. */
 export function withHandshakeTracking(
   definition: ServiceDefinition,
   handlers: object,

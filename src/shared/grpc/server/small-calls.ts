@@ -9,7 +9,7 @@ import { systemClock } from "../../timing/system-clock.ts";
 import { toServiceError } from "../status.ts";
 import type { FinishedCalls } from "./finished-calls.ts";
 
-/** Matches health and reflection calls. Health never needs a token, and reflection only on a port with tokens. */
+/** Matches health and reflection calls. Health never needs a token; reflection needs one if the port has tokens. */
 const SMALL = /^\/grpc\.(health|reflection)\./;
 
 /** The message size limit for health and reflection calls, which only name a service, a symbol or a file. */

@@ -4,7 +4,7 @@ import type { AdmissionQueue } from "../../core/admission-queue.ts";
 /** An agent needs two streams per connection; benches and simulators open more. */
 export const MAX_CONCURRENT_STREAMS = 1_000;
 
-/** The queued calls at which a connection may be suspended. Agents and services never have this many in flight. */
+/** The number of queued calls at which a connection may be suspended. Agents and services never reach it. */
 const MANY_WAITING = 32;
 
 const SUSPEND_ABOVE_MS = 500;
