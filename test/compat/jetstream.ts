@@ -3,7 +3,7 @@ import { headers, type NatsConnection, type StreamConfig } from "nats";
 
 export interface BucketDump {
   readonly config: StreamConfig;
-  /** In the order of their sequence numbers, which begin at 1 and have no gaps. */
+  /** The messages in sequence order. Sequence numbers begin at 1 and have no gaps. */
   readonly messages: readonly {
     readonly subject: string;
     readonly headers: Readonly<Record<string, string>>;

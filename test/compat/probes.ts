@@ -87,7 +87,7 @@ const CHANGES: readonly (readonly [string, object])[] = [
   ["/policy", { service: "tills", balancing: "random" }],
 ];
 
-/** Matches the fields whose values are recorded too, because programs compare them. */
+/** Matches the fields whose values are recorded as well as their types, because programs compare these values. */
 const ENUMERATED = /\.(apiVersion|outcome|protocol|role|type)$/;
 
 /** Each path in a document, with its type. */

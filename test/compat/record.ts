@@ -11,7 +11,7 @@ import { addSnapshotLines, missingSnapshotLines, type SnapshotName } from "./sna
 /** The time for the mesh to elect a leader, report traffic and raise the alarm. */
 const WARM_UP_MS = 15_000;
 
-/** Probes repeat because some fields appear only after other probes change the mesh, or after an alarm. */
+/** The number of probe rounds. Some fields appear only after an alarm, or after other probes change the mesh. */
 const ROUNDS = 45;
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -61,7 +61,7 @@ if (problem !== "") {
 update("commands", commandLines());
 update("settings", settingLines());
 update("library", libraryLines());
-// Record only lines that both meshes produce, because a transient field would make the test flaky.
+// Record only lines that two separate meshes both produce, because a transient field would make the test flaky.
 const [first, second] = await Promise.all([observe(), observe()]);
 for (const name of ["json", "metrics"] as const) {
   const both = [...first[name]].filter((line) => second[name].has(line));

@@ -110,7 +110,7 @@ describe("files written by earlier commits", () => {
     expect(store.content().revisions).toMatchObject(contents.RESOURCE_CHANGES);
   });
 
-  test("an old last good copy of a cluster's policies loads completely", () => {
+  test("an old last-known-good file with a cluster's policies loads completely", () => {
     const path = join(stateFolder("70f3af6/policies-last-good"), "policies-last-good");
     const revisions = lastGoodFile(path, fail).load()?.revisions.map(asPolicy) ?? [];
     expect(revisions.toSorted((a, b) => a.revision - b.revision)).toMatchObject(REVISIONS);
@@ -131,7 +131,7 @@ describe("files written by earlier commits", () => {
     const { admin } = await serving(...SERVER_FILES);
     const orders = "?namespace=shop&service=orders";
     expect(await get(admin, "/status")).toMatchObject({ degraded: [] });
-    // The journal drained b and evicted c.
+    // The journal contains a drain of b and an eviction of c.
     expect(await get(admin, `/instances${orders}`)).toMatchObject([
       { id: "a", draining: true, weight: 70, metadata: { city: "Zürich" } },
       { id: "b", draining: true },
@@ -238,7 +238,7 @@ test("state that uses no newer feature is written in the format versions that re
   ]);
 });
 
-test("resources are written in version 3 or 4 only while a Route needs that version", async () => {
+test("resources are written in format version 3 or 4 only while a Route needs that version", async () => {
   const folder = stateFolder("a461264/policies");
   const store = openFileStore(join(folder, "policies"), clock);
   const service = serviceKey("shop", "edge");

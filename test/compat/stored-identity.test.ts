@@ -28,7 +28,7 @@ test("a version 1 identity file loads with its key, certificate and trust", () =
   expect(trust).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
 });
 
-test("stored holders, deleted tokens, the receipt and the join address load from authority and identity files", () => {
+test("authority and identity files load with their holders, revocations, deleted tokens and join address", () => {
   const folder = fileURLToPath(new URL("fixtures/1176d9c0", import.meta.url));
   const { authority } = new LocalAuthority(folder).read() ?? expect.unreachable();
   const { trust, joinedAt } = readIdentity(folder) ?? expect.unreachable();

@@ -53,7 +53,7 @@ async function leader() {
 }
 
 describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () => {
-  test("policies written by commit 70f3af6 load, and new writes only add a version field", async () => {
+  test("policies written by commit 70f3af6 load, and the new format only adds a version field", async () => {
     const { store, write, kv } = await policies();
     const [first, second, third, fourth] = POLICY_CHANGES;
     expect(policiesIn(store, orders)).toMatchObject([third, first]);
@@ -86,7 +86,7 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
     await waitUntil("the problem ends", () => store.state.problem === "");
   });
 
-  test("the leader lease of commit f609d6c loads, and new writes put the version in a header that 0.1 ignores", async () => {
+  test("a leader lease from commit f609d6c loads, and new writes stay readable by release 0.1", async () => {
     const { cell, kv, connection } = await leader();
     expect(await cell.read()).toEqual({ revision: 1, value: LEADER });
     expect(await cell.write("two", 1)).toBe(2);

@@ -12,7 +12,7 @@ import { missingSnapshotLines, readSnapshotLines } from "./snapshot.ts";
 const ADVICE =
   "users rely on these entries: restore them, and add beside them (test/compat/README.md)";
 
-/** Retries, because some fields appear only after traffic or an alarm. Only a failing test uses all rounds. */
+/** The number of probe rounds. Some fields appear only after traffic or an alarm. A passing test stops early. */
 const ROUNDS = 45;
 
 function expectKept(
@@ -31,7 +31,7 @@ describe("the recorded public API", () => {
   test.each([
     ["commands", commandLines],
     ["settings", settingLines],
-  ] as const)("no recorded %s are removed or changed", expectKept);
+  ] as const)("no recorded %s are removed from the public API or changed", expectKept);
 
   test("no recorded library export is removed or changed [full]", () =>
     expectKept("library", libraryLines));

@@ -135,7 +135,7 @@ async function natsRecovers(project, report, what) {
 export async function waitForConvergence(project) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   for (;;) {
-    // One comparison can take most of the limit on a busy machine, so the last must start after the limit.
+    // A comparison can be very slow on a busy machine, so give up only after one that started past the deadline.
     const isLast = performance.now() > endAtMs;
     const difference = await differenceNow(project).catch((error) => error.message);
     if (difference === "" || isLast) return difference;
@@ -253,7 +253,7 @@ export async function runPolicies(project, report) {
   report(await isInEffect(project, "least_request"), "and can be changed again", "least_request");
 }
 
-/** Retries, because an election after a crash takes 4 to 9 s. */
+/** Retries `act`, because a JetStream election after a crash takes 4 to 9 s. */
 async function retryUntilTimeout(act) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   for (;;) {

@@ -8,7 +8,7 @@ import { interop } from "./interop.ts";
 import type { Mesh, SuiteResult } from "./suite.ts";
 
 interface Suite {
-  /** Also the prefix of the suite's result counters. */
+  /** The suite's name, which is also the prefix of its result counters. */
   readonly name: string;
   readonly parts: Readonly<Record<string, (mesh: Mesh) => Promise<SuiteResult>>>;
   readonly maxFailed: number;

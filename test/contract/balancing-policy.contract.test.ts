@@ -159,7 +159,7 @@ describe.each(WEIGHTED)("the %s policy with weights", (name) => {
 describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const)(
   "the %s policy under load",
   (name) => {
-    test("a load-aware policy always picks the endpoint of two with fewer requests in flight", () => {
+    test("of two endpoints, a load-aware policy always picks the one with fewer requests in flight", () => {
       fc.assert(
         fc.property(fc.nat(100), fc.nat(100), fc.integer(), (inFlightA, inFlightB, seed) => {
           fc.pre(inFlightA !== inFlightB);
@@ -171,7 +171,7 @@ describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const
       );
     });
 
-    // Sampling with replacement would draw the busiest endpoint twice, and so pick it, once in n^2 picks.
+    // With replacement, both samples would be the busiest endpoint once in n^2 picks, and it would be chosen.
     test("a load-aware policy never picks the busiest endpoint, because its two samples differ", () => {
       const loads = loadsWeighing(100, 200, 300, 300);
       for (const load of loads) load.inFlight = load.endpoint.id === "e0" ? 1_000 : 1;

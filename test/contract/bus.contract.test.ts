@@ -125,7 +125,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(answer).toBe("who!");
     });
 
-    test("a request fails with no-responders without subscribers, and with timeout without a reply", async () => {
+    test("a bus request fails with no-responders if nobody subscribes, and with timeout if nobody replies", async () => {
       const [a, b] = await pair();
       a.subscribe("x.ask", (message) => message.reply(bytes("mine")));
       expect(await failure(a.request("x.ask", bytes(""), 600_000))).toBe("no-responders");

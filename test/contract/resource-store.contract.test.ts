@@ -101,7 +101,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(policiesIn(store, orders)).toHaveLength(1);
     });
 
-    test("a retry does not undo a change that came after its first attempt", async () => {
+    test("a retried write does not undo a change made after its first attempt", async () => {
       const first = await write("random", { changeId: "same" });
       await write("peak_ewma");
       expect(await write("random", { changeId: "same" })).toEqual(first);

@@ -16,7 +16,7 @@ export interface Image {
   readonly env?: Readonly<Record<string, string>>;
   /** Files and folders of this machine, by their paths in the container. */
   readonly files: Readonly<Record<string, string>>;
-  /** Default: root. */
+  /** The user id. Default: root. */
   readonly user?: number;
 }
 

@@ -27,7 +27,7 @@ export function serve({ enter, images }: Options, say: (line: string) => void): 
   return Stage.run(say, async (stage) => {
     const cluster = await Cluster.start(stage, { images: Object.fromEntries(pairs) });
     const env = Object.entries(cluster.env).map(([name, value]) => `${name}='${value}'`);
-    // Process ids differ outside, so the script finds a process by its namespace.
+    // Process ids differ outside the PID namespace, so the script finds a process by its network namespace.
     const inode = readlinkSync("/proc/self/ns/net").replace(/\D/g, "");
     const script = [
       "#!/bin/sh",

@@ -12,7 +12,7 @@ const SERVICE_NAMES = Object.keys(SERVICES) as Service[];
 /** The number of callers started at a time, limited so that their startup does not starve running programs. */
 const GROUP = 3;
 
-/** Simulates a corporate proxy, at a closed port. The agent then sets no proxy, so clients depend on capture. */
+/** A fake corporate proxy on a closed port. The agent then sets no proxy variables, so clients depend on capture. */
 const COMPANY_PROXY = ["http_proxy=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9"];
 
 interface Instance {

@@ -63,7 +63,7 @@ export async function startMesh(stage: Stage): Promise<Mesh> {
       ...within(args.includes("--capture") ? ["net_admin"] : []),
       ...[...variables, `WEIR_JOIN=${(await token).trim()}`],
       ...["node", "weir/dist/apps/cli/main.js", "agent", "--state-dir", `state/${name}`],
-      // On a busy machine, a handshake may take longer than the default.
+      // On a busy machine, a handshake may take longer than the default connect timeout.
       ...["--timeouts-connect", "10s", ...args],
     ]);
   };

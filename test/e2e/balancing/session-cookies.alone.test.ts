@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { sessionCookies } from "./session-cookies.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "cookie sessions stay at their instances during scale-up, and leave a drained instance without a failed request",
+  "cookie sessions stay on their instances during scale-up, and move without failures during a drain",
   async () => {
     const { result, shortfalls } = await sessionCookies(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -7,14 +7,14 @@ export interface Reply {
   readonly status: number;
   /** The responding instance; `""` if none responded. */
   readonly instance: string;
-  /** For the `cookie` header of the same user's next request. */
+  /** The cookies to send with the same user's next request. */
   readonly cookies: string;
 }
 
 export type Send = (plan: Plan, cookies?: string) => Promise<Reply>;
 
 export interface Situation {
-  /** Also the name of the situation's service. */
+  /** The name of the situation and of its service. */
   readonly name: string;
   /** The weights of the instances `a`, `b` and `c`. */
   readonly weights: readonly number[];
@@ -60,7 +60,7 @@ function quickRefusals(status: number, most: number): Situation {
   };
 }
 
-/** A situation in which one request at `b` misbehaves. Measures the next 200 requests, which take four seconds. */
+/** A situation in which instance `b` mishandles one request. Measures the next 200 requests, which take 4 s. */
 function oneIncident(name: string, b: Plan[string]): Situation {
   return {
     name,
@@ -69,7 +69,7 @@ function oneIncident(name: string, b: Plan[string]): Situation {
     right: [40, 60],
     async run(send) {
       await inLoops(1, 40, () => send({}));
-      // A reset request is retried at `a`, which hides `b`, so send two requests to reach `b` once.
+      // After a reset, the retry's response comes from `a`. So send exactly two requests, one of which reaches `b`.
       if (b.resets) await inLoops(1, 2, () => send({ b }));
       else while (!isOfB(await send({ b })));
       return percent(await inLoops(1, 200, () => send({})), isOfB);
@@ -114,7 +114,7 @@ export const SITUATIONS: readonly Situation[] = [
       const shares = [0, 500, 1_000, 1_500].map((at) =>
         percent(replies.slice(at, at + 500), isOfB),
       );
-      // The balancer draws at random, so a single run deviates by about four points, and sometimes by three times that.
+      // Average four batches: picks are random, so one batch deviates by about 4 percentage points, sometimes by 12.
       return 50 + shares.reduce((sum, share) => sum + Math.abs(share - 50), 0) / shares.length;
     },
   },

@@ -77,7 +77,7 @@ const LAGGING: Plan = {
   fault: ({ others }) => Promise.all(others.map((replica) => replica.kill())),
   scenarios({ victim, others }) {
     let returned: Promise<unknown> | undefined;
-    // The scenarios observe for the same number of requests, so the first one to finish ends the fault for all.
+    // All scenarios observe equally many requests, so the first scenario to finish may end the fault for all.
     return laggingReplica(() => {
       victim.heal();
       returned ??= Promise.all(others.map((replica) => replica.restart()));

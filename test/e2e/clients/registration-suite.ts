@@ -10,7 +10,7 @@ import type { RegistrationClient } from "./programs.ts";
 import type { FaultRound, PreparedScenario, Scenario } from "./round.ts";
 import { Backend, Load } from "./traffic.ts";
 
-/** A client that had stopped renewing would lose its lease of 15 s within this time. */
+/** Within this time, a client that stopped renewing would lose its 15 s lease. */
 const BEYOND_LEASE_MS = 20_000;
 
 /** Longer than the 5 s after which a client renews its lease, or tries to reclaim its id. */
@@ -49,7 +49,7 @@ class Subject {
     await round.register(steady);
     const backend = await Backend.start(round.stage, { ...name, id: "own" });
     const load = new Load(round.stage, await callerOf(round), backend);
-    // Otherwise the agent could subscribe at the moment of the fault.
+    // Wait for traffic first, or the agent might still be subscribing when the fault occurs.
     await steady.getsRequests();
     return new Subject(round, client, backend, load);
   }
@@ -137,7 +137,7 @@ const STEPS: Record<string, Step> = {
         )
           assert.notEqual(await subject.state(), undefined, "the instance was removed");
         await subject.becomes("healthy", EndpointState.ENDPOINT_STATE_HEALTHY);
-        // Only a client that has found a working replica can learn of its eviction.
+        // Evict the instance to prove that the client has found a working replica: only then can it log the eviction.
         await subject.round.evict(subject.backend);
         await subject.logs(/evicted/);
         await subject.load.end();

@@ -22,7 +22,7 @@ export interface PreparedScenario {
 
 export interface Scenario {
   readonly name: string;
-  /** Each phase throws if the client breaks the contract. */
+  /** Prepares the scenario. This and the later phases throw if the client breaks the contract. */
   prepare(round: FaultRound): Promise<PreparedScenario>;
 }
 
@@ -51,8 +51,8 @@ export class FaultRound {
   }
 
   /**
-   * Returns an address for each replica. Clients choose their replica at random, so the other addresses close all connections until
-   * the client has tried `first`.
+   * Returns a relay address for each replica. Clients choose a replica at random, so the other relays close all
+   * connections until the client has tried `first`.
    */
   addressesStartingAt(first: Replica): Promise<string[]> {
     let hasTried = false;

@@ -65,7 +65,7 @@ async function whatDiffers({ replicas, truth }: Agreement, graceMs: number): Pro
   } catch (error) {
     return [`a replica does not answer: ${String(error)}`];
   }
-  // Also ignore changes made while the tables were being read, which only some tables include.
+  // Also ignore changes made while the tables were being read, because only some tables include them.
   const recentMs = graceMs + (performance.now() - startedAt);
   const isRecent = (key: string): boolean => truth.isRecent(key, recentMs);
   return [...differences(tables, isRecent), ...deviationsFromTruth(tables, truth, isRecent)];

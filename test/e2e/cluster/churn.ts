@@ -6,7 +6,7 @@ import type { Replica } from "../harness/cluster.ts";
 import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import type { Fleet } from "./fleet.ts";
 
-/** Short enough for an even rate of changes. */
+/** The timer interval, short enough to spread the changes evenly. */
 const TICK_MS = 10;
 
 /** The time between an instance's drain and its restart, so that all watchers see the drain first. */
@@ -15,7 +15,7 @@ const DRAIN_MS = 1_500;
 /** Caps the backlog, so that changes skipped during a fault do not arrive in one burst afterwards. */
 const MAX_BACKLOG_S = 0.2;
 
-/** A change made this shortly before a partition may not have replicated. */
+/** A change made within this time before a partition may not have been replicated. */
 const NEWS_MS = 2_000;
 
 /** The number of instances by which a service may grow or shrink from its nominal size. */
@@ -72,8 +72,8 @@ export class Churn {
   }
 
   /**
-   * Marks the start of a partition. Until `healed`, a process is not taken over at a replica that may not know it: if
-   * the successor left before the replicas reconnect, the last holder of the id would be ambiguous.
+   * Marks the start of a partition. Until `healed`, takeovers happen only at replicas that know the old process.
+   * Otherwise, if the new process left before the replicas reconnect, the id's last holder would be ambiguous.
    */
   split(): void {
     this.#splitAtMs = performance.now();
@@ -117,7 +117,7 @@ export class Churn {
     fleet.register(fleet.clientOf(old), [this.#next(old)]);
   }
 
-  /** Lets a process at another client take over the id, without stopping the old process. */
+  /** Registers the same id through another client, without stopping the old process. */
   #succeed(old: TrueRegistration): void {
     const { fleet } = this.#options;
     const others = fleet.clientCount - 1;

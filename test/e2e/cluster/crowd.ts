@@ -5,7 +5,7 @@ import type { CrowdReport, CrowdStart } from "./crowd-protocol.ts";
 
 const WORKER = fileURLToPath(new URL("crowd-worker.ts", import.meta.url));
 
-/** Limited so that an overloaded worker process does not distort the measurements. */
+/** The watchers per worker process, limited so that an overloaded worker does not distort the measurements. */
 const WATCHERS_A_PROCESS = 100;
 
 /** Runs many watchers in a few worker processes, and passes the changes that they see to a `WatcherCheck`. */

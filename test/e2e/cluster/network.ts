@@ -94,7 +94,7 @@ export class Network {
     run([...to.within, "iptables", "-A", "INPUT", "-s", from.ip, "-j", "DROP"]);
   }
 
-  /** Like `cut`, for several senders, even if they change addresses. @returns a function that undoes only this block */
+  /** Like `cut`, but for several senders, and at both addresses of each. @returns a function that undoes this call */
   block(from: readonly Pick<Machine, "ip">[], to: Machine): () => void {
     const rule = [
       "INPUT",

@@ -21,7 +21,7 @@ export class LastUpdate {
     return `${kind} ${version} of ${this.#replica}${settled ? "" : ", unsettled"}${cause}`;
   }
 
-  /** Wraps `source` so that its streams record each update here. */
+  /** Wraps `source`, so that this object records each update of the source's streams. */
   of(source: WatchSource): WatchSource {
     return {
       open: (destination, hello, listener) => source.open(destination, hello, this.#hear(listener)),

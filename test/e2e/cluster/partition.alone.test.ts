@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { Network } from "./network.ts";
 import { partition } from "./partition.ts";
 
-test("both sides of a network partition keep working, and converge after it heals despite conflicting registrations", async (context) => {
+test("both sides of a network partition keep working, and converge after it heals", async (context) => {
   const whyNot = findNatsServer() === undefined ? "nats-server is not installed" : Network.whyNot();
   context.skip(whyNot !== undefined, whyNot);
   const { result, shortfalls } = await partition(SMALL_SCALE, () => undefined);

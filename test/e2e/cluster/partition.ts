@@ -12,7 +12,7 @@ import { Trial } from "./trial.ts";
 
 const MACHINES = 3;
 
-/** The gap between two claims on one id. The later claim wins if the clocks differ by less than this. */
+/** The delay between two registrations of one id. The later one wins if clock skew is below this value. */
 const BETWEEN_CLAIMS_MS = 100;
 
 /** NATS detects an idle dead route through pings, which takes minutes with the default settings. */
@@ -147,7 +147,7 @@ async function claimOnAllSides(
   spared: Set<string>,
 ): Promise<number> {
   const contested = churned.slice(0, count).flatMap((service) => truth.liveOf(service).slice(0, 1));
-  // Exclude these instances from churn, so that the winner still exists when the partition heals.
+  // Exclude these instances from churn, so that each winning registration still exists when the partition heals.
   for (const one of contested) spared.add(keyOf(one));
   for (let side = 0; side < sides.length; side++) {
     const claims = contested.map(({ service, id, registrationId }) => ({

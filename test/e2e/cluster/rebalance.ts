@@ -16,8 +16,8 @@ const MIN_SHARE = 0.8;
 const MAX_MOVED_RATIO = 1.5;
 
 /**
- * The minimum moves per client for an even spread. Every client leaves its replica when it stops, the first replica's
- * clients move again when their new replica stops, and a third must move to the last replica.
+ * The minimum moves per client for an even spread. Each client moves once when its replica stops. The first replica's
+ * clients move again when their new replica stops. Finally, a third of all clients move to the last replica.
  */
 const FEWEST_MOVES = 5 / 3;
 

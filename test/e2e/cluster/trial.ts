@@ -10,12 +10,12 @@ import type { MeshUnderTest, PartitionSide } from "./populate.ts";
 import { RollingDeploy } from "./rolling-deploy.ts";
 import { startTraffic, type Traffic } from "./traffic.ts";
 
-/** Changes more recent than this may still be propagating. It is 100 times the usual propagation time. */
+/** Changes newer than this may still be propagating. The value is 100 times the usual propagation time. */
 const GRACE_MS = 1_000;
 
 /**
- * An instance with an unconfirmed deregistration stays until its lease expires, or its replica is declared dead and the
- * instance does not respond.
+ * The wait for an instance whose deregistration was not confirmed. It disappears when its lease expires, or when its
+ * replica is declared dead and the instance does not respond.
  */
 const UNCONFIRMED_TIMEOUT_MS = 120_000;
 

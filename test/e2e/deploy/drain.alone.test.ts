@@ -7,7 +7,7 @@ import { drain } from "./drain.ts";
 const isHere = findNginx() !== undefined && findNatsServer() !== undefined;
 
 test.skipIf(!isHere)(
-  "a drain at any replica waits for the agents of all replicas, reports blocking agents, and fails no request",
+  "a drain at any replica waits for the agents of all replicas, so that no request fails",
   async () => {
     const { result, shortfalls } = await drain(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -33,10 +33,10 @@ import {
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
 
-/** Long enough for every responsive agent to acknowledge a drain, so only blocking agents remain pending. */
+/** The deadline of a drain that must stay blocked. All responsive agents acknowledge within this time. */
 const HELD_SECONDS = 3n;
 
-/** A drain deadline longer than the time for which drains wait for the agents of a dead replica. */
+/** A drain deadline that outlasts the drain's wait for the agents of a dead replica. */
 const PATIENT_SECONDS = 60n;
 
 /** How long a suspended agent stays suspended after a drain starts waiting for it. */

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { kill } from "./kill.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "killing instances and hosts fails no GET, stops their traffic within the lease, and does not freeze expiry",
+  "killed instances and hosts cause no failed GET, and get no traffic after their lease ends",
   async () => {
     const { result, shortfalls } = await kill(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

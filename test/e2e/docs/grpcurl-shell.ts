@@ -61,7 +61,7 @@ export class GrpcurlShell {
     writeFileSync(join(stage.directory, "npx"), npx, { mode: 0o755 });
   }
 
-  /** A watch or a server keeps running. A documented `update` is expected from the latest watch. */
+  /** Runs a step. Watches and servers keep running. Output with `update` is matched against the latest watch. */
   async run({ code, outputs }: Step): Promise<void> {
     this.commands += code.match(/\b(grpcurl|npx) /g)?.length ?? 0;
     const shell = new RunningProcess("bash", ["-ec", `${code}\nwait`], {

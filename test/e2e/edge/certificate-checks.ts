@@ -114,7 +114,7 @@ class Judge {
     const serials: string[] = [];
     for (const host of hosts) {
       const agreed = async () => {
-        // Several connections, to reach each worker.
+        // Open three connections per gateway, to reach each of its workers.
         const asked = this.#gateways.flatMap((one) => [one, one, one]);
         const shown = await Promise.all(asked.map((one) => one.serialFor(host, this.#pebble.root)));
         const [serial, ...others] = new Set(shown);

@@ -7,7 +7,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import type { Stage } from "../harness/stage.ts";
 
-/** Resolves to an address at which no program listens. */
+/** A host name that resolves to an address at which no program listens. */
 export const MISDIRECTED = "misdirected.example.com";
 
 const anyAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;

@@ -62,7 +62,7 @@ async function heldConnections({ proxy }: ServiceClientPath, count: number): Pro
   return open.length;
 }
 
-/** Limits the proxy to 5 % of the time (SIGSTOP) during a batch, then sends the burst after one idle second. */
+/** Overloads the proxy by suspending it for 95 % of the time during a batch. Sends the burst one second later. */
 async function afterOverload({ send, proxy }: ServiceClientPath, count: number): Promise<number> {
   const endMs = performance.now() + OVERLOAD.maxMs;
   let isDone = false;

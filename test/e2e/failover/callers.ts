@@ -29,7 +29,7 @@ export interface ServiceClientPath {
   readonly proxy?: { readonly port: number; readonly program: Program };
 }
 
-/** A join token names at most this many services. */
+/** The most services that one join token can name. */
 const SERVICES_PER_AGENT = 16;
 
 /** @returns the client for each service, keyed by service name */

@@ -14,12 +14,12 @@ const MAX_POINTS_WORSE = 2;
 
 const PER_SECOND = { weir: 40, peer: 10 };
 
-/** More scenarios at once would overload two cores. */
+/** The maximum number of concurrent scenarios. More would overload two cores. */
 const MAX_AT_ONCE = 16;
 
 const FULL: Timing = { settleMs: 10_000, measureMs: 10_000 };
 
-/** Short timings that end before an ejected instance's second trial, so that its traffic returns quickly. */
+/** These timings end before an ejected instance is tried for the second time, so its traffic returns quickly. */
 const SMALL: Timing = { settleMs: 6_000, measureMs: 4_000 };
 
 type Ways = ReadonlyMap<"weir" | Peer, ReadonlyMap<string, ServiceClientPath>>;
@@ -67,7 +67,7 @@ async function withInstances(stage: Stage, scenario: Scenario): Promise<Scenario
   const instances = await Promise.all([
     ...group(primaries, "primary"),
     ...group(backups, "backup"),
-    // A Route sends TCP connections only to subsets of its own service.
+    // TCP fallbacks belong to the same service, because a Route cannot send TCP connections to another service.
     ...group(fallbacks, "fallback", protocol === "tcp" ? service : `${service}-fallback`),
   ]);
   return { ...scenario, instances };

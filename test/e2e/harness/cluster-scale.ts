@@ -68,7 +68,7 @@ const SMALL: TrialScale = {
   changesPerSecond: 25,
   calmMs: 500,
   agreeTimeoutMs: 60_000,
-  // Generous, because small runs do not assert on timing.
+  // A generous limit, because small runs do not assert on timing.
   convergeLimitMs: 60_000,
 };
 

@@ -62,7 +62,7 @@ export interface ClusterOptions {
   readonly replicas?: number;
   /** The number of NATS servers. Several form a cluster; replica N connects to server N modulo the count. */
   readonly natsServers?: number;
-  /** The shipped NATS version by default. */
+  /** The NATS server program. Default: the shipped version. */
   readonly natsProgram?: PinnedProgram;
   /** The value of `--settle-after`. Omit it for the server's default. */
   readonly settleAfter?: string | undefined;

@@ -17,7 +17,7 @@ export interface Drain {
   readonly agentCount: number;
 }
 
-/** The drain deadline. Longer than the time for which drains wait for the agents of a dead replica. */
+/** The drain deadline. It outlasts the drain's wait for the agents of a dead replica. */
 const DEADLINE = "60s";
 
 /** Runs `weir drain`, and kills the instance as soon as SAFE is printed, the earliest that a script could. */

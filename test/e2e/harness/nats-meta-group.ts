@@ -3,10 +3,10 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { NatsServerProcess } from "../../support/replication/nats-server.ts";
 
-/** Two elections of at most 9 s each. A restart that a slow machine causes does no harm. */
+/** Allows for two elections of at most 9 s each. If a slow machine exceeds this, the extra restart is harmless. */
 const JOIN_WITHIN_MS = 20_000;
 
-/** About 4 % of NATS starts on a busy machine hit the startup race, so more failures in a row have another cause. */
+/** About 4 % of NATS starts on a busy machine hit a Raft startup race. More failures in a row have another cause. */
 const MAX_RESTARTS = 4;
 
 /** The part of `/raftz` that is used here. Source: nats-server, `RaftzGroup` in server/monitor.go. */

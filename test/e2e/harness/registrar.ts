@@ -6,7 +6,7 @@ import { type ControlPlane, promisifyUnaryCall } from "./control-plane.ts";
 import { startPeriodicTask } from "./periodic-task.ts";
 import type { Stage } from "./stage.ts";
 
-/** A third of the default lease, as a client of the public API would renew. */
+/** A third of the default lease, which is how often a client of the public API would renew. */
 const RENEW_INTERVAL_MS = 5_000;
 
 /** A local server process that can be registered as an instance. */

@@ -56,7 +56,7 @@ export interface Scale {
 }
 
 interface DashboardScale {
-  /** At most 50. */
+  /** The number of services, at most 50. */
   readonly services: number;
   readonly instancesEach: number;
   /** The folder for the screenshots of docs/tasks/dashboard.md. Default: no screenshots. */
@@ -85,7 +85,7 @@ interface LeaveScale {
   readonly deploys: number;
 }
 
-/** For `npm run e2e`. */
+/** The full scale, which `npm run e2e` uses. */
 export const FULL_SCALE: Scale = {
   isSmall: false,
   instances: 10,

@@ -19,7 +19,7 @@ const CORE_FEATURES = "Gateway,HTTPRoute,GRPCRoute,ReferenceGrant";
 /** The number of tests for the core features in release 1.6.3. Fewer results mean that the suite ended early. */
 const CORE_TESTS = 40;
 
-/** A test that fails waits for up to five minutes. */
+/** The timeout is long because each failing test waits for up to five minutes. */
 const SUITE_TIMEOUT_MS = 30 * 60_000;
 
 interface Options extends GatewayApiFiles {

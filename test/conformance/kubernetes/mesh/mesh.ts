@@ -22,7 +22,7 @@ const SHOP = new URL("shop.ts", import.meta.url);
 
 const OUTSIDE = { orders: 18_080, web: 18_081, admin: "127.0.0.1:16000" };
 
-/** Longer than a lease, so that unrenewed registrations would expire. */
+/** The outage is longer than a lease, so that registrations would expire without renewals. */
 const OUTAGE_MS = 20_000;
 
 /** The expected one-off calls: one at each pod start (three versions) and stop (two versions), and two jobs. */

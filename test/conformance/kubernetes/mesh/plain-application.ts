@@ -27,7 +27,7 @@ export class PlainApplication {
     this.#url = `http://${ip}:${PORT}/`;
   }
 
-  /** Waits until calls reach exactly `count` pods of `stock`, and then records one round. @returns those pods */
+  /** Waits until calls reach exactly `count` pods of `stock`, then checks one more batch of calls. @returns the pods */
   async callsReach(count: number): Promise<string[]> {
     await waitUntil(
       `${count} pods of stock`,

@@ -163,7 +163,7 @@ function ownCgroups(name: string): string[] {
     mkdirSync(group);
     for (const file of controllers === "cpuset" ? ["cpuset.cpus", "cpuset.mems"] : [])
       writeFileSync(join(group, file), readFileSync(join(group, "..", file)));
-    // Raise the CPU share, because the node's dozens of processes would otherwise get the share of one.
+    // Raise the CPU share. Otherwise the node's dozens of processes together would get the share of one process.
     if (existsSync(join(group, "cpu.shares"))) writeFileSync(join(group, "cpu.shares"), "4096");
     return group;
   });
