@@ -1,6 +1,6 @@
 import { invalidArgument } from "./violations.ts";
 
-/** The nesting limit, because deep nesting could overflow the stack in recursive code. Real messages have five levels. */
+/** The nesting limit, which protects recursive code from a stack overflow. Real messages have five levels. */
 const MAX_DEPTH = 32;
 
 /** The limit on JSON values. A registration has a few hundred, and each invalid value costs the validator 1 KB. */
