@@ -72,7 +72,7 @@ export function withNatsMember(
   return { ...next, nats: { ...nats, names } };
 }
 
-/** Validates a joining replica's NATS member. @param requested `undefined` with `--nats` @throws MeshError */
+/** Call before the join token is used. @param requested `undefined` with `--nats` @throws MeshError INVALID_ARGUMENT */
 export function checkNatsMember(
   authority: Authority,
   { replicaId, publicKey }: Pick<Replica, "replicaId" | "publicKey">,

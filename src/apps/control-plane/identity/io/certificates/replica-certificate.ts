@@ -44,7 +44,10 @@ export class ReplicaCertificate implements ServerCertificates {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Renews the certificate at half its lifetime, or if its issuer or the roots change. @throws MeshError */
+  /**
+   * Renews the certificate at half its lifetime, or when its issuer or the roots change.
+   * @throws MeshError if the root has expired
+   */
   async refresh(open: OpenAuthority): Promise<void> {
     const { authority } = open;
     const nowMs = this.#clock.wallMs();
