@@ -76,7 +76,7 @@ async function runConsul(stage: Stage): Promise<void> {
 /** Starts a real Eureka server for the client, with `weir migrate` between that server and Weir. */
 async function startEurekaMigration(stage: Stage): Promise<ClientRegistry> {
   const url = await startEureka(stage);
-  // Advance the delta version. The client ignores a delta with its full list's version (always 1) and hash.
+  // Raise Eureka's delta version above 1. The client ignores a delta whose version and hash match its full list.
   await fetch(`${url}/apps/delta`);
   const { address } = await startControlPlane(stage, { settleAfter: "0s" });
   const api = connectApi(address);

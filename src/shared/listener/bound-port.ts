@@ -93,7 +93,7 @@ export async function holdPort(
     });
     await port.reopening;
   };
-  // An inherited port may be suspended.
+  // Reopen the port, because the listener that it is inherited from may have suspended it.
   await setAccepting(true).catch((error: unknown) => {
     release();
     throw error;
@@ -179,7 +179,7 @@ async function bind(
   { takeOver, inherits, mayMove }: BindOptions,
 ): Promise<Server> {
   try {
-    // Sharing would hide that another program uses the port, so a plain bind is tried first.
+    // Bind without port sharing first, because sharing would hide that another program uses the port.
     if (!takeOver && !inherits && CAN_SHARE_PORTS && address.port !== 0) {
       const probe = createServer((socket) => socket.destroy());
       const bound = addressOf(await open(probe, address, false));

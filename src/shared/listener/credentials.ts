@@ -21,7 +21,7 @@ export interface Peer {
   readonly certificateName: string | undefined;
   /** In an initialised cluster: the member whose certificate the peer presented, or the reason for rejecting it. */
   readonly member?: Member | string | undefined;
-  /** In an initialised cluster: whether the peer is on this machine. `isExposed` marks a remote plaintext peer. */
+  /** Only in an initialised cluster. `isLocal`: the peer is on this machine. `isExposed`: remote and without TLS. */
   readonly isLocal?: boolean;
   readonly isExposed?: boolean;
 }
@@ -44,7 +44,7 @@ function meshPeerOf(socket: Socket, mesh: MeshCallers, { certificates }: Listene
   if (!(socket instanceof TLSSocket)) return { ...unnamed, isExposed: !isLocal };
   const leaf = socket.getPeerCertificate();
   if (leaf.raw === undefined) return unnamed;
-  // `socket.authorized` refers to the client CAs that belong to the certificate that the port presented.
+  // `socket.authorized` depends on which certificate the port presented, because each has its own client CAs.
   const isMesh = certificates === undefined || socket.servername === CONTROL_PLANE_NAME;
   const isOwnCa = !isMesh && certificates.current().clientCa !== undefined;
   if (isOwnCa && socket.authorized) return { ...unnamed, certificateName: nameInCertificate(leaf) };

@@ -96,7 +96,7 @@ export async function listen(
     waiting = undefined;
   });
   const open = (socket: Socket): void => {
-    // Resets the paused socket to the state of a new socket: it reads, and data flows once a listener is added.
+    // Undo the pause, so that the socket behaves like a new one: data flows once a listener is added.
     Object.assign(socket, { readableFlowing: null }).read(0);
     server.emit("connection", socket);
   };
@@ -148,7 +148,7 @@ export async function listen(
 /** Calls `sweep` at least once a second, as one timer for all connections' timeouts. @returns a stop function */
 export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => void): () => void {
   const intervalMs = Math.min(1_000, shortestMs);
-  // After a stall, timers run before sockets are read: a connection with a waiting request would count as idle.
+  // Sweep after sockets are read. Otherwise, after a stall, a connection with an unread request would seem idle.
   const timer = setInterval(() => setImmediate(sweep, intervalMs), intervalMs);
   return () => clearInterval(timer);
 }
@@ -160,7 +160,7 @@ export function newServer(port: ListenOptions, accept: (socket: Socket) => void)
   if (enter) return createServer({ noDelay: true }, (socket) => enter(socket.on("error", ignore)));
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
   const context = () => ({ ...serverContext(certificates), ...tls });
-  // `allowHalfOpen` is set later, because with it a connection that ends during its handshake would never close.
+  // Set `allowHalfOpen` only after the handshake. Otherwise a connection that ends during it would never close.
   const options = {
     noDelay: true,
     ALPNProtocols: [...protocols],
@@ -195,7 +195,7 @@ function mixedServer(
       if (isTls) handshake(socket);
       else {
         accept(socket);
-        // As with a new socket, bytes flow once there is a reader.
+        // Resume only if a listener reads the data, as a new socket would.
         if (socket.listenerCount("data") > 0) socket.resume();
       }
     });

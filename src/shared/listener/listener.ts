@@ -1,8 +1,8 @@
 import type { MeshErrorCode } from "../core/mesh-error.ts";
 
-/** Without an option, a port that is in use is an error. */
+/** By default, binding a port that is in use is an error. */
 export interface BindOptions {
-  /** Shares the port with the process that holds it. `undefined` where `--take-over` cannot help, so that no error suggests it. */
+  /** Shares the port with the process that uses it. If `undefined`, errors do not suggest `--take-over`. */
   readonly takeOver?: boolean | undefined;
   /** Shares the port with a listener of this process, which keeps receiving the connections until it stops. */
   readonly inherits?: boolean;

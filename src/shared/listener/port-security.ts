@@ -8,8 +8,8 @@ import { MESH_SERVER_TLS, serverContext } from "./tls-options.ts";
 type PortSecurity = Pick<ListenOptions, "certificates" | "tls" | "alsoPlaintext">;
 
 /**
- * Returns the TLS options of a control plane port. With only the mesh certificate, it also accepts plaintext for probes
- * and readable errors. An operator's certificate is the default; members select the mesh's by SNI.
+ * Returns the TLS options of a control plane port. A port with only the mesh certificate also accepts plaintext, for
+ * probes and readable errors. An operator's certificate is the default, and members select the mesh certificate by SNI.
  */
 export function portSecurity({ certificates, mesh }: ListenerSecurity): PortSecurity {
   if (mesh === undefined) return { certificates };

@@ -78,7 +78,7 @@ export type BusProblemKind =
   | "overload"
   | "protocol";
 
-/** Never contains a secret. */
+/** A problem with the NATS connection. It never contains a secret. */
 export interface BusProblem {
   readonly kind: BusProblemKind;
   /** What happened, why, and what an operator should do. */
@@ -88,7 +88,7 @@ export interface BusProblem {
 export interface DeniedSubject {
   readonly operation: "publish" | "subscribe";
   readonly subject: string;
-  /** The configuration change that permits it. */
+  /** The configuration change that would permit the subject. */
   readonly fix: string;
 }
 

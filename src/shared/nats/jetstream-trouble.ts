@@ -48,7 +48,7 @@ function storageFull(description: string): PolicyTrouble {
   };
 }
 
-/** For a failure of JetStream over a working connection. */
+/** Explains an error that JetStream caused while the NATS connection was working. */
 export function policyTrouble(error: unknown): PolicyTrouble {
   if (error instanceof TimedOutError) return NO_QUORUM;
   if (!(error instanceof NatsError)) return { kind: "other", message: String(error) };

@@ -115,8 +115,8 @@ export async function ignoreRevisionConflict<T>(written: Promise<T>): Promise<T 
 }
 
 /**
- * Repeats a write while an earlier write of its key is pending. A quorum commits within milliseconds, but a
- * leader that has lost its quorum rejects the key with the text of a conflict until it steps down.
+ * Repeats a write while an earlier write of the same key is pending, which usually takes milliseconds. A leader that
+ * has lost its quorum reports such a conflict until it steps down.
  * @throws TimedOutError
  */
 export async function retryWhileWritePending<T>(

@@ -10,7 +10,7 @@ import { serversToDial } from "./nats-settings.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { withinTime } from "./within-time.ts";
 
-/** Well below a third of any sensible lease duration, so that a slow response costs only one renewal. */
+/** The request timeout, well below a third of any sensible lease, so a slow response costs only one renewal. */
 const ANSWER_WITHIN_MS = 1_500;
 
 /** The bucket's size limit, for accounts that require a limit. The bucket holds one short value. */
@@ -29,7 +29,7 @@ interface Streams {
 }
 
 export interface LeaseCellOptions extends NatsDialOptions {
-  /** Must differ from the policy bucket, whose history lease renewals would fill. */
+  /** The bucket's name. It must not be the policy bucket, because lease renewals would fill that bucket's history. */
   readonly bucket: string;
   /** The key of the lease. Each job has its own lease. */
   readonly job: string;
@@ -139,7 +139,7 @@ export async function ensureLeaseBucket(
   manager: JetStreamManager,
   { bucket, replicas, clock }: Pick<LeaseCellOptions, "bucket" | "replicas" | "clock">,
 ): Promise<void> {
-  // Revisions serve as terms. Starting at the Unix time keeps a recreated bucket's revisions above the old bucket's.
+  // Revisions serve as leader terms. Start them at the Unix time, so that a recreated bucket has higher terms.
   const isTooOld = /^2\.\d\./.test(connection.info?.version ?? "");
   const more = isTooOld ? {} : { first_seq: Math.floor(clock.wallMs() / 1_000) };
   await ensureBucket(manager, { bucket, replicas, history: 1, maxBytes: MAX_BYTES, more });

@@ -8,7 +8,7 @@ import {
 import { readTextFile } from "../files/text-file.ts";
 import type { NatsServer, NatsSettings } from "./nats-settings.ts";
 
-/** Far above any secret's length; it also guards against a path to the wrong file. */
+/** The size limit of a secret file, far above any real secret. It also catches a path to the wrong file. */
 const MAX_BYTES = 64 * 1024;
 
 /** A secret that cannot be used. The message names the file, never its content. */

@@ -17,10 +17,10 @@ const BACKOFF = { baseMs: 200, capMs: 2_000 };
 /** After a connection that lasted this long, the backoff starts from its shortest wait again. */
 const HEALTHY_AFTER_MS = 10_000;
 
-/** Limits the wait for `drain`, which never finishes while the link is down. */
+/** Limits the wait for the NATS client's `drain`, which never finishes while the link is down. */
 const DRAIN_LIMIT_MS = 3_000;
 
-/** Only `ready` may fail. */
+/** The callbacks of a `NatsLink`. Only `ready` may throw or reject. */
 export interface NatsLinkEvents {
   /** Prepares a new connection before it replaces the former one. Rejects when it cannot be used. */
   ready(connection: NatsConnection, server: NatsServer): Promise<void>;
@@ -139,7 +139,7 @@ export class NatsLink {
       const onStatus = (status: Status): void => {
         if (this.#current !== connection) return;
         if (status.type === DebugEvents.StaleConnection) {
-          // Do not wait for `closed`, because the client closes a socket only after flushing its writes.
+          // Do not wait for `closed`: the NATS client first flushes its writes, which a dead link may never accept.
           lose(new TimedOutError("it answers no pings: is it overloaded or frozen?"));
         } else if (status.type === Events.LDM) {
           const message = `NATS server ${server.url} is shutting down: moving to another one`;

@@ -23,7 +23,7 @@ test.each([
   await expect(findNatsProgram(aProgram(output).path)).rejects.toThrow(message);
 });
 
-test("a new cluster accepts only a version without known defects", async () => {
+test("findNatsProgram rejects a nats-server with known defects for a new cluster", async () => {
   const [old, current] = [aProgram("nats-server: v2.14.5"), aProgram("nats-server: v2.15.3")];
   await expect(findNatsProgram(old.path, "", true)).rejects.toThrow("2.14.5, which has known");
   expect(await findNatsProgram(current.path, "", true)).toBe(current.path);

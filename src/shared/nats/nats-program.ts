@@ -5,7 +5,6 @@ import { promisify } from "node:util";
 import { errorMessage, MeshError } from "../core/mesh-error.ts";
 import { isOlderNats, natsDefectsOf, RECOMMENDED_NATS } from "../core/nats-versions.ts";
 
-/** Generous, because it only guards against a hanging `nats-server -v`. */
 const VERSION_TIMEOUT_MS = 20_000;
 
 /** Debian installs nats-server here, which is not in every user's PATH. */

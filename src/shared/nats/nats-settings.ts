@@ -14,7 +14,7 @@ export interface NatsSettings {
   readonly credsFile?: string | undefined;
   /** A file with the seed of an nkey, `SU...`. */
   readonly nkeyFile?: string | undefined;
-  /** Requires `passwordFile`. */
+  /** The NATS user name. Requires `passwordFile`. */
   readonly user?: string | undefined;
   readonly passwordFile?: string | undefined;
   readonly tokenFile?: string | undefined;

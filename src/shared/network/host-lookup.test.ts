@@ -66,7 +66,7 @@ test("a cached host name is resolved immediately and refreshed in the background
   expect(hosts()).toEqual(["a", "a"]);
 });
 
-test("hanging lookups do not delay cached names, and delay new names only while the queue is full", async () => {
+test("hanging lookups do not delay cached names, and at most two lookups run at once", async () => {
   await known("a");
   nowMs = 5_000;
   const gone = ["x", "y", "z"].map((host) => lookup.addresses(host).catch(() => "gone"));

@@ -11,10 +11,10 @@ function lacksPort(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.some(lacksPort);
   if (!(error instanceof Error)) return false;
   const { code, syscall, address = "", port, cause }: Partial<SocketError> = error;
-  // With a source address, the port is chosen by the bind.
+  // With a source address, `bind` chooses the local port, so the shortage shows there.
   if (code === "EADDRINUSE") return syscall === "connect" || (syscall === "bind" && !port);
   if (code !== "EADDRNOTAVAIL" || syscall !== "connect") return lacksPort(cause);
-  // A machine without a fitting IPv6 address reports the same error.
+  // A machine without a suitable IPv6 source address also reports EADDRNOTAVAIL.
   return !isIPv6(address) || hasIpv6For(address);
 }
 

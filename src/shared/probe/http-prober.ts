@@ -20,7 +20,7 @@ export const httpProber: Prober<HttpProbeTarget> = {
         ...(authority && { host: authority }),
         ...Object.fromEntries(given),
       };
-      // No agent, so no connection is reused: a probe must notice when the port is closed.
+      // Disable connection reuse (`agent: false`), because a probe must notice when the port is closed.
       const at = { host, port, path, method, headers, agent: false, lookup: lookupHost };
       const probe = tls === undefined ? request(at) : secureRequest({ ...at, ...tlsOptions(tls) });
       probe.on("error", fail);

@@ -2,7 +2,7 @@ import type { AttemptTarget } from "../core/attempt-target.ts";
 import type { StatusRange } from "../core/status-ranges.ts";
 
 interface NamedTarget {
-  /** The same authority as in requests through the mesh. Defaults to host and port. */
+  /** The `Host` or `:authority` to send, as in requests through the mesh. Default: the target's host and port. */
   readonly authority?: string;
 }
 

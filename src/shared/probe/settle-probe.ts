@@ -44,7 +44,7 @@ export function settleProbe(
     try {
       close = start({ settle, fail });
     } catch (error) {
-      // Node throws at once for a port or a path that cannot exist.
+      // Node throws synchronously for an invalid port or path.
       fail(error);
       return;
     }

@@ -80,7 +80,7 @@ export async function startWithCleanup<Running>(
   } catch (error) {
     // The user needs the cause of the failed start, so an error of the cleanup must not replace it.
     await cleanup.close().catch(() => undefined);
-    // A step that was cut short may fail with an error of its own.
+    // Report the interruption rather than the error that it caused in a step.
     signal?.throwIfAborted();
     throw error;
   }

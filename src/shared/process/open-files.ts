@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Log } from "../log/log.ts";
 
-/** The share of the descriptor limit that each kind of connection leaves free. Accepted ones leave room to dial. */
+/** The share of the descriptor limit kept free. Accepting stops first, so that outgoing connections still work. */
 const RESERVE = { accepted: 1 / 8, dialled: 1 / 16 } as const;
 
 /** The reserve stops growing at this descriptor limit. */
@@ -27,8 +27,8 @@ export function reserveOpenFiles(log: Log): void {
 }
 
 /**
- * Closes a new connection with an EMFILE error if its descriptor is in the reserve. The system assigns the lowest free
- * number, so the reserve is the highest numbers and needs no counting.
+ * Closes a new connection with an EMFILE error if it uses a reserved file descriptor. The system always assigns the
+ * lowest free descriptor, so the highest ones are reserved, and open files need not be counted.
  * @returns whether the connection was closed
  */
 export function closeIfInReserve(

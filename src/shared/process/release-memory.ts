@@ -10,12 +10,12 @@ interface HeapLimits {
   readonly growthPercent: number;
 }
 
-/** With a smaller young generation, requests in flight survive two collections, which costs a quarter more CPU time. */
+/** The default limits. A smaller young generation would cost a quarter more CPU time, by promoting open requests. */
 const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
 
 /**
- * With the usual limits, queued HTTP/2 requests would cause full collections that take a quarter of the CPU time.
- * Other backlogs keep the usual limits, because a larger heap costs them much memory for little throughput.
+ * The limits while HTTP/2 requests are queued. With the usual limits, full collections would take a quarter of the CPU
+ * time. Other queues keep the usual limits, because a larger heap adds little throughput for them.
  */
 const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
 

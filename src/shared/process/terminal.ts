@@ -18,7 +18,7 @@ export function isTerminalGone(): boolean {
   return wasStartedAtTerminal && !hasTerminal();
 }
 
-/** Also true where the foreground job is unknown. */
+/** Whether this process is the terminal's foreground job. Also true if that cannot be determined. */
 export function isInForeground(): boolean {
   try {
     const [own, front] = process.platform === "linux" ? groupsOfProc() : groupsOfPs();

@@ -110,7 +110,7 @@ test("no stream is drained after the turnover has stopped", () => {
   expect(asked(streams)).toEqual([]);
 });
 
-test("a partitioned replica drains clients that know no other replica, and keeps returning clients longer", () => {
+test("a partitioned replica drains a client with no other replica, and waits longer when that client keeps returning", () => {
   const { clock, turnover } = turning(0, seededRandom(1), () => false);
   turnover.setCutOff(true);
   const staysMs = Array.from({ length: 10 }, () => {

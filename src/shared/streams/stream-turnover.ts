@@ -22,16 +22,13 @@ const MIN_MOVED_AGE_MS = 2_000;
 
 const SWEEP_MS = 1_000;
 
-/**
- * Behind a load balancer, a client may return to a partitioned replica this often by chance. After that, it stays
- * longer.
- */
+/** A partitioned replica drains a client quickly this many times, because a load balancer may send it back. */
 const QUICK_VISITS = 3;
 
 /** The longest a partitioned replica keeps a stream. If all are partitioned, 10,000 agents cause 40 reconnects a second. */
 const MAX_CUT_OFF_STAY_MS = 300_000;
 
-/** The number of clients whose returns are counted: three times the streams that a replica accepts. */
+/** How many clients' reconnects are counted during a partition: three times a replica's stream limit. */
 const MAX_VISITORS = 120_000;
 
 export interface MovableStream {
@@ -64,8 +61,8 @@ export interface TurnoverOptions {
 }
 
 /**
- * Asks streams to move to another replica: when they are old, when a replica joins, and while this one is partitioned.
- * xDS streams never move for age: their clients choose the replica, and a drain waits for each client that left.
+ * Asks streams to move to another replica when they are old, when a replica joins, and during a partition. Age does not
+ * move xDS streams, because their clients choose the replica, and drains wait for every client that has left.
  */
 export class StreamTurnover {
   readonly #options: TurnoverOptions;
@@ -173,8 +170,9 @@ export class StreamTurnover {
   }
 
   /**
-   * A partitioned replica drains every client, even a client with a single address, which may be a load balancer. The
-   * other replicas may be partitioned too, so this replica keeps serving, and keeps returning clients longer.
+   * Starts or ends partition mode, which drains every client. That includes clients with a single address, which may be
+   * a load balancer. All replicas may be partitioned, so this one keeps serving, and drains a client later each time it
+   * returns.
    */
   setCutOff(isCutOff: boolean): void {
     if (isCutOff === (this.#visits !== undefined)) return;

@@ -2,8 +2,8 @@ import type { Clock } from "./clock.ts";
 import { SerialQueue } from "./serial-queue.ts";
 
 /**
- * The delay before a failed save is retried. It is short enough to precede an operator's restart after freeing space,
- * and long enough not to load a full disk.
+ * The delay before a failed save is retried. The retry should come before an operator frees space and restarts the
+ * program, but should not put load on a full disk.
  */
 export const SAVE_RETRY_MS = 2_000;
 

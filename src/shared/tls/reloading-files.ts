@@ -112,7 +112,7 @@ function stateOf(path: string): string {
     const { ino, size, mtimeNs, ctimeNs } = statSync(path, { bigint: true });
     return `${ino}:${size}:${mtimeNs}:${ctimeNs}`;
   } catch {
-    // The attempt to read it reports the reason.
+    // The error is reported later, when the file is read.
     return "unreadable";
   }
 }

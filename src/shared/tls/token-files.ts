@@ -52,7 +52,7 @@ export class TokenFiles implements BearerTokens {
   }
 }
 
-/** Supplies a client's token: the first token in the file, which is rechecked at each call, or else the variable's. */
+/** Supplies a client's token from the token file (checked at each call), or else from the environment. */
 export function tokenSource(settings: TokenSettings, clock: Clock, log: Log): TokenSource {
   const { tokenFile, token } = settings;
   if (tokenFile === undefined && token === undefined) return () => undefined;

@@ -5,7 +5,7 @@ import type { BearerTokens } from "./bearer-tokens.ts";
 /** Long enough that a token cannot be guessed. */
 const MIN_TOKEN_LENGTH = 16;
 
-/** Client certificates are a better fit for more callers than this. */
+/** The limit on tokens per list. Deployments with more callers should use client certificates. */
 const MAX_TOKENS = 1_000;
 
 /** The form that HTTP allows after `Bearer`. Source: RFC 6750, 2.1. */

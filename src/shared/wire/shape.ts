@@ -60,7 +60,7 @@ export function message<M extends object>() {
       name: "*",
       read: (wire) => Object.fromEntries(Object.entries(wire).map(read)) as Values<M, F>,
       write(value) {
-        // The copy keeps the properties of renamed fields, which the encoders ignore.
+        // The copy also has renamed fields under their converted names, which the encoders ignore.
         const wire: Record<string, unknown> = { ...value };
         for (const [key, { name, write }] of table) wire[key] = write(Reflect.get(value, name));
         return wire as M;

@@ -1,4 +1,4 @@
-/** Agents choose the names, so their length needs a limit too. */
+/** Names come from agents, so their length is limited. */
 const MAX_NAME_LENGTH = 512;
 
 export class BoundedTable<Row> {

@@ -38,7 +38,7 @@ test("a flood of anonymous callers evicts no identified caller", () => {
   expect([callers.length, callers[0]?.id, callers[1]?.address]).toEqual([1_001, "web", "a500"]);
 });
 
-test("a caller is remembered for over a week, but closed ports and deleted services are forgotten", () => {
+test("CallerStatsStore remembers a caller for over a week, and forgets closed ports and deleted services", () => {
   const statsStore = new CallerStatsStore();
   statsStore.record(report({ callers: [caller({ id: "job" })], openPorts: ["10.0.0.1:80"] }), 0);
   expect(statsStore.openPortsOf(KEY, 19_000)).toEqual(["10.0.0.1:80"]);

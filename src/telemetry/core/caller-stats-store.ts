@@ -5,7 +5,7 @@ import { type CallerTraffic, type InboundTraffic, MAX_CALLERS } from "./traffic-
 /** How long an idle caller is remembered: long enough to include a weekly job. */
 const FORGET_AFTER_MS = 8 * 24 * 3_600_000;
 
-/** An open port expires after this long. Agents report their open ports every few seconds. */
+/** An instance's unprotected port is forgotten after this long. Agents report such ports every few seconds. */
 const FORGET_PORT_AFTER_MS = 20_000;
 
 /** One caller of a service, with its counts since this replica started. */

@@ -61,7 +61,7 @@ test.each([
 test.each([
   ["CancelRequest", "0000001004d2162e0000000100000002", "instance"],
   ["SSLRequest", "0000000804d2162f", "dropped"],
-])("PostgreSQL's %s (%s) without a reply closes as %s", (_, hex, reason) => {
+])("an unanswered PostgreSQL %s (bytes %s) gives the close reason %s", (_, hex, reason) => {
   const meter = new ConnectionMeter();
   meter.sent(Buffer.from(hex, "hex"));
   expect(reasonAfter(meter, "instance", 5)).toBe(reason);

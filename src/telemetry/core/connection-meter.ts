@@ -26,7 +26,7 @@ export interface MeteredConnection {
   readonly receivedBytes: number;
   /** Whether the client has sent application data. */
   readonly isAsked: boolean;
-  /** Whether the instance has replied, or no reply is expected. A greeting is not a reply to later client data. */
+  /** Whether the instance has replied. A greeting counts as a reply only while the client has sent nothing. */
   readonly isAnswered: boolean;
   readonly closeEvent: CloseEvent | undefined;
 }
@@ -93,7 +93,7 @@ export class WebSocketMeter extends ConnectionMeter {
     else super.closing(this.#hasInstanceClosed ? "instance" : event);
   }
 
-  /** Whether an instance's Close frame is a rejection. Other Close frames may answer an undetected client Close frame. */
+  /** Whether the instance's Close frame rejects the connection, rather than answering a client's Close frame. */
   #isRejection(frame: Uint8Array): boolean {
     const code = ((frame[2] ?? 0) << 8) | (frame[3] ?? 0);
     return this.sentBytes === 0 || (code >= SERVER_ERRORS.first && code <= SERVER_ERRORS.last);

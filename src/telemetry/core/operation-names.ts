@@ -5,7 +5,7 @@ import type { RequestResult } from "../../shared/core/request-outcome.ts";
 /** The maximum number of operation names per service. */
 export const MAX_OPERATIONS = 100;
 
-/** Beyond this count, a name must occur twice to be admitted, so that one-off paths fill at most half of the rows. */
+/** After this many names, a new name must occur twice, so that one-off paths fill at most half of the rows. */
 const ADMITTED_AT_ONCE = MAX_OPERATIONS / 2;
 
 const MAX_SEEN_ONCE = 1_000;
@@ -16,7 +16,7 @@ const UNKNOWN_TO_SERVICE: ReadonlySet<string> = new Set(["404", "405", "UNIMPLEM
 export class OperationNames {
   /** The admitted names, and whether each was used since the last `forgetIdle`. */
   readonly #admitted = new Map<string, { isUsed: boolean }>();
-  /** The hashes of names seen once. A name itself may be a string slice that retains a whole request head. */
+  /** The names seen once, as hashes, because a name may be a string slice that keeps all request headers in memory. */
   readonly #seenOnce = new Set<number>();
 
   /**

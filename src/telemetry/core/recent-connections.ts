@@ -9,7 +9,7 @@ import { ReportedGauge } from "./reported-gauge.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW, STATS_WINDOW } from "./stats-windows.ts";
 
-/** How long connections count as failing. Shorter than the alarm's delay, so that one restart raises no alarm. */
+/** How long a broken connection is reported. Shorter than the alarm's delay, so one restart raises no alarm. */
 const STILL_FAILS_MS = 30_000;
 
 /** The connections of the last 10 to 20 seconds. */
@@ -25,7 +25,7 @@ export interface ConnectionStats {
 /** The connections that instances dropped or reset during the last two minutes. */
 export interface BrokenConnections {
   readonly count: number;
-  /** All connections that were open during that time. */
+  /** The number of all connections that were open during those two minutes. */
   readonly total: number;
 }
 

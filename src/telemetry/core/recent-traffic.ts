@@ -25,7 +25,7 @@ export interface TrafficStats extends Percentiles {
   readonly failedShare: number;
   /** The share of responses with a 4xx status, which do not count as failures. */
   readonly refusedShare: number;
-  /** Requests in flight, as a mean. */
+  /** The mean number of requests in flight. */
   readonly inFlight: number;
   /** The mean number of agents that have ejected the endpoint. */
   readonly ejectedBy: number;

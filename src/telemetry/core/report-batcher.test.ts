@@ -43,7 +43,7 @@ test("splitting a report into seconds loses no counts to rounding", () => {
   expect(tally.take()).toEqual([REPORT]);
 });
 
-test("the reports of several workers form one batch, and a shorter interval loses nothing", () => {
+test("ReportBatcher merges several reports per second, and loses none when its interval is shortened", () => {
   const batcher = aBatcher(3);
   const sent: string[] = [];
   for (let nowMs = 0; nowMs <= 5_500; nowMs += 500) {

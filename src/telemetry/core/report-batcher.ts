@@ -14,7 +14,7 @@ const TIMER_SLACK_MS = 100;
 /** A service's reports stay undelayed for this long after its last routed request. */
 const ROUTED_FOR_MS = 60_000;
 
-/** Far more than the services with routing rules that one agent calls. */
+/** The limit on tracked services with routing rules, far more than one agent calls. */
 const MAX_ROUTED = 10_000;
 
 /** Clamps a report interval that another process has sent. Older releases send 0. */
@@ -65,8 +65,8 @@ export class ReportBatcher {
   }
 
   /**
-   * Whether a report skips batching. Once a service has routed traffic, all its reports do, because a partial batch
-   * would understate its gauges.
+   * Whether a report skips batching. All reports of a service with routed traffic skip it, because a batch of only some
+   * reports would understate the service's gauges.
    */
   #isUrgent(report: ServiceTraffic, nowMs: number): boolean {
     if (report.isServed) return false;

@@ -9,7 +9,7 @@ export function partsBySecond(report: OutboundTraffic): OutboundTraffic[] {
 
 function partOf(report: OutboundTraffic, index: number): OutboundTraffic {
   const { seconds } = report;
-  // A larger count never gets a smaller part, so a part without requests has no latencies either.
+  // `part` is monotonic, so a second that gets no requests also gets no latencies.
   const part = (count: number): number => Math.floor((count + seconds - 1 - index) / seconds);
   const share = (count: number): number => part(count) / Math.max(1, count);
   const times = ({ latency, latencySumMs }: Latencies, count: number): Latencies => ({
@@ -21,7 +21,7 @@ function partOf(report: OutboundTraffic, index: number): OutboundTraffic {
     seconds: 1,
     retries: part(report.retries),
     unavailable: part(report.unavailable),
-    // Agents do not merge reports that have routes.
+    // Routes need no splitting, because agents never batch reports that have routes.
     routes: index === 0 ? report.routes : [],
     requests: report.requests
       .map((row) => ({ ...row, count: part(row.count), ...times(row, row.count) }))

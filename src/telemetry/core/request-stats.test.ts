@@ -63,7 +63,7 @@ test("metrics count only what this replica's agents report", () => {
   expect(statsStore.of(KEY, 0)?.totals.refusals).toEqual([{ ...REFUSED, count: 2 }]);
 });
 
-test("rows beyond the limit lose their detail, but every request is counted", () => {
+test("requests beyond the row limit are counted without their operation and endpoint", () => {
   const rows = new RequestRows();
   const row = { ...INTERNAL, count: 1, latency: [], latencySumMs: 0 };
   for (let i = 0; i < 5_000; i++) rows.add({ ...row, operation: `o${i}`, endpoint: `e${i}` });

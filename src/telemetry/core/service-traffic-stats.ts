@@ -31,7 +31,7 @@ const SILENT_MS = 60_000;
 /** A service counts as recovered if it has had other traffic, and no failure for this long. */
 const STILL_FAILS_MS = 5_000;
 
-/** The period that the first report covers before its arrival. */
+/** The first report is assumed to cover this long before its arrival. */
 const REPORT_MS = 1_000;
 
 /** Which metrics a report adds to. Each replica exports only the traffic that its own agents reported. */
@@ -47,7 +47,7 @@ export interface BadRequests {
   readonly count: number;
   /** The number of all requests that ended in those two minutes. */
   readonly ended: number;
-  /** The operation with the most such requests (`""` if unknown), and its most frequent result. */
+  /** The operation with the most matching requests (`""` if unknown), and its most frequent result. */
   readonly worst: RequestResult & { readonly operation: string };
 }
 

@@ -79,7 +79,7 @@ export interface InboundTraffic extends CommonTraffic {
   readonly isServed: true;
   /** Reported only by processes with an identity. A caller with zero counts has open connections. */
   readonly callers: readonly CallerTraffic[];
-  /** Programs that other machines can reach without passing the inbound listener, as `ID at HOST:PORT`. */
+  /** The instances that other machines can reach without passing the inbound listener, as `ID at HOST:PORT`. */
   readonly openPorts: readonly string[];
 }
 

@@ -4,7 +4,7 @@ import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW } from "./stats-windows.ts";
 import { type OutboundTraffic, SENT_NOTHING } from "./traffic-report.ts";
 
-/** Callers choose the names, and each name becomes a metric series and possibly an alarm. */
+/** Limits the unknown names, because callers choose them, and each adds a metric series and possibly an alarm. */
 const MAX_NAMES = 20;
 
 /** A name without calls for this long makes room for another name. */
@@ -33,7 +33,7 @@ export class UnknownServices {
   readonly #named = new BoundedTable<Row>(MAX_NAMES);
   readonly #other = new Row();
 
-  /** Reduces an agent's report to its count, and removes a name that exceeds the limit, so that sums stay small. */
+  /** Strips a report down to its count of calls, and blanks the service name if too many names are tracked. */
   bounded(traffic: OutboundTraffic, nowMs: number): OutboundTraffic {
     const { source, unavailable } = traffic;
     const isOther = this.#rowOf(traffic, nowMs) === this.#other;

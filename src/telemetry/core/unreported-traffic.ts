@@ -127,7 +127,7 @@ export class UnreportedTraffic {
       latency: scaleCounts(served.latency, share),
       clientErrors: Math.round((served.clientErrors * succeeded) / Math.max(1, served.succeeded)),
       latencySumMs: served.latencySumMs * share,
-      // The two sides count slightly different bytes, so a difference would show a caller that does not exist.
+      // Omit connections if a caller reported any: the two sides' byte counts differ, which would imply another caller.
       connections: sent.some((one) => one.connections) ? undefined : served.connections,
     };
   }

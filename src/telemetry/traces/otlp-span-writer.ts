@@ -120,7 +120,7 @@ async function fieldsOfAllSpans(softwareVersion: string) {
   };
 }
 
-/** The SDK's tracer is not used, because it must know at the start whether a span is needed, and chooses the id. */
+/** Builds an SDK span directly, because the SDK's tracer would choose the id and must sample at the span's start. */
 function fieldsOf(span: FinishedSpan) {
   const { traceId, spanId, parentId, isParentRemote, startedAtWallMs, endedAtWallMs } = span;
   const context = { traceId, spanId, traceFlags: SAMPLED };

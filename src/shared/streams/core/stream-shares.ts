@@ -11,10 +11,10 @@ export interface PeerClientCount {
   readonly count: number;
 }
 
-/** No client is moved while every replica has this fraction of an even share. Random choice is about that even. */
+/** No client is moved while every replica has this fraction of the mean. Random choice achieves about as much. */
 const ENOUGH_SHARE = 0.9;
 
-/** Whether a replica has so few clients that moving some is worth their reconnects. */
+/** Whether some replica has so few clients that rebalancing is worth the reconnects. */
 export function isUneven(own: number, others: readonly PeerClientCount[]): boolean {
   const counts = [own, ...others.map(({ count }) => count)];
   const least = Math.min(...counts);

@@ -7,7 +7,7 @@ import type {
   TrafficCounters,
 } from "./traffic-counters.ts";
 
-/** Returns the difference between two readings of one agent run. `begun` becomes a rate, so agents can be summed. */
+/** Subtracts two readings of one agent process. `begun` becomes a rate, so that it can be summed over agents. */
 export function countedBetween(before: TrafficCounters, after: TrafficCounters): ServiceCounters[] {
   const seconds = (after.atMs - before.atMs) / 1_000;
   const former = new Map(before.services.map((service) => [service.service, service]));
@@ -22,7 +22,7 @@ export function countedBetween(before: TrafficCounters, after: TrafficCounters):
   });
 }
 
-/** Merges the counters of equal services and processes. The first weight and ejection reason win. */
+/** Sums counters by service and by instance process. Keeps the first weight and the first ejection reason. */
 export function sumServiceCounters(services: readonly ServiceCounters[]): ServiceCounters[] {
   const byName = Map.groupBy(services, ({ service }) => service);
   return Array.from(byName.values(), (parts) => {

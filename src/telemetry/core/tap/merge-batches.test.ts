@@ -24,14 +24,14 @@ test.each([
   ["FFFFFFFFF.", "FFF.", 6],
   ["FFFFF.....", "FF..", 6],
   ["F.F", "F.F", 0],
-])("a limit of four reduces the requests %s to %s", (all, kept, leftOut) => {
+])("truncating the tapped requests %s (F = failed) to four keeps %s", (all, kept, leftOut) => {
   const requests = [...all].map((kind) => aTappedRequest({ isFailed: kind === "F" }));
   const result = truncateTappedTraffic({ ...NOTHING_TAPPED, requests }, 4);
   expect(result.requests.map(({ isFailed }) => (isFailed ? "F" : ".")).join("")).toBe(kept);
   expect(result.leftOut).toBe(leftOut);
 });
 
-test("the counts of agents add up by service and process", () => {
+test("mergeBatches sums the agents' counts by service and by instance process", () => {
   const { services } = mergeBatches([
     batchOf("a", { services: [aTappedService({ "o-1": 10, "o-2": 5 })] }),
     batchOf("b", { services: [aTappedService({ "o-2": 2 })] }),
@@ -50,7 +50,7 @@ test("the busiest rows are kept, and idle rows do not count as left out", () => 
   });
 });
 
-test("combining several seconds gives the mean rate, and the last second's endpoints and state", () => {
+test("averageOverSeconds returns the mean rate and the endpoints of the last second", () => {
   const seconds = [[aTappedService({ gone: 2, "o-1": 10 })], [aTappedService({ "o-1": 20 })]];
   expect(averageOverSeconds(seconds)).toMatchObject([
     { begun: 16, succeeded: 32, inFlight: 1, endpoints: [{ id: "o-1", begun: 15 }] },
