@@ -5,6 +5,7 @@ import { promisify } from "node:util";
 import { errorMessage, MeshError } from "../core/mesh-error.ts";
 import { isOlderNats, natsDefectsOf, RECOMMENDED_NATS } from "../core/nats-versions.ts";
 
+/** The timeout for `nats-server -v`. It is generous, because it only guards against a hang. */
 const VERSION_TIMEOUT_MS = 20_000;
 
 /** Debian installs nats-server here, which is not in every user's PATH. */

@@ -10,7 +10,7 @@ interface HeapLimits {
   readonly growthPercent: number;
 }
 
-/** The default limits. A smaller young generation would cost a quarter more CPU time, by promoting open requests. */
+/** The default limits. With a smaller young generation, open requests survive two collections: 25 % more CPU time. */
 const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
 
 /**
