@@ -26,7 +26,7 @@ function attach({ replica }: ControlPlane) {
   return () => [session.isShared, replica.isAnnounced(record)];
 }
 
-test("an instance is announced when the other replicas have confirmed it", async () => {
+test("an instance counts as visible cluster-wide once the other replicas have confirmed it", async () => {
   const { cluster, one } = await three();
   const isAnnounced = attach(one);
   expect(isAnnounced()).toEqual([false, false]);
@@ -34,7 +34,7 @@ test("an instance is announced when the other replicas have confirmed it", async
   expect(isAnnounced()).toEqual([true, true]);
 });
 
-test("no instance is announced during a bus outage", async () => {
+test("no instance counts as visible cluster-wide during a bus outage", async () => {
   const { cluster, network, one } = await three();
   network.outage();
   await cluster.pass(1_000, 100);
@@ -46,7 +46,7 @@ test("no instance is announced during a bus outage", async () => {
   expect(isAnnounced()).toEqual([true, true]);
 });
 
-test("a wall clock jump does not cause an instance to be announced", async () => {
+test("a wall clock jump does not make an unreplicated instance count as visible cluster-wide", async () => {
   const { cluster, network, one } = await three();
   network.cut(["one"], ["two", "three"]);
   const isAnnounced = attach(one);
@@ -71,7 +71,7 @@ test("a new replica returns NOT_SYNCED for an unknown service until it reaches a
 test.each([
   ["may be cut off is waited for until it has sent its clients away", false],
   ["refuses connections is not waited for", true],
-])("when announcing an instance, a replica that %s", async (_, isClosed) => {
+])("before an instance counts as replicated, a peer that %s", async (_, isClosed) => {
   const { cluster, network, one } = await three();
   network.kill("three");
   if (isClosed) cluster.refused.add("three:7400");
@@ -106,7 +106,7 @@ test("a cut-off replica returns NOT_SYNCED instead of a not-found error", async 
 test.each([
   ["is believed while a replica is not heard", true],
   ["gains a minute at most while all are heard", false],
-])("a lease token dated an hour ago %s", async (_, isCut) => {
+])("the registration time in an hour-old lease token %s", async (_, isCut) => {
   const cluster = new FakeCluster();
   const one = cluster.replica("one");
   cluster.replica("two");
@@ -134,7 +134,7 @@ function aDisk(): RegistryStore {
 test.each([
   ["knew others is cut off while it hears none of them", ["two", "three"], true],
   ["was alone goes on", [], false],
-])("a replica that restarts and %s", async (_, others, isCutOff) => {
+])("cluster contact: a replica that restarts and %s", async (_, others, isCutOff) => {
   const [cluster, store] = [new FakeCluster(), aDisk()];
   cluster.replica("one", "one", { store });
   for (const id of others) cluster.replica(id);
@@ -149,7 +149,7 @@ test.each([
 test.each([
   ["stays away is not missed", true, "left"],
   ["runs again without being heard is missed, and shown as dead", false, "dead"],
-])("a replica that shut down cleanly and %s", async (_, isClosed, state) => {
+])("cluster contact: a replica that shut down cleanly and %s", async (_, isClosed, state) => {
   const { cluster, one, two } = await three();
   if (isClosed) cluster.refused.add("one:7400");
   void one.stop();

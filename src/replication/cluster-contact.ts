@@ -9,12 +9,12 @@ import type { MissingReplica, MissingReplicas } from "./missing-replicas.ts";
 import type { OwnChanges } from "./own-changes.ts";
 
 /**
- * How long a replica is cut off before it redirects its clients. Adding 5 s for detection and 10 s for closing streams,
- * agents have moved before a drain at another replica stops waiting for them after 30 s.
+ * How long a replica is cut off before it redirects its clients. Detection adds 5 s and closing the streams 10 s. The
+ * total stays below the 30 s for which a drain at another replica waits for the agents.
  */
 const SENDS_AWAY_AFTER_MS = 8_000;
 
-/** The time within which a reconnected replica resends missed changes, such as clients that moved to it. */
+/** How long a reconnected peer needs to resend missed changes, such as the clients that moved to that peer. */
 const SURE_AFTER_MS = 5_000;
 
 /** An upper bound on the delay of a message from a replica that counts as reachable. */
@@ -121,7 +121,7 @@ export class ClusterContact implements Contact {
     return this.#isOneSided() || this.#options.missing.list().length > 0;
   }
 
-  /** Whether this replica is cut off, or a live peer does not receive its messages and so forwards no renewals to it. */
+  /** Whether this replica is cut off, or a live peer does not hear this replica and so cannot forward renewals. */
   #isOneSided(): boolean {
     const { clock, members } = this.#options;
     const isDeaf = (member: MemberView): boolean =>
@@ -157,7 +157,7 @@ export class ClusterContact implements Contact {
     return isAll;
   }
 
-  /** Whether, just after startup, a replica that has sent no heartbeat yet may still have clients. */
+  /** Whether a replica that has sent no heartbeat since this replica started may still have clients. */
   #mayNotKnowAll(others: readonly MemberView[]): boolean {
     const { members, missing } = this.#options;
     if (others.length === 0 && members.membership.witness !== "here") return true;
@@ -168,13 +168,13 @@ export class ClusterContact implements Contact {
   }
 
   /**
-   * Returns the last local change that a peer confirmed, or Infinity if it is down or has long since redirected its
-   * clients.
+   * Returns the sequence number of the last local change that a peer confirmed. Returns Infinity if the peer is down or
+   * redirected its clients long ago.
    */
   #receivedBy(member: MemberView): number {
     const { origin, silentMs } = member;
     const ours = this.#positionAt(member);
-    // A silent peer's last report is outdated, so use the length of its silence.
+    // How long the peer has been out of contact. A silent peer's report is outdated, so use its own silence.
     const apartMs = silentMs < SUSPECT_AFTER_MS ? (ours?.silentMs ?? 0) : silentMs;
     const isApart = apartMs >= LOST_AGENT_MS && !this.#wasWithTheOthers(origin.replicaId);
     if (this.#options.missing.isDown(origin.replicaId) || isApart) return Number.POSITIVE_INFINITY;

@@ -66,7 +66,7 @@ export class ClusterMembers {
       .map(({ origin: { replicaId }, address }) => ({ replicaId, address }));
   }
 
-  /** The offsets of the peers' wall clocks from the local clock. The most recently lost peer's clock breaks a tie. */
+  /** The offsets of the live peers' wall clocks. Adds the most recently lost peer if needed to break a median tie. */
   get clockOffsetsMs(): number[] {
     const nowMs = this.#clock.nowMs();
     const ownMs = this.#clock.wallMs() - nowMs;

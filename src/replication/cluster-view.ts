@@ -8,7 +8,7 @@ export interface ClusterView
     ClusterSummary,
     "name" | "isSynced" | "garbageCount" | "identity" | "leader" | "waiting" | "strays"
   > {
-  /** This replica first, then the others by id. */
+  /** Lists the members: this replica first, then the others by id. */
   members(): readonly ReplicatedMember[];
   readonly bus: BusState;
   readonly orphans: OrphanCounts;
@@ -32,7 +32,7 @@ export type ReplicaIdentity = ClusterSummary["identity"];
 
 /** The number of pulls from one peer since startup. */
 export interface PullCounts extends Readonly<Record<PullSelection["kind"], number>> {
-  /** The number of state comparisons that made the initial load for an epoch of the peer. */
+  /** The number of full comparisons that loaded the peer's state for the first time in one of its epochs. */
   readonly loadCount: number;
   /** The number of state comparisons after the initial load that found differing instances. */
   readonly repairCount: number;

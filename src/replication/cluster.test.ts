@@ -154,7 +154,7 @@ test("a replica that joins after a peer has died receives that peer's records fr
   expect(late.admin.status().instanceCount).toBe(1);
 });
 
-test("a survivor keeps a dead replica's responsive instances and removes the rest, on all replicas", async () => {
+test("when a replica dies, the others keep its responsive instances and remove those that refuse connections", async () => {
   const { cluster, network, pass, one, other } = two();
   const third = cluster.replica("three");
   await pass(3_000);

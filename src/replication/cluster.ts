@@ -46,7 +46,7 @@ export const WAIT_FOR_BUS_MS = 10_000;
 /** How long startup waits for peers. All replicas may be cut off, and an incomplete list is better than none. */
 const WAIT_FOR_PEERS_MS = 30_000;
 
-/** How long startup waits for records with future timestamps. Clocks differ by less than this, or by hours. */
+/** How long startup waits for future-dated records. Clock errors are either smaller than this or hours long. */
 const WAIT_FOR_CLOCKS_MS = 60_000;
 
 /** How long to listen for another process with this replica's id: three heartbeats. */
@@ -72,7 +72,7 @@ export interface ClusterOptions {
 export interface ClusterContext {
   readonly members: ClusterMembers;
   readonly registry: JournaledRegistry;
-  /** Notified while this replica is cut off, and when it has caught up again. */
+  /** Is told when this replica is cut off, and when the replica has caught up again. */
   readonly discovery: Discovery;
   readonly softwareVersion: string;
   readonly clock: Clock;
@@ -278,8 +278,8 @@ export class Cluster {
   }
 
   /**
-   * True when an unknown instance may be treated as nonexistent. If incompatible replicas are present, this needs a
-   * settled peer: otherwise they are the real cluster, and their instances are unknown here.
+   * Whether an unknown instance may be treated as nonexistent. If incompatible replicas are present, a settled peer is
+   * required. Without one, the incompatible replicas may be the real cluster, with instances that are unknown here.
    */
   get maySettle(): boolean {
     if (!this.isSynced || this.contact.isCutOff || this.#copies?.isPending) return false;
@@ -421,7 +421,7 @@ export class Cluster {
     });
   }
 
-  /** Whether all replicas use loopback addresses, in which case loopback instances can be probed. */
+  /** Whether all replicas use loopback addresses, so that instances on loopback addresses can be probed. */
   #isOneMachine(): boolean {
     const addresses = [this.#options.address, ...this.list().map(({ address }) => address)];
     return addresses.every((address) => address !== "" && isLoopback(address));

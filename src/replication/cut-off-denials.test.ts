@@ -47,7 +47,7 @@ test.each([
   ["before it ends", false, 0],
   ["after it stays", true, 1],
 ])(
-  "a deregistration by name during a partition: a registration on the other side from %s",
+  "an instance is deregistered by name during a partition: a registration on the other side from %s",
   async (_, isAfter, count) => {
     const { cluster, caller, one, two } = await withOneCutOff();
     const register = () =>
@@ -67,7 +67,7 @@ test.each([
 );
 
 test.each([true, false])(
-  "after a partition, the later drain decision wins even if the other side made more (draining: %s)",
+  "after a partition, the latest drain decision wins, even if the other side made more decisions (draining: %s)",
   async (isDraining) => {
     const cluster = new FakeCluster();
     const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];

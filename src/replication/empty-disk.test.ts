@@ -30,7 +30,7 @@ test.each([
   { what: "has lost them", problemKind: "replaced", wasRead: true },
   { what: "cannot be read", problemKind: "no-quorum", wasRead: false },
 ])(
-  "a new replica serves no agent without its peer's resources when JetStream $what",
+  "a new replica that lacks its peer's resources serves no agents while JetStream $what",
   async ({ problemKind, wasRead }) => {
     const pair = new ReplicaPair();
     const old = replica(pair, "old");
@@ -71,7 +71,7 @@ test("a resource change that is still replicating does not stop a new replica fr
 test.each([
   { what: "the first leader gives lists at once", term: 1, isWaiting: false },
   { what: "a later leader waits 30 s for others", term: 7, isWaiting: true },
-])("with an empty disk and no reachable peer, $what", async ({ term, isWaiting }) => {
+])("a replica starts with an empty disk and no reachable peer: $what", async ({ term, isWaiting }) => {
   const pair = new ReplicaPair();
   const { plane, ready } = replica(pair, "new", {
     term: () => term,

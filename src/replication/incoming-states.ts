@@ -5,12 +5,12 @@ import type { Registry } from "../registry/core/registry.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { StateEntry } from "./core/messages.ts";
 
-/** The limit on held-back future-dated entries. More indicates a badly wrong clock, for which waiting does not help. */
+/** The maximum number of delayed future-dated entries. More means a badly wrong clock, so waiting is useless. */
 const MAX_EARLY = 10_000;
 
 /**
- * How long a future-dated entry is held back. Its timestamp only orders processes of one id, while callers need the
- * instance.
+ * How long a future-dated entry is delayed. The wait is short, because callers need the instance and the timestamp only
+ * orders processes with the same id.
  */
 const MAX_WAIT_MS = 10_000;
 
@@ -46,7 +46,7 @@ export class IncomingStates {
       .length;
   }
 
-  /** Whether a change from the given replica is held back, possibly behind another replica's future-dated entry. */
+  /** Whether a change from the given replica is delayed because an entry for its instance is dated in the future. */
   holdsBack(replicaId: string): boolean {
     const isSender = ({ senders }: FutureDatedEntry): boolean => senders.has(replicaId);
     return this.earlyOf(replicaId) > 0 || [...this.#early.values()].some(isSender);
@@ -87,7 +87,7 @@ export class IncomingStates {
     return this.#isHeard(record.group.ownerId) ? withoutGuess(record, state) : state;
   }
 
-  /** Whether an entry is dated too far ahead. The timestamps of a known process and of its successor are trusted. */
+  /** Whether an entry is dated too far in the future. A known process and its direct successor are always trusted. */
   #isEarly({ service, id, state: [newest] }: StateEntry, wallMs: number): boolean {
     if (newest === undefined || newest.firstHlc === 0) return false;
     if (this.#registry.hlc.isPlausible(newest.firstHlc, wallMs)) return false;

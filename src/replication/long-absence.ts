@@ -5,8 +5,8 @@ import type { StateEntry } from "./core/messages.ts";
 const HEARD_WITHIN_MS = 3_000;
 
 /**
- * Handles recovery after over half an hour without contact, when peers may have dropped tombstones. This replica shares
- * only its own instances until all peers have sent full lists, and then drops instances that no peer has.
+ * Handles recovery after over half an hour without contact, when peers may have dropped tombstones. Until all peers
+ * have sent their full lists, this replica shares only its own instances. It then drops the instances that no peer has.
  */
 export class LongAbsence {
   readonly #registry: Registry;

@@ -41,8 +41,8 @@ export interface MissingReplica extends ReplicaAddress {
   /** True if this run has never had a heartbeat from the replica, and knows it only from disk or from peers. */
   readonly isUnmet: boolean;
   /**
-   * Whether the replica may still serve clients. False if its port is closed, or it has been silent too long for a
-   * partition.
+   * Whether the replica may still serve clients. False if its port is closed, or if it has been silent for longer than
+   * a partition plausibly lasts.
    */
   readonly mayServe: boolean;
 }
@@ -59,8 +59,8 @@ export class MissingReplicas {
   }
 
   /**
-   * Lists the missing replicas. A replica that left cleanly is included if its port is open, as it has restarted cut
-   * off.
+   * Lists the missing replicas. Includes a replica that left cleanly if its port is open, because that replica has
+   * restarted and cannot reach the bus.
    */
   list(): MissingReplica[] {
     const members = this.#members();
@@ -74,7 +74,7 @@ export class MissingReplicas {
     return [...silent, ...this.#unmetPeers(), ...this.#mentioned(members)];
   }
 
-  /** Lists members for operators. Replicas that restarted cut off, or are absent since startup, are shown as dead. */
+  /** Lists members for operators. Shows as dead the replicas that restarted without contact or were never heard. */
   shown(): MemberView[] {
     const members = this.#options.members.list().map((one): MemberView => {
       const isBack = one.state === "left" && !this.isDown(one.origin.replicaId);
@@ -171,8 +171,8 @@ export class MissingReplicas {
   }
 
   /**
-   * Lists replicas known only from peers' heartbeats. They may have left, so they count as serving only while a peer
-   * reaches them.
+   * Lists replicas that are known only from peers' heartbeats. Such a replica may have left, so it counts as serving
+   * only while a peer can reach it.
    */
   #mentioned(members: readonly MemberView[]): MissingReplica[] {
     return knownReplicas(members, this.#options.selfId)
@@ -188,8 +188,8 @@ export class MissingReplicas {
 }
 
 /**
- * Whether a replica without contact has no peers to wait for. Peers that are down may have newer data, and with an
- * empty disk only the cluster's first leader can rule them out.
+ * Whether a replica that reaches no peers has none to wait for. Peers that are down may have newer data. With an empty
+ * disk, only the cluster's first leader can be sure that no such peers exist.
  */
 export function isAlone(
   formerPeers: readonly unknown[] | undefined,

@@ -45,7 +45,7 @@ export class MonotonicReads {
     const { replicaId, epoch, sequence } = seen;
     const { selfId, replicator, isToldOfAll, hasResources } = this.#options;
     if (replicaId === RESOURCES_ORIGIN) return hasResources(seen);
-    // An agent cannot be ahead of this replica's own changes, and its earlier runs send no more.
+    // This replica already has all of its own changes, and its earlier runs will send no more.
     if (replicaId === selfId) return true;
     if (replicator.incoming.earlyCount > 0) return false;
     const received = replicator.peers.get(replicaId)?.received;

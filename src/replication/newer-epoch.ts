@@ -18,7 +18,7 @@ export class NewerEpoch {
     this.#epoch = epoch;
   }
 
-  /** @returns the new epoch to use, once the wait is over and only once; peers drop messages with lower epochs */
+  /** @returns an epoch above the reported one, exactly once after the wait. Peers drop messages with lower epochs. */
   epochAbove(nowMs: number): number | undefined {
     if (this.#epoch === 0 || nowMs - this.#sinceMs < this.#waitMs) return undefined;
     const above = this.#epoch + 1;

@@ -128,7 +128,7 @@ describe("an orphan", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("an orphan whose owner was never seen also waits for the time that declares a replica dead", async () => {
+  test("an orphan whose owner was never seen gets an extra 15 s before it is adopted", async () => {
     const record = theirRecord("a");
     ownerState = undefined;
     await pass(45_000);
@@ -243,7 +243,7 @@ test.each([
   { when: "long before its owner died", aliveMs: 60_000, expected: [] },
   { when: "when its owner died", aliveMs: 0, expected: ["a"] },
 ])(
-  "if another service registered an orphan's port $when, the removed instances are $expected",
+  "if another service registered an orphan's port $when, the instances $expected are removed",
   async ({ aliveMs, expected }) => {
     const { address } = theirRecord("a").instance;
     await pass(60_000);

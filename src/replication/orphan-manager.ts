@@ -24,7 +24,7 @@ const PROBE_JITTER = 0.25;
 /** How long after a pause or isolation a replica waits before judging orphans, to receive missed changes. */
 const SURE_AFTER_MS = 10_000;
 
-/** An orphan is served unchanged for two leases, because its client needs some seconds to reconnect. */
+/** The number of lease periods for which an orphan is served unchanged, so that its client can reconnect. */
 const GRACE_LEASES = 2;
 
 /** After an owner's clean shutdown, one lease period is enough: its clients were already asked to reconnect. */
@@ -60,15 +60,15 @@ export interface OrphanManagerOptions {
 }
 
 /**
- * Handles orphans: instances whose owning replica is gone. After a grace period for clients to reconnect, it adopts
- * unclaimed instances as suspect. It probes them, and the silent instances that self-preservation keeps. The reaper
- * then expires instances that refuse connections or stay unresponsive for long.
+ * Handles orphans: instances whose owning replica is gone. After a grace period for clients to reconnect, it adopts the
+ * remaining orphans as suspect. It probes them, and also the silent instances that self-preservation keeps. The lease
+ * reaper then expires instances that refuse connections or stay unresponsive for a long time.
  */
 export class OrphanManager {
   readonly #options: OrphanManagerOptions;
   /** For each absent owner, when it went missing and the random extra delay for its instances. */
   readonly #absent = new Map<string, { readonly sinceMs: number; readonly jitterMs: number }>();
-  /** When the owner of each group last counted as alive. */
+  /** For each lease group, the last time at which its owning replica was considered alive. */
   readonly #aliveAtMs = new WeakMap<RecordLeases, number>();
   /** The next probe time of each owned instance that has no client. */
   readonly #nextAtMs = new Map<InstanceRecord, number>();
@@ -214,8 +214,8 @@ export class OrphanManager {
   #adopt(record: InstanceRecord, nowMs: number): void {
     const { registry } = this.#options;
     const aliveAtMs = this.#aliveAtMs.get(record.group);
-    // A down owner would have reported a client silent beyond its lease. A cut-off owner may still be in contact with
-    // it.
+    // Estimate the last contact. A dead owner would have reported a client that was silent for longer than its lease. A
+    // cut-off owner may still be in contact with the client.
     const isOwnerDown = this.#options.hasNoClients(record.group.ownerId);
     const silentMs = isOwnerDown ? DEAD_AFTER_MS + record.instance.leaseMs : 0;
     if (aliveAtMs !== undefined && !record.isSuspect)
@@ -226,8 +226,8 @@ export class OrphanManager {
   }
 
   /**
-   * Whether an adopted instance's client is gone: it could renew at any replica but has not, and its former owner has
-   * no clients.
+   * Whether an adopted instance's client is gone. This is so if the former owner has no clients, and the client has not
+   * renewed although it could do so at any replica.
    */
   #hasLapsed(record: InstanceRecord): boolean {
     const formerId = this.#adopted.get(record);

@@ -38,7 +38,7 @@ export class OwnChanges {
   restart(epoch: number): void {
     const { origin, limits } = this.#log;
     this.#log = new ChangeLog({ ...origin, epoch }, limits);
-    // Write a change so that the position exceeds 0, which peers also report while they still lack instances.
+    // Write one change, because peers report position 0 both for an empty log and while they still lack instances.
     for (const { records } of this.#registry.services.values()) {
       const own = [...records.values()].find(({ isOwn }) => isOwn);
       if (own !== undefined) this.written(own.service.key, own.id);

@@ -48,7 +48,7 @@ test.each([
   ["a minute", 60_000],
   ["a night", 30_000_000],
 ])(
-  "after all replicas were down for %s, the instances of a replica that stays down are served",
+  "after all replicas were down for %s, the restarted replicas serve the instances of one that stays down",
   async (_, ms) => {
     const { cluster, start, stop, one, two, owner } = await three();
     await stop(one, two, owner);
@@ -79,7 +79,7 @@ test.each([
   ["a minute", 60_000, 1],
   ["hours, whose ends are forgotten", 8_000_000, 0],
 ])(
-  "a replica that starts cut off restores peer copies only if they are recent: down for %s",
+  "a replica that starts cut off restores its saved copies of peers' instances only if recent: down for %s",
   async (_, ms, count) => {
     const { cluster, start, stop, one } = await three();
     await stop(one);

@@ -10,7 +10,7 @@ import type { StateEntry } from "./core/messages.ts";
 import type { Replicator } from "./replicator.ts";
 import type { ReplicationCodec } from "./wire/replication-codec.ts";
 
-/** The minimum time between writes. Owners save every second, and these copies only cover for a missing owner. */
+/** The minimum time between writes. The copies are only a fallback, because owners save their state every second. */
 const INTERVAL_MS = 3_000;
 
 /** The interval for rewriting an unchanged file, so that its timestamp shows when this replica last ran. */
@@ -66,7 +66,7 @@ export class PeerCopies {
   restore(heard: readonly MemberView[], isCutOff: boolean): void {
     const { registry, clock } = this.#options;
     if (this.#saved === undefined) return;
-    // Old copies are unsafe: a running peer may have dropped their tombstones, and would accept them as new.
+    // Old copies are unsafe: a running peer may have dropped the matching tombstones, and would revive the instances.
     const isOld = clock.wallMs() - this.#saved.savedAtWallMs > registry.records.retentionMs / 2;
     if (isOld && isCutOff) return;
     const entries = this.#saved.messages.flatMap((bytes) => this.#entriesIn(bytes));
@@ -74,7 +74,7 @@ export class PeerCopies {
     const knowing = heard.filter(({ flags }) => isOld || flags.isSettled);
     if (isOld && heard.some(({ flags }) => flags.isSettled)) return;
     const missing = entries.filter(({ service, id, state }) => {
-      // So many processes have used this id that the saved process's tombstone may have been dropped.
+      // Skip an id that so many processes have used that the saved process's tombstone may have been dropped.
       if (registry.records.stateOf(service, id).length > MAX_FORMER) return false;
       const owner = servedProcessOf(state)?.attachment.owner.replicaId;
       return !knowing.some(({ origin }) => origin.replicaId === owner);

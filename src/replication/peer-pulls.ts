@@ -92,8 +92,7 @@ export class PeerPulls {
     if (!isLoaded) peer.loadCount++;
     else if (session.entries().length > 0) peer.repairCount++;
     if (!isSpreading) return;
-    // A third replica's change reached only some replicas, and that replica may be gone, so compare with the others
-    // too.
+    // The peer had a third replica's change that this replica lacked. Other peers may lack it too, so compare.
     if (isLoaded) peer.mismatchCount++;
     for (const other of heardPeers()) if (other !== peer) other.compare(clock.nowMs());
   }

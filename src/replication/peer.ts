@@ -13,7 +13,7 @@ const UNHEARD_AFTER_MS = 5_000;
 /** The interval between full comparisons with a peer, with ±50 % jitter so that replicas do not compare at once. */
 const COMPARE_EVERY_MS = 60_000;
 
-/** Shortest pause between two comparisons with a peer: each reads all instances. */
+/** The minimum pause between two comparisons with a peer, because each comparison reads all instances. */
 const COMPARE_AGAIN_MS = 5_000;
 
 export class Peer {
@@ -56,7 +56,7 @@ export class Peer {
     return this.#hasSpoken && this.isAwaited(nowMs);
   }
 
-  /** Whether to wait for the peer's missing changes. Includes peers known only through others, which have the changes. */
+  /** Whether to wait for the peer's missing changes. A peer known only indirectly counts, as others can relay them. */
   isAwaited(nowMs: number): boolean {
     return nowMs - this.heardAtMs < UNHEARD_AFTER_MS;
   }
@@ -69,7 +69,7 @@ export class Peer {
   spoke(epoch: number, seq: number, nowMs: number): boolean {
     // Messages that the peer sent during a silence are lost, so pull them.
     if (!this.isHeard(nowMs)) this.want("changes", nowMs);
-    // A third replica may have relayed the peer's changes, but not its guesses about this replica's instances.
+    // Compare in full: a third replica relays the peer's changes, but not the peer's guesses about local instances.
     if (!this.isHeard(nowMs) && this.received.isLoaded) this.compare(nowMs);
     this.heardAtMs = nowMs;
     this.#hasSpoken = true;
@@ -94,7 +94,6 @@ export class Peer {
     this.#wasBehind = isBehind;
   }
 
-  /** See `ReceivedPosition.echoMs`. */
   echoMs(nowMs: number): number | undefined {
     return this.#echo?.epoch === this.received.epoch ? nowMs + this.#echo.aheadMs : undefined;
   }

@@ -13,23 +13,23 @@ import type { StreamTurnover } from "../shared/streams/stream-turnover.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { MemberView } from "./core/member.ts";
 
-/** The pause after a round's last move request: 1 s each for the sweep, the reconnect and the next heartbeat. */
+/** The pause after a round's last move request: 1 s each to close the stream, reconnect and send a heartbeat. */
 const ROUND_PAUSE_MS = 3_000;
 
 /**
- * The limit on moves per round until moves are seen to work. Clients may not reach the target, or may always return
- * here.
+ * The maximum number of moves per round until a round has succeeded. Clients may be unable to reach the target, or may
+ * always return to this replica.
  */
 const TRIAL_MOVES = 20;
 
-/** A round fails if a smaller fraction of its clients arrives at the targets. Even random choice does better. */
+/** A round fails if less than this fraction of the moved clients reaches the targets. Random moves achieve more. */
 const MIN_ARRIVED_SHARE = 0.1;
 
 const MAX_FAILED_ROUNDS = 2;
 
 /**
- * The limit on rounds. With three replicas, clients that ignore the suggested target close a third of the gap per
- * round.
+ * The maximum number of rounds. With three replicas, each round removes a third of the imbalance even if clients ignore
+ * the suggested target.
  */
 const MAX_ROUNDS = 8;
 
@@ -46,7 +46,7 @@ interface RebalanceProgress {
   nextAtMs: number;
   rounds: number;
   failedRounds: number;
-  /** The highest fair share seen so far. Reconnecting clients are uncounted, and would make the share seem smaller. */
+  /** The highest fair share of clients so far. The current share is too low while clients are reconnecting. */
   share: number;
   /** The number of clients asked to move in the last round, and the peers' shortfall before that round. */
   last: { readonly asked: number; readonly shortfall: number } | undefined;
@@ -86,7 +86,7 @@ export class Rebalancer {
     this.#efforts.clear();
     // Include unsettled replicas: in a rolling restart, the heartbeat that reports them settled may be in flight.
     const takers = members().filter(takesClients);
-    // Skip planning if a replica reports no counts, or all clients would go to the other replicas.
+    // Skip planning if a live replica reports no client counts, because the plan would send it no clients.
     if (members().some(({ state, streams }) => state === "alive" && streams === undefined)) return;
     for (const kind of STREAM_KINDS) {
       turnover.setShutdownTargets(
@@ -98,7 +98,7 @@ export class Rebalancer {
 
   #begin(): void {
     for (const kind of STREAM_KINDS) {
-      // Keep a running pause, because reconnecting clients are not counted at any replica.
+      // Keep the pause after the last round, because no replica counts the clients that are still reconnecting.
       const nextAtMs = this.#efforts.get(kind)?.nextAtMs ?? 0;
       this.#efforts.set(kind, { nextAtMs, rounds: 0, failedRounds: 0, share: 0, last: undefined });
     }

@@ -24,7 +24,7 @@ export class ReplicaPorts {
     return this.#states.get(replicaId);
   }
 
-  /** Called each second, because a replica may restart without reaching the bus. */
+  /** Probes the silent replicas. Called each second, because a replica may restart without reaching the bus. */
   probe(silent: readonly ReplicaAddress[]): void {
     const ids = new Set(silent.map(({ replicaId }) => replicaId));
     for (const id of this.#states.keys()) if (!ids.has(id)) this.#states.delete(id);

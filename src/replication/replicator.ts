@@ -228,7 +228,7 @@ export class Replicator {
 
   #take(message: ChangeBatch | Heartbeat, subject: string): void {
     const { replicaId, epoch } = message.origin;
-    // ClusterMembers reports another process that uses this replica's id.
+    // Ignore messages with this replica's id. `ClusterMembers` detects another process that uses the id.
     if (replicaId === this.#options.origin.replicaId) return;
     const peer = this.#peer(replicaId);
     const nowMs = this.#options.clock.nowMs();
@@ -289,7 +289,7 @@ export class Replicator {
     const nowMs = clock.nowMs();
     const chunk = this.#server.answer(request, nowMs);
     message.reply(codec.encode(chunk));
-    // If the records differ, this replica may also lack some of the requester's.
+    // If the records differ, this replica may also lack some of the requester's records, so compare in return.
     const isDifferent = request.want.kind === "differences" && chunk.entries.length > 0;
     if (isDifferent) this.peers.get(request.requester)?.compare(nowMs);
   }

@@ -34,7 +34,7 @@ test.each([MONTHS_MS, -MONTHS_MS])(
   },
 );
 
-test("messages of a lower epoch are discarded with one warning, until the sender raises it", async () => {
+test("messages with an outdated epoch are discarded with one warning, until the sender raises its epoch", async () => {
   const { cluster, log, two } = await afterWrongStart(MONTHS_MS);
   cluster.network.kill("one");
   cluster.replica("one", "empty-disk").replica.register(aRegisterInput({ id: "b" }));
@@ -49,7 +49,7 @@ test.each<[string, (plane: ControlPlane) => unknown]>([
     "a registration",
     (plane) => plane.replica.register(aRegisterInput({ id: "a", health: "unhealthy" })),
   ],
-])("%s replaces the state of a forgotten run with a higher epoch", async (_, change) => {
+])("%s overrides instance state written by a forgotten run of the replica that had a higher epoch", async (_, change) => {
   const { service, id, state } = recordAt((await afterWrongStart(MONTHS_MS)).two);
   const cluster = new FakeCluster();
   const [one, two] = [cluster.replica("one"), cluster.replica("two")];

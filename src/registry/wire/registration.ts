@@ -49,7 +49,7 @@ export function readRegistration(bytes: Uint8Array, path: string): RegisterInput
   return registrationFromWire(message, `${path}.`);
 }
 
-/** Also accepts a RegisterRequest. @throws MeshError INVALID_ARGUMENT with field paths that start with `prefix` */
+/** Decodes a Registration or RegisterRequest. @throws MeshError INVALID_ARGUMENT with field paths under `prefix` */
 export function registrationFromWire(message: Registration, prefix: string): RegisterInput {
   const instance = instanceFromWire(message.instance, `${prefix}instance`);
   const defaults = defaultsFromWire(message.serviceDefaults, `${prefix}service_defaults`);

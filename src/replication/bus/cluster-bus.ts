@@ -31,7 +31,7 @@ export interface ClusterBusSettings {
 }
 
 export interface SharedBucket extends NatsDialOptions {
-  /** Weir clusters that share NATS use separate buckets. */
+  /** The bucket's name. Weir clusters that share NATS use separate buckets. */
   readonly bucket: string;
   /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: 1 | 3;

@@ -116,7 +116,7 @@ export class NatsBus implements Bus {
       throw new MeshError("INTERNAL", `"${pattern}" is not a valid subject pattern`);
     }
     if (matchesSubject(pattern, `${this.#options.inboxPrefix}.client.request`)) {
-      // The server delivers "no responders" to only one of the subscriptions that match the inbox.
+      // Reject the pattern, because NATS sends a "no responders" reply to only one subscription that matches the inbox.
       throw new MeshError("INTERNAL", `"${pattern}" matches the subjects where replies arrive`);
     }
     return this.#subscriptions.add(pattern, listener);
@@ -275,7 +275,7 @@ export class NatsBus implements Bus {
 }
 
 function failureOf(error: unknown, connection: NatsConnection): BusRequestError["reason"] {
-  // Requests on a connection that closes fail with TIMEOUT.
+  // Check for a closed connection first, because the client reports its pending requests as TIMEOUT.
   if (connection.isClosed() || !(error instanceof NatsError)) return "disconnected";
   if (error.code === ErrorCode.NoResponders) return "no-responders";
   if (error.code === ErrorCode.PermissionsViolation) return "denied";

@@ -5,7 +5,7 @@ import type { DeniedSubject } from "../../shared/nats/bus.ts";
 import { permissionFix } from "../../shared/nats/nats-problem.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 
-/** The backoff for retrying denied subjects. A server applies repaired permissions to open connections. */
+/** The backoff for retrying denied subjects. Retries work because NATS applies new permissions to open connections. */
 const RETRY = { minMs: 1_000, baseMs: 2_000, capMs: 30_000 };
 
 /** Limits the stored denials. Reply subjects are unbounded, and an operator needs only a few to find the cause. */
@@ -75,7 +75,6 @@ export class NatsDenials {
         () => {
           if (this.#denials.get(key) === denial) this.#denials.delete(key);
         },
-        // The connection is closed, and its denials are cleared.
         () => undefined,
       );
   }

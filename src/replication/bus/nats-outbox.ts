@@ -110,7 +110,6 @@ export class NatsOutbox {
         this.rttMs = this.#clock.nowMs() - sinceMs;
         if (this.#sentBytes - upTo >= CONFIRM_EVERY_BYTES) this.#ping(connection);
       },
-      // The connection is closed.
       () => undefined,
     );
   }

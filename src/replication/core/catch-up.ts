@@ -9,7 +9,7 @@ const SLOT_WAIT_MS = 50;
 
 /** Schedules and runs the pulls of missing state from one peer, one session at a time. */
 export class CatchUp {
-  /** Sessions opened since the start, by kind. */
+  /** The number of pull sessions opened since startup, by kind. */
   readonly counts: Record<PullSelection["kind"], number> = { changes: 0, differences: 0 };
   readonly #backoff: Backoff;
   readonly #slots: PullSlots;

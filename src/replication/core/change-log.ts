@@ -6,9 +6,9 @@ import type { ChangeBatch, StateEntry } from "./messages.ts";
 export const LOG_ENTRIES = 10_000;
 
 export interface BatchLimits {
-  /** 512 typical instances take some 100 KB. */
+  /** The maximum number of entries per batch. 512 typical instances take about 100 KB. */
   readonly maxEntries: number;
-  /** Maximum size of a batch's entries, unless a single one is larger. 128 KiB keeps the bus fair. */
+  /** The maximum batch size, unless one entry is larger. Small batches let other messages pass on the bus. */
   readonly maxBytes: number;
 }
 

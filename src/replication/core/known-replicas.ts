@@ -6,7 +6,7 @@ export interface KnownReplica {
   readonly replicaId: string;
   /** `unheard`: only other replicas receive its heartbeats. */
   readonly state: ReplicaState | "unheard";
-  /** Time since any replica last received a message from it. */
+  /** The time since any replica last received a message from this peer. */
   readonly silentMs: number;
 }
 

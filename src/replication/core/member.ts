@@ -18,7 +18,7 @@ export interface MemberView {
   readonly silentMs: number;
   /** The member's wall clock minus the local one at the last heartbeat; includes the message's latency. */
   readonly clockOffsetMs: number;
-  /** The clock offset plus the round-trip time, an upper bound; `undefined` if the last heartbeat had no echo. */
+  /** An upper bound: the clock offset plus the round-trip time. `undefined` if the round trip was not measured. */
   readonly mostClockOffsetMs?: number;
 }
 

@@ -201,7 +201,7 @@ describe("the adopter of a record", () => {
     expect(adopterOf("x", [])).toBeUndefined();
   });
 
-  test("a replica adopts an even share of the keys", () => {
+  test("each live replica adopts about an equal share of a dead replica's instances", () => {
     pass(16, "b", "c");
     const mine = Array.from({ length: 300 }, (_, i) => `k${i}`).filter((key) =>
       members.isAdopter(key, "gone"),
@@ -234,7 +234,7 @@ describe("the witness", () => {
     ["here", false],
     ["unknown", true],
   ] as const)(
-    "with witness %s, an even split is isolated after 25 s: %s",
+    "an even split isolates the side without the JetStream leader (leader: %s, isolated after 25 s: %s)",
     (witness, isIsolated) => {
       members.witness = witness;
       pass(25, "b");

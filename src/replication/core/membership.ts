@@ -6,9 +6,9 @@ import { Member, type MemberView } from "./member.ts";
 import type { Heartbeat, ReplicaControlMessage } from "./messages.ts";
 import { OwnHealth } from "./own-health.ts";
 
-/** Five lost heartbeats. */
+/** The silence after which a replica is suspect: five lost heartbeats. */
 export const SUSPECT_AFTER_MS = 5_000;
-/** The same as an instance's default lease. */
+/** The silence after which a replica is declared dead. Equals an instance's default lease. */
 export const DEAD_AFTER_MS = 15_000;
 export const MEMBERSHIP_TICK_MS = 1_000;
 
@@ -16,8 +16,9 @@ export const MEMBERSHIP_TICK_MS = 1_000;
 const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
 
 /**
- * When most peers fall silent at once, this replica is probably partitioned. After this long with a working bus, the
- * peers are declared dead, unless the JetStream quorum is elsewhere. Removing their instances still requires evidence.
+ * How long a replica assumes that it is partitioned when most peers fall silent at once. After this time with a working
+ * bus, the peers are declared dead, unless they have the JetStream quorum. Their instances are still probed before
+ * removal.
  */
 const MAX_ISOLATION_MS = 5 * 60_000;
 
@@ -64,9 +65,9 @@ export class Membership {
   readonly #members = new Map<string, Member>();
   #isBusConnected = true;
   #isIsolated = false;
-  /** Set before each `tick`. */
+  /** Where JetStream's quorum is. The caller sets this before each `tick`. */
   witness: QuorumWitness = "unknown";
-  /** Set before each `tick`: peers from the previous run, which count as silent until any peer sends a heartbeat. */
+  /** The number of peers from the previous run, set before each `tick`. They count as silent until a peer is heard. */
   unmetCount = 0;
   /** Whether this run has ever received a peer's heartbeat, or been in the JetStream leader's partition. */
   #hasMetCluster = false;
@@ -147,7 +148,7 @@ export class Membership {
     return [{ kind: "joined", member: origin }];
   }
 
-  /** The peer's clients have already moved to other replicas. */
+  /** Handles a peer's leave message, which the peer sends after its clients have moved to other replicas. */
   handleLeave({ origin }: ReplicaControlMessage): MembershipChange[] {
     const member = this.#members.get(origin.replicaId);
     if (member?.leave(origin.epoch) !== true) return [];
@@ -209,7 +210,7 @@ export class Membership {
     const [liveCount, silentCount] = [live.length + unmet, silent.length + unmet];
     const isMostSilent = this.#isBusConnected && silentCount * 2 > liveCount;
     if (!isMostSilent) this.#majorityHeardMs = nowMs;
-    // In an even split only one half keeps the leader: a leader without a quorum steps down within `DEAD_AFTER_MS`.
+    // Having the leader breaks an even split, because a leader without a quorum steps down within `DEAD_AFTER_MS`.
     const hasWonTie = this.witness === "here" && silentCount * 2 === liveCount + 1;
     const doubtMs = hasWonTie ? DEAD_AFTER_MS : MAX_ISOLATION_MS;
     const isElsewhere = this.witness === "elsewhere";

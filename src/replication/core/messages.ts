@@ -26,7 +26,7 @@ export interface StateEntry {
 export interface ChangeBatch {
   readonly type: "changes";
   readonly origin: Origin;
-  /** Sequence before the first of the entries. */
+  /** The sequence number that precedes the first entry. */
   readonly prevSeq: number;
   readonly seq: number;
   readonly entries: readonly StateEntry[];
@@ -56,7 +56,7 @@ export interface Heartbeat {
   /** Where agents and clients reach the replica, `host:port`. */
   readonly address: string;
   readonly softwareVersion: string;
-  /** See `shared/core/capabilities`. */
+  /** The replica's capabilities, as defined in `shared/core/capabilities`. */
   readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
   /** The replica's client counts. Release 0.1 does not report them. */

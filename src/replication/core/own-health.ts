@@ -1,4 +1,4 @@
-/** Timeouts grow up to ninefold. Source: HashiCorp, "Lifeguard", 2017: awareness of at most 8. */
+/** The maximum score, at which timeouts are nine times as long. Source: HashiCorp, "Lifeguard", 2017. */
 const MAX_SCORE = 8;
 /** An event loop delayed by more than this makes other replicas look silent. */
 const LATE_MS = 1_000;

@@ -1,6 +1,6 @@
 import type { ChangeBatch } from "./messages.ts";
 
-/** Enough for a pull of half a second under full load; dropped batches are pulled again. */
+/** Holds the batches that arrive during a half-second pull under full load. Dropped batches are pulled later. */
 export const MAX_PARKED_BATCHES = 256;
 
 /** Batches of one epoch that arrived after a gap and wait for the missing ones. */

@@ -52,7 +52,7 @@ export class PullServer {
     if (entries === undefined) return this.#refusal(request, "too-old");
     const chunks = entries.length === 0 ? [[]] : splitIntoBatches(entries, this.limits);
     const opened = { chunks, known: positions, usedMs: nowMs };
-    // A session of one chunk is not kept: a repeated request is answered from the present state.
+    // Keep only multi-chunk sessions. A repeated request for a single chunk is answered from the current state.
     if (chunks.length > 1) this.#keep(key, opened, nowMs);
     return this.#chunkOf(request, opened, nowMs);
   }

@@ -1,14 +1,14 @@
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { PullChunk, PullRequest, StateEntry } from "./messages.ts";
 
-/** Concurrent chunk requests: 4 of 256 KiB hide the round trip, and bound the server's load. */
+/** The limit on concurrent chunk requests. Four chunks of 256 KiB hide the round trip without overloading the peer. */
 export const PULL_CREDIT = 4;
 
-/** Far above the round trip of one chunk over a slow link. */
+/** The timeout for one chunk, far above its round trip over a slow link. */
 const CHUNK_TIMEOUT_MS = 2_000;
 /** After this many attempts the session is abandoned and another server is asked. */
 const MAX_ATTEMPTS = 3;
-/** 16 GiB in chunks of 256 KiB; a higher count is garbage. */
+/** The maximum number of chunks: 16 GiB at 256 KiB each. A higher count means a corrupt message. */
 const MAX_CHUNKS = 65_536;
 
 /**

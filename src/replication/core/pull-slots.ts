@@ -1,4 +1,4 @@
-/** Two concurrent pulls: one slow server cannot block all pulls, and a returning replica is not flooded. */
+/** The limit on concurrent pulls. With two, one slow peer cannot block all pulls, and the load stays low. */
 export const MAX_PULLS = 2;
 
 /** Limits the concurrent pulls of one replica, over all origins. */

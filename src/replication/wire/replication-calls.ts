@@ -148,7 +148,7 @@ function entryToWire({ agentId, kind, detail }: PendingAgent): PendingEntry {
   return { agentId, reason: pendingReasonToWire(kind), detail };
 }
 
-/** An unknown reason still keeps the drain pending. */
+/** Decodes a pending agent. An unknown reason counts as "not-acknowledged", so that the drain keeps waiting. */
 function entryFromWire({ agentId, reason, detail }: PendingEntry): PendingAgent {
   return { agentId, kind: pendingReasonFromWire(reason) ?? "not-acknowledged", detail };
 }

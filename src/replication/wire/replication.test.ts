@@ -193,7 +193,7 @@ describe("invalid replication messages", () => {
     }
   });
 
-  test("a pull request with the wrong number of bucket sums or an empty replica id is rejected", () => {
+  test("a pull request with the wrong number of checksums or an empty replica id is rejected", () => {
     const bad: ReplicationMessage[] = [
       { ...request, want: { kind: "differences", sums: new Int32Array(3) } },
       { ...request, origin: { replicaId: "", epoch: 1 }, want: { kind: "changes", afterSeq: 0 } },

@@ -31,7 +31,7 @@ import {
 import { malformedReplicationError, safeIntegerFromWire } from "../../shared/wire/parts.ts";
 import type { StateEntry } from "../core/messages.ts";
 
-/** In characters. */
+/** The maximum length of a replica id, in characters. */
 const MAX_REPLICA_ID = 128;
 
 export function originToWire({ replicaId, epoch }: Origin): OriginMessage {

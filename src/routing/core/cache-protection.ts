@@ -11,12 +11,12 @@ export const PRIVATE_COOKIE: Header = ["cache-control", 'private="set-cookie"'];
 /** Marks a response whose CORS headers depend on the request's origin. */
 export const VARY_ORIGIN: Header = ["vary", "origin"];
 
-/** A CDN that reads one of these ignores Cache-Control. Source: RFC 9213. */
+/** A CDN that finds one of these headers ignores Cache-Control. Source: RFC 9213. */
 export const CDN_HEADERS: ReadonlySet<string> = new Set(["cdn-cache-control", "surrogate-control"]);
 
 const SHARING_DIRECTIVE = /^\s*(?:public|s-maxage=.*)\s*$/i;
 
-/** Compares by identity with the mesh's own constants. */
+/** Whether the mesh itself added the header. Compares by object identity with the constants above. */
 export function isCacheProtection(header: Header): boolean {
   return header === CACHE_CONTROL_PRIVATE || header === PRIVATE_COOKIE || header === VARY_ORIGIN;
 }

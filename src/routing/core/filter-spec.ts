@@ -7,7 +7,7 @@ export interface CorsSpec {
   readonly allowHeaders?: readonly string[] | undefined;
   readonly exposeHeaders?: readonly string[] | undefined;
   readonly allowCredentials?: boolean | undefined;
-  /** In seconds. */
+  /** How long browsers may cache a preflight response, in seconds. */
   readonly maxAge?: number | undefined;
 }
 

@@ -8,7 +8,7 @@ import type { BackendSpec, HeaderSpec, RouteSpec, RuleSpec } from "./route-spec.
 
 const CLOSED: readonly BackendSpec[] = [{ status: 503 }];
 
-/** Credential headers are never stripped, because clients send them directly to other rules. */
+/** Credential headers are never stripped, because other rules need the credentials that clients send. */
 const CREDENTIALS = ["authorization", "cookie"];
 
 /** The Route fields that require the capability `route-filters`. */
@@ -38,7 +38,7 @@ export function withoutGuardFields(route: RouteSpec): RouteSpec {
     if (rule.jwt?.requiredClaims !== undefined) return unavailableRule(rule);
     return {
       ...rule,
-      // A rule that replaces a guard copies the matches of unguarded rules, whose schema is less strict.
+      // A guard's replacement rule copies matches from unguarded rules, whose regex syntax is validated less strictly.
       matches: rule.response ? rule.matches?.map(withoutForeignSyntax) : rule.matches,
       cors: withoutAppOrigins(rule.cors),
       jwt: rule.jwt && { ...rule.jwt, otherIssuers: undefined },

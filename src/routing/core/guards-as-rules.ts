@@ -11,7 +11,7 @@ import { looseMatch, normalMatch } from "./rule-path.ts";
 /** The maximum JSON length that converted guards may add to a Route. Above this limit, all requests fail. */
 const MAX_ADDED_LENGTH = 128 * 1_024;
 
-/** A match, with its host and path as lenient servers read them. */
+/** A match whose host and path are normalised as a lenient server would read them, for example ignoring case. */
 interface Area {
   readonly spec: MatchSpec;
   readonly host: string;
@@ -49,7 +49,7 @@ export function rulesWithClosedGuards({
     }
     closed.push(unavailableRule({ name, matches: [...matches.values()] }));
   }
-  // Among matches of equal precedence, the first one wins.
+  // The failing rules come first, because the first of several matches with equal precedence wins.
   return [...closed, ...rules];
 }
 
@@ -76,7 +76,7 @@ function withCommonPath(guarded: Area, rival: Area): MatchSpec | undefined {
   if (isUnderPrefix(own, theirs) && (!guarded.isExact || (rival.isExact && own === theirs)))
     return rival.spec;
   if (rival.isExact || !isUnderPrefix(theirs, own)) return undefined;
-  // Prefixes are ranked by their length as written, which escapes and parameters increase.
+  // Escapes and parameters lengthen the rival's prefix, so the guard's path might not outrank it. Keep it then.
   const isPlain = !/[%;\\]/.test(pathOf(normalMatch(rival.spec)).prefix ?? "");
   return isPlain ? { ...rival.spec, grpc: undefined, path: guarded.spec.path } : rival.spec;
 }

@@ -10,7 +10,7 @@ import { withoutQuery } from "./request-target.ts";
 
 /** Finds the match with the highest precedence. Lookup time grows only with the number of regular expressions. */
 export class MatchIndex<Target> {
-  /** In the order of precedence. */
+  /** All matches, in order of precedence. */
   readonly matches: readonly Match<Target>[];
   readonly #anyHost: PathIndex<Target> | undefined;
   /** Keyed by host name; the key of `*.example.com` is `.example.com`. */

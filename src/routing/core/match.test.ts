@@ -68,7 +68,7 @@ test.each([
   { host: "localhost.evil.example", answers: false },
   { host: "x.shop.example.com", answers: false },
   { host: "agent", answers: false },
-])("a path route accepts the host $host: $answers", ({ host, answers }) => {
+])("path routes accept only the agent's own hosts (host $host, accepted: $answers)", ({ host, answers }) => {
   const table = routeTable(
     "default",
     TABLE.paths.matches.map(({ target }) => target),

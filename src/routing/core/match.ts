@@ -51,7 +51,7 @@ export interface RouteTable {
   readonly paths: MatchIndex<PathRoute>;
   /** The host names that path routes accept, besides IP addresses, `localhost` and mesh names. */
   readonly names: ReadonlySet<string>;
-  /** By `host:port` in lower case. */
+  /** The declared upstreams, keyed by `host:port` in lower case. */
   readonly upstreams: ReadonlyMap<string, CalledService>;
   /** Recently matched hosts and their services: a cache. */
   readonly hosts: Map<string, CalledService>;
@@ -135,7 +135,7 @@ export function isRefusedHost(table: RouteTable, host: string, path: string): bo
  * and read the responses. No page can control an IP address, `localhost` or a mesh name.
  */
 function isOwnHost({ names }: RouteTable, host: string): boolean {
-  // Browsers always send a host.
+  // An empty host is safe, because browsers always send a host.
   if (host === "" || host.startsWith("[") || names.has(ANY_HOST)) return true;
   const name = hostName(host);
   return /^[\d.]+$/.test(name) || name === "localhost" || name.endsWith(SUFFIX) || names.has(name);

@@ -6,12 +6,12 @@ import type { HeaderSpec, RedirectSpec, RewriteSpec } from "./route-spec.ts";
 /** Headers as name-value pairs, with lower-case names. */
 export type HeaderList = readonly (readonly [name: string, value: string])[];
 
-/** Names are in lower case. */
+/** Changes to the headers of a message. Header names are in lower case. */
 export interface HeaderChanges {
   readonly removed: ReadonlySet<string>;
   /** The headers to add after the removals. */
   readonly added: HeaderList;
-  /** In a response, the members of `added` that precede the backend's headers. Clients keep the last cookie of a name. */
+  /** The entries of `added` that go before the backend's response headers, so that the backend's cookies win. */
   readonly leading?: HeaderList;
   /** The entries of `added` that are not in `leading`, preformatted as HTTP/1.1 lines. */
   readonly lines: string;

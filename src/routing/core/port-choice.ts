@@ -64,7 +64,7 @@ export function portNameFor(
   if (configured !== undefined || calledPort === undefined || ports.length === 1) return configured;
   const called = portNumbered(endpoint, calledPort);
   if (called === undefined) return undefined;
-  // A gRPC client that calls the number of an HTTP/1.1 port can only be served by the gRPC port.
+  // Ignore a called port that cannot carry the traffic, such as gRPC to an HTTP/1.1 port, if another port can.
   const carries = ({ protocol }: Port): boolean => PREFERRED_PROTOCOLS[traffic].includes(protocol);
   return called.protocol === "tcp" || carries(called) || !ports.some(carries)
     ? called.name

@@ -35,7 +35,7 @@ export class ReplacedSessions {
       else if (knownMs !== undefined)
         this.#endsMs.set(id, Math.min(knownMs, nowMs + sessionDrainMs));
       else if (!isRetired || wasReplacedLast(rollout, metadata)) {
-        // This process did not see the instance lose its share, so only the stored time is available.
+        // This process did not see when the instance lost its traffic share, so use the rollout's stored change time.
         this.#endsMs.set(id, nowMs + sessionDrainMs - Math.max(0, wallMs - changedAtMs));
       }
     }
@@ -47,7 +47,7 @@ export class ReplacedSessions {
     return endMs !== HAS_SHARE && endMs > nowMs;
   }
 
-  /** When the next period ends; `undefined` if no period is running. */
+  /** When the next session drain period ends; `undefined` if none is running. */
   nextEndMs(nowMs: number): number | undefined {
     let nextMs = HAS_SHARE;
     for (const endMs of this.#endsMs.values()) if (endMs > nowMs) nextMs = Math.min(nextMs, endMs);

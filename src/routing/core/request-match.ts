@@ -14,7 +14,7 @@ export interface RouteRequest {
   header(name: string): string;
 }
 
-/** The names of headers are in lower case. */
+/** A part of a request that a rule can match. Header names are in lower case. */
 export interface Field {
   readonly source: "method" | "header" | "query" | "caller";
   readonly name: string;
@@ -80,7 +80,7 @@ export function pathOf({ path = {}, grpc }: MatchSpec): TextSpec {
   return method === undefined ? { prefix: `/${service}` } : { exact: `/${service}/${method}` };
 }
 
-/** An empty value counts as absent, and only `present: false` matches that. */
+/** Builds the test for a text condition. An empty value counts as absent, so only `present: false` matches it. */
 function predicateOf(text: TextSpec, regExp: SpecReaders["regExp"]): Condition["holds"] {
   const { exact, prefix, regex, present } = text;
   if (exact !== undefined) return (value) => value === exact;

@@ -52,7 +52,7 @@ export function connectTarget(target: string): RequestTarget | string {
   return { host: target, path: "", isForAnyHost: true };
 }
 
-/** Also strips a fragment, which no client should send. */
+/** Strips the query, and also any fragment, although no client should send one. */
 export function withoutQuery(path: string): string {
   const end = path.search(/[?#]/);
   return end === -1 ? path : path.slice(0, end);

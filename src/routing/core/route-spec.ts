@@ -5,7 +5,7 @@ import type { AccessFilters, CommonFilters, FilterSpecs } from "./filter-spec.ts
 export const ROUTE_KIND = "Route";
 /** The kind under which a Route with filters is delivered. `Route` then holds a downgrade for older releases. */
 export const FILTERED_ROUTE_KIND = "FilteredRoute";
-/** The kind under which a Route that needs `route-guards` is delivered. The other two kinds then hold downgrades. */
+/** The kind of a delivered Route that needs `route-guards`. The two kinds above then hold downgraded versions. */
 export const GUARDED_ROUTE_KIND = "GuardedRoute";
 export const ROLLOUT_KIND = "Rollout";
 

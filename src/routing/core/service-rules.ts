@@ -76,7 +76,7 @@ export interface ServiceRules {
   readonly service: ServiceKey;
   readonly spec: RouteSpec;
   readonly rollout: RolloutTraffic | undefined;
-  /** In the order of the document. */
+  /** The rules, in the order of the Route document. */
   readonly rules: readonly Rule[];
   readonly index: MatchIndex<Rule>;
   /** The index for requests whose path is normalised. */
@@ -122,7 +122,7 @@ export function compileRules(
     const key = JSON.stringify([given, sticky, whenEmpty]);
     const known = splits.get(key);
     if (known !== undefined) return known;
-    // Top-level backends keep separate origins, so that each can fail its own share of requests.
+    // Build the Route's top-level backends directly, so that each keeps its own `origin` and can fail separately.
     const [first = whole, ...more] =
       spec.backends === undefined
         ? builder.build(route.backends ?? given)

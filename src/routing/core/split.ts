@@ -55,7 +55,7 @@ export function statusBackend(service: ServiceKey, status: number): Backend {
   return { service, subset: NO_INSTANCE, status, name, weight: 1, origin: 0, seed: hash32(name) };
 }
 
-/** Equal subsets share one object. */
+/** Builds the backends of a Route. Equal subsets share one object. */
 export class BackendBuilder {
   readonly #own: ServiceKey;
   readonly #rollout: RolloutTraffic | undefined;
@@ -66,7 +66,7 @@ export class BackendBuilder {
     this.#rollout = rollout;
   }
 
-  /** @param whole the backends that replace a spec which names the service itself without a subset */
+  /** @param whole the backends to use for a spec that names this service without a subset */
   build(specs: readonly BackendSpec[], whole: readonly BackendSpec[] = [{}]): Backend[] {
     const wholeWeight = whole.reduce((sum, { weight = 1 }) => sum + weight, 0);
     const partsOf = (spec: BackendSpec, origin: number): Backend[] => {

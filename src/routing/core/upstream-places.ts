@@ -14,9 +14,9 @@ export interface PlacedUpstream extends Upstream {
 }
 
 export interface UpstreamPlacementOptions {
-  /** Gives the agents on one machine different addresses, because each agent calls with its own identity. */
+  /** Makes the addresses differ between agents on one machine, because each agent calls with its own identity. */
   readonly salt: string;
-  /** The application's own ports. If it listens on all addresses, it would receive upstream connections to them. */
+  /** The application's own ports. Upstreams avoid them, because the application may listen on all addresses. */
   readonly ownPorts: readonly number[];
   readonly isCaptured: boolean;
   /** The addresses that the hosts file already assigns, by name. */
@@ -67,7 +67,7 @@ function place(upstream: Upstream, placing: UpstreamPlacementOptions): PlacedUps
   return { ...upstream, address, listen, problem };
 }
 
-/** Returns the proxy-only address if the hosts file assigns it, which is how sidecar injection marks port conflicts. */
+/** Returns the proxy-only address if the hosts file assigns it. Sidecar injection does that on a port conflict. */
 function givenProxyOnly(
   { host, names }: Upstream,
   hosts: UpstreamPlacementOptions["hosts"],

@@ -44,7 +44,7 @@ test.each([
   expect([...read(...texts).problems.values()]).toEqual([expect.stringContaining(why)]);
 });
 
-test("only declared names and ports are routed, so that a web page cannot rebind another one", () => {
+test("only declared upstream names and ports are routed, which prevents DNS rebinding", () => {
   const table = routeTable("shop", [], [], read("orders:8080", "web:80").upstreams);
   const hosts = [
     "orders:8080",

@@ -27,7 +27,7 @@ export function visitorFieldOf(
   return serviceCookie(`${COOKIE}weir-split.${sticky.slice(COOKIE.length)}`, service);
 }
 
-/** Draws a random key. It avoids backends that cannot serve, because the visitor would move when they recover. */
+/** Draws a random key that maps to a usable backend. Otherwise the visitor would move when its backend recovers. */
 export function drawVisitorKey(
   { backends, failsWhenEmpty }: Split,
   facts: { readonly random: Random; canServe(backend: Backend): boolean },

@@ -18,12 +18,12 @@ import {
 /** The default maximum length of a list, as in the Gateway API. */
 const MAX_LISTED = 64;
 
-/** Limited because every request is checked against each network. */
+/** The number of networks is limited because every request is checked against each network. */
 const MAX_NETWORKS = 1_000;
 
 const MAX_BODY_LENGTH = 65_536;
 
-/** Limited because each request looks up its token in every issuer's cache. */
+/** The number of issuers is limited because each request looks up its token in every issuer's cache. */
 const MAX_OTHER_ISSUERS = 15;
 
 /** Limits `-` and `_` in a header name: each doubles the spellings that must be stripped from a request. */

@@ -7,7 +7,7 @@ import { isName } from "../../shared/core/names.ts";
 import { claimOf, type LimitsSpec } from "../core/limits/limit-spec.ts";
 import { matchesField } from "./route-schema.ts";
 
-/** Limited because every request is matched against each rate limit. */
+/** The number of rate limits is capped because every request is matched against each of them. */
 const MAX_RATES = 32;
 
 const NO_RATE = { error: "must be a number of 0.001..10000000" };

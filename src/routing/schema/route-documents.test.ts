@@ -314,7 +314,7 @@ test("a fixed-status backend keeps its share, and gets none of an empty backend'
   expect(percents(rules)).toEqual({ "status 500": 25, "version=v1": 75 });
 });
 
-test("a backend's port carries through its service's rules, unless they name another port or service", () => {
+test("a backend's port is kept when the backend's own rules apply, unless they name another port or service", () => {
   const edge = rulesOf(
     { rules: [{ backends: [{ service: "orders", port: "admin" }] }] },
     undefined,

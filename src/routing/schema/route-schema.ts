@@ -69,7 +69,7 @@ export const stickyField = z
 
 const regex = text.max(MAX_REGEX_LENGTH).superRefine((source, context) => {
   try {
-    // Compile without anchors, inside which `a)(b` would be valid. Proxies and gRPC do not support lookaround.
+    // Compile without the wrapping anchors, which would make `a)(b` valid. Proxies and gRPC lack lookaround.
     linearRegExp(source);
     if (/\(\?<?[=!]/.test(source.replace(/\\./g, ""))) throw new SyntaxError("it looks around");
   } catch (error) {
@@ -221,7 +221,7 @@ function* conflictsOf(spec: RuleSpec): Generator<[field: string, message: string
   }
   if (mirror !== undefined && (mirror.service ?? mirror.subset) === undefined)
     yield ["mirror", "needs a service or a subset"];
-  // Only guarded rules fail here. Other rules get a warning, because such documents may already be stored.
+  // Reject foreign regex syntax only in guarded rules. Others get a warning, as such Routes may already be stored.
   for (const why of mandatoryFiltersOf(spec).length > 0 ? findForeignRegexSyntax(matches) : [])
     yield ["matches", why];
 }

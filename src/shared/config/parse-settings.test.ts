@@ -56,7 +56,7 @@ describe("settings", () => {
     { file: "a: [", says: "weir.yaml:1:5 is not YAML" },
     { file: "- a", says: "must contain settings" },
     { file: "__proto__: { listen: x }", says: "is not a setting" },
-  ])("the settings file $file fails with $says", ({ file, says }) => {
+  ])("the settings file $file is rejected with the error $says", ({ file, says }) => {
     expect(() => parse(file)).toThrow(says);
   });
 

@@ -27,7 +27,7 @@ export interface RawSettings {
 
 /** One effective setting, for `weir config`. Contains no secret. */
 export interface SettingSource {
-  /** Dotted, for example `timeouts.connect`. */
+  /** The setting's path, for example `timeouts.connect`. */
   readonly name: string;
   readonly value: unknown;
   /** The readable form of a duration, such as `15s`. `value` holds the milliseconds. */
@@ -43,7 +43,7 @@ export interface ParsedSettings<T> {
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
 
-/** CLI variables that override a setting's default. The value still counts as a default, so a join token's address wins. */
+/** Variables that replace a setting's default. Anything that overrides a default, such as a join token, still wins. */
 const DEFAULT_OVERRIDE_VARIABLES: Readonly<Record<string, string>> = {
   controlPlane: "WEIR_SERVER",
 };

@@ -2,7 +2,7 @@ import { hash64 } from "../../../shared/core/hash.ts";
 import { TokenBucket } from "../../../shared/core/token-bucket.ts";
 import type { RateSpec } from "./limit-spec.ts";
 
-/** Bounds memory, because clients choose the keys. Two generations of this size are kept, so active keys survive. */
+/** The maximum number of keys per map, because clients choose the keys. The previous map is kept for active keys. */
 const MAX_KEYS = 5_000;
 
 /** The weight of the latest second in the smoothed demand. A lower value is steadier but reacts more slowly. */
@@ -78,10 +78,7 @@ export class RateLimiter {
     if (allowance !== undefined && share > 0 && share <= 1) allowance.share = share;
   }
 
-  /**
-   * Returns the bucket size for a share. Preferably at least 2, since a one-token bucket loses refills between
-   * requests.
-   */
+  /** Returns the token bucket size for a share: at least 2 if allowed, as a size of 1 loses refills between requests. */
   #burst(share: number): number {
     const { burst, perSecond } = this.spec;
     if (share === 1) return burst ?? Math.max(1, perSecond);
