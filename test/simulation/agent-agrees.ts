@@ -22,16 +22,14 @@ export function whyAgentDisagrees(
     const held = new Map(set.endpoints().map((endpoint) => [endpoint.id, endpoint]));
     let isOver = false;
     for (const { endpoint } of records) {
-      // A replica that lost its disk readmitted an older process of this id. The agent knows that the process has
-      // ended.
+      // A replica that lost its disk readmitted an old process with this id, but the agent knows that it has ended.
       const its = held.get(endpoint.id)?.registrationId;
       if (its !== endpoint.registrationId && !isRunning(ledger, endpoint)) {
         isOver = true;
         held.delete(endpoint.id);
         continue;
       }
-      // An operator evicted the instance, and the replica that handled the eviction lost its disk before replicating
-      // it.
+      // The replica that evicted the instance lost its disk before it replicated the eviction.
       const isEvicted = ledger.find(endpoint.registrationId)?.isEvicted === true;
       if (isEvicted && its === undefined) {
         isOver = true;

@@ -8,7 +8,7 @@ import type { SimProcess } from "./sim-process.ts";
 /** The ping interval (10 s) plus the ping timeout (5 s). After that, both sides drop the connection. */
 const KEEPALIVE_MS = 15_000;
 
-/** The gRPC status code. */
+/** A gRPC status code. */
 const UNAVAILABLE = 14;
 
 /** The server-side handlers of a stream. */
@@ -77,7 +77,7 @@ export class Connection {
       () => client,
       () => this.#server?.run(() => this.#serverEnd?.writable()),
     );
-    // The first segment looks up the listener. The OS responds to it, even if the process is frozen.
+    // The first packet looks up the listener. The OS responds even if the listening process is frozen.
     this.#up.open(() => this.#accept());
   }
 

@@ -27,7 +27,7 @@ for (let i = 0; i < ${AGENTS}; i++) {
 test.each([
   ["cancel", AGENTS],
   ["end", 0],
-])("after grpc-js agents call %s(), drains wait for %i of them", async (ending, count) => {
+])("after grpc-js agents call %s() on their Watch streams, drains wait for %i of them", async (ending, count) => {
   const { access, watches } = aControlPlane(new FakeClock(), { encoder: updateEncoder });
   const handlers = discoveryHandlers(access.watches, access.registry);
   const address = await serveForTest([{ definition: discoveryDefinition, handlers }]);

@@ -102,7 +102,7 @@ test("WatchEndpoints sends the same messages as Watch sends to an observer", asy
   await waitUntil(() => expect(plane.watches.size).toBe(1));
 });
 
-test("a shutdown ends the stream with UNAVAILABLE", async () => {
+test("a shutdown ends a WatchEndpoints stream with UNAVAILABLE", async () => {
   const { plane } = aReplica();
   const call = (await clientOf(plane)).watchEndpoints(ORDERS);
   const messages = collect(call);
@@ -117,7 +117,7 @@ test("a shutdown ends the stream with UNAVAILABLE", async () => {
   expect(plane.watches.size).toBe(0);
 });
 
-test("an invalid service name is rejected", async () => {
+test("WatchEndpoints rejects an invalid service name", async () => {
   const { plane } = aReplica();
   const call = (await clientOf(plane)).watchEndpoints({ ...ORDERS, service: "No Name" });
   const [error] = await once(call.resume(), "error");
@@ -125,7 +125,7 @@ test("an invalid service name is rejected", async () => {
   expect(plane.watches.size).toBe(0);
 });
 
-test("a caller that loses its permission loses the stream, and cannot open another", async () => {
+test("a caller that loses its permission loses its WatchEndpoints stream, and cannot open another", async () => {
   const { plane, apply } = aSecuredPlane("strict", { encoder: updateEncoder });
   const { call } = directCall(plane, V2, "shop/cart");
   await apply({ discovery: "namespace" });
@@ -146,7 +146,7 @@ test("a slow client receives one merged delta instead of a queue", () => {
   expect(call.updates.map(({ upserts }) => upserts.length)).toEqual([1, 3]);
 });
 
-test("a filter hides other endpoints, and removes an endpoint that stops matching", () => {
+test("a metadata filter hides other endpoints, and removes an endpoint that stops matching", () => {
   const { plane, register } = aReplica();
   register("a", "2");
   register("b");
@@ -159,7 +159,7 @@ test("a filter hides other endpoints, and removes an endpoint that stops matchin
   ]);
 });
 
-test.each([1, 2, 3])("a filtered stream has valid versions and digests (seed %i)", async (seed) => {
+test.each([1, 2, 3])("a filtered WatchEndpoints stream has valid versions and digests (seed %i)", async (seed) => {
   const random = seededRandom(seed);
   const { plane, clock, register } = aReplica(() => 100_000);
   const versions = new Map([..."abcdefgh"].map((id, i) => [id, String(1 + (i % 2))]));

@@ -214,7 +214,7 @@ test("the access table lists every gRPC method and admin route of the control pl
     ...Object.keys(GRPC_METHOD_RIGHTS),
     ...[...STREAM_MESSAGE_RIGHTS, ...XDS_SAMPLE_REQUESTS].map(([path]) => path),
   ];
-  // callers.test.ts covers the calls that need a cluster with identities.
+  // callers.full.test.ts covers the calls that need a cluster with identities.
   const guarded = methods.filter(
     (path) =>
       !UNGUARDED_METHODS.test(path) &&

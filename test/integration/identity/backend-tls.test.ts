@@ -63,7 +63,7 @@ test.each([
   },
 );
 
-test("TCP connections and the library's gRPC calls get TLS too", async () => {
+test("BackendTls also applies to TCP connections and to the library's gRPC calls", async () => {
   const { ca, pair } = certified();
   const [grpc] = await echoServers("a");
   const server = createTlsServer(

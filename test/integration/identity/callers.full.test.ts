@@ -120,7 +120,8 @@ test("every gRPC method allows exactly the expected callers in a strict cluster"
           using(caller, async (client) => {
             const error = await call(client, path, request);
             if (verb !== "open") return passesGrpc(error);
-            // Open methods check the credential in the request itself, so every caller gets the operator's result.
+            // Open methods check only the credential inside the request, so every caller gets the same result as the
+            // operator.
             const operators = await call(clients.get("operator") as Client, path, request);
             return error?.details === operators?.details;
           }),
@@ -266,7 +267,7 @@ test.each([
   },
 );
 
-/** The identities that can be assigned to a port whose clients cannot authenticate, by the caller that they represent. */
+/** Pairs of a test caller and its identity, for ports whose clients cannot authenticate. */
 const PORT_IDENTITIES = [
   ["anonymous", undefined],
   ["reader", "reader/a"],

@@ -51,8 +51,7 @@ async function aConnection(kind: string) {
       const next = (name: string) => ca.svids(name, { holder: `${name}.1`, lifeMs: 9 * HOUR_MS });
       identities.orders.change({ svids: await next("orders") });
       identities.web.change({ svids: await next("web") });
-      // Applications cannot observe a renewal, so wait for its last step: the caller compares the instance's
-      // certificates.
+      // Applications cannot observe a renewal, so wait for its last step, in which the caller compares certificates.
       await waitUntil(() =>
         expect(
           judged.mock.contexts.map((peer) => (peer as VerifiedPeer).identity.holder),
@@ -84,7 +83,7 @@ test.each(["TCP", "WebSocket"])(
   },
 );
 
-test("a renewal does not extend the holder's other connections, and a revocation still closes the renewed connection", async () => {
+test("a connection renewal extends only that connection, and a revocation still closes it", async () => {
   const { socket, inbound, identities, renew, judgeAfter } = await aConnection("TCP");
   const [{ cert, key }] = identities.web.svids();
   const options = { cert, key, rejectUnauthorized: false, ALPNProtocols: ["weir-tcp"] };

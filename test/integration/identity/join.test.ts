@@ -127,7 +127,7 @@ test.each([
   ["a condition", "any words", conditionDetail("EXPIRED_BEYOND_RENEWAL")],
   ["an older replica's message", "it expired more than 30 days ago", {}],
 ])(
-  "a member joins again when %s says that its certificate expired long ago [full]",
+  "a member joins again when %s in the renewal error shows that its certificate expired long ago [full]",
   async (_, message, detail) => {
     const cluster = await secureCluster();
     const renewCertificates = () =>
@@ -148,10 +148,10 @@ test.each([
   },
 );
 
-test("a running member renews automatically and follows the mode, and an expired member can still renew [full]", async () => {
+test("a running member renews its certificate automatically, and an expired member can still renew [full]", async () => {
   const cluster = await secureCluster({ leafLifeMs: 5_000 });
   const stopRenewing = cluster.operator.keepFresh();
-  // On a busy machine, the operator's first certificate expires before its renewal completes.
+  // Retry, because on a busy machine the operator's first certificate can expire before it is renewed.
   const sleeper = await waitUntil("a join", () => cluster.member("service", ...ORDERS));
   const source = {
     folder: join(cluster.folder, "agent"),

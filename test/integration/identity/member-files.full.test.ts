@@ -61,7 +61,7 @@ test("renewal preserves the identity files' owner and mode, and the saved join a
   expect(joinedServers({ identity: cluster.operatorFolder })).toEqual([]);
 });
 
-test("a member uses both its saved and its token's addresses, keeps old saved rules, and detects its revocation", async () => {
+test("a joined member keeps its saved addresses and old rules at startup, and detects its revocation", async () => {
   const cluster = await secureCluster();
   const token = await cluster.token("service", WEB);
   const stateDir = join(cluster.folder, "agent");
@@ -96,7 +96,7 @@ test("a member keeps its certificate if a renewal returns an expired certificate
   expect(member.svids()).toBe(former);
 });
 
-test("a member renews immediately when its clock is set back, and a root is backdated to tolerate a wrong clock", async () => {
+test("a member renews immediately when its clock is set back, and the root certificate is backdated", async () => {
   const cluster = await secureCluster();
   const folder = join(cluster.folder, "agent");
   await cluster.joinWith(await cluster.token("service", WEB), folder);

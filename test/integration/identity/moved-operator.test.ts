@@ -6,7 +6,7 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 test.skipIf(!findNatsServer())(
-  "the operator's identity follows its own cluster to a new address, and no other cluster",
+  "weir init updates the operator's saved address only for the operator's own cluster",
   async () => {
     const cwd = scratchFolder();
     const env = { PATH: dirname(findNatsServer() ?? "") };

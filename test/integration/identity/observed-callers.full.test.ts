@@ -52,7 +52,7 @@ test("observed callers are listed in permissive mode, and the suggested rules al
   );
 }, 60_000);
 
-test("a traffic edge is reported as encrypted only while its source reaches all endpoints over TLS", async () => {
+test("traffic between two services is reported as encrypted only while the caller reaches all endpoints over TLS", async () => {
   const mesh = await aJoinedMesh();
   const { port } = await aServer(echo);
   await mesh.beside(await ca.identity("orders"), port);

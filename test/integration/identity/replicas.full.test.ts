@@ -94,7 +94,7 @@ test("a NATS client can forge neither Rights resources nor the CA", async () => 
   );
 }, 180_000);
 
-test("strict mode requires all replicas to have joined, and keeps resources that unjoined replicas wrote", async () => {
+test("strict mode requires all replicas to have joined, and keeps the resources written before that", async () => {
   const { cluster, second, flags, token } = await twoReplicas("permissive", false);
   const policy = { kind: "Policy", namespace: "default", name: "orders" };
   const spec = JSON.stringify({ balancing: "round_robin" });
@@ -165,7 +165,7 @@ test("a replica without the CA serves no caller, and a cloned replica is reporte
     /--join|shutting down/,
   );
 
-  // Each replica records its id after it has started, which must not count as a change by the copy.
+  // Wait for the replicas to record their ids, so that those writes are not blamed on the cloned replica.
   await waitUntil("both replicas have recorded their ids", async () => {
     const stored = (await bucket.get("default.mesh.Authority"))?.string() ?? "";
     return ["one", "two"].every((id) =>

@@ -21,7 +21,7 @@ import {
 
 const ONLY = { all: false, validateOnly: false };
 
-test("after a restore, a member's receipt reinstates lost revocations, and the member receives later changes", async () => {
+test("after a restore from a backup, a member reinstates the lost revocations and receives later changes", async () => {
   const cluster = await secureCluster({ mode: "permissive" });
   const agent = await cluster.member("service", "default/orders");
   const departed = await cluster.member("operator", "departed");
@@ -55,7 +55,7 @@ test("after a restore, a member's receipt reinstates lost revocations, and the m
   });
 });
 
-test("a member that renews at a restored replica keeps its revocations, even if the replica's version has caught up", async () => {
+test("a member that renews at a replica restored from a backup keeps the revocations that the backup lacks", async () => {
   const cluster = await secureCluster();
   const agent = await cluster.member("service", "default/orders");
   const backup = join(cluster.folder, "backup");
@@ -112,7 +112,7 @@ test("a rotation after a compromise gives the only replica a new key, even if it
   expect([existsSync(nextPath), cluster.local.read()?.authority.roots.length]).toEqual([false, 3]);
 });
 
-test("all holders are listed, including those from weir init, and an operator cannot revoke its own name", async () => {
+test("the list of certificate holders includes the operator from weir init, who cannot revoke itself", async () => {
   const cluster = await secureCluster();
   await cluster.member("reader", "ann");
   await refreshIdentityOnce(cluster.operator);
@@ -126,7 +126,7 @@ test("all holders are listed, including those from weir init, and an operator ca
   expect(await names()).not.toContain("reader/ann");
 });
 
-test("a replica whose clock is months ahead shares a state that still has all tokens and revocations", async () => {
+test("a replica whose clock is months ahead does not drop tokens or revocations from the shared CA state", async () => {
   const cluster = await secureCluster();
   await cluster.token("reader", ["prometheus"], { bearer: true });
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });

@@ -99,7 +99,7 @@ async function aServer(id: string) {
   return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, errors };
 }
 
-test("the xDS socket relays under its own identity, only to replicas, and resets the connections on stop", async () => {
+test("the xDS socket connects only to replicas, uses its own identity, and resets its connections on stop", async () => {
   const impostor = await aServer("spiffe://weir/ns/default/svc/web");
   const replica = await aServer("spiffe://weir/replica/a");
   const { cart, stop } = await open([impostor.address, replica.address]);

@@ -45,7 +45,7 @@ describe("a pod", () => {
     ]);
   });
 
-  it("a pod on a shared account has both the account's and its service's identity, and follows its kubelet readiness", async () => {
+  it("a pod with a shared service account also gets its service's identity, and its readiness is reported", async () => {
     const { pod, joinAs, cluster, server } = await aMesh();
     const [stock, other] = [pod("shop/default", "stock-1"), pod("shop/default", "cart-1")];
     stock.put("stock");

@@ -45,7 +45,7 @@ async function startFollowingPods(
 }
 
 describe("following a Kubernetes resource kind", () => {
-  test("follow lists a resource kind in pages, and then watches it", async () => {
+  test("the Kubernetes client lists a resource kind in pages, and then watches it", async () => {
     const { server, followed, changes, until } = await startFollowingPods(
       Array.from({ length: 250 }, (_, i) => `p${i}`),
     );
@@ -67,7 +67,7 @@ describe("following a Kubernetes resource kind", () => {
     expect(changes.slice(250)).toEqual(["shop/p1=broken", "shop/p2=undefined"]);
   });
 
-  test("follow keeps all objects while the API server is down, and reports only the differences after a 410", async () => {
+  test("a Kubernetes watch keeps all objects while the API server is down, and reports only differences after a 410", async () => {
     const { server, followed, changes, until } = await startFollowingPods(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
@@ -86,7 +86,7 @@ describe("following a Kubernetes resource kind", () => {
     ["a lost right", statusFailure(403, "forbidden")],
     ["a removed kind", statusFailure(404, "not found")],
     ["another server's 200", [200, {}] as const],
-  ])("follow loses no objects after %s", async (_, reply) => {
+  ])("a Kubernetes watch loses no objects after %s", async (_, reply) => {
     const { server, followed, until } = await startFollowingPods(
       Array.from({ length: 101 }, (_, i) => `p${i}`),
     );
@@ -102,7 +102,7 @@ describe("following a Kubernetes resource kind", () => {
     expect(followed.problem).toBeDefined();
   });
 
-  test("follow replaces a silent watch", async () => {
+  test("the Kubernetes client replaces a silent watch", async () => {
     const { server, followed, until } = await startFollowingPods(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.silenceWatches();
@@ -111,7 +111,7 @@ describe("following a Kubernetes resource kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/a", "shop/b"]);
   });
 
-  test("follow does not relist after an idle watch, unless the server's resource versions went backwards", async () => {
+  test("an idle Kubernetes watch lists again only if the server's resource versions went backwards", async () => {
     const { server, followed, until } = await startFollowingPods(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.endWatches();
@@ -123,7 +123,7 @@ describe("following a Kubernetes resource kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/new"]);
   });
 
-  test("follow detects a restored API server whose resource versions have overtaken the client's", async () => {
+  test("a Kubernetes watch detects a restored API server, even if its resource versions exceed the client's", async () => {
     const { server, followed, until } = await startFollowingPods(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
@@ -135,7 +135,7 @@ describe("following a Kubernetes resource kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/b", "shop/c"]);
   });
 
-  test("follow finds a resource kind that is installed later", async () => {
+  test("a Kubernetes watch finds a resource kind that is installed later", async () => {
     const { server, followed, until } = await startFollowingPods(["a"], (fake) => {
       fake.intercept = () => statusFailure(404, "not found");
     });

@@ -293,7 +293,7 @@ test("a required Service stays imported until a restarted controller knows which
 test("without a controller, the leases of a service's pods expire, but its endpoint list does not become empty", () => {
   const clock = new FakeClock();
   const { registry } = aControlPlane(clock).access;
-  // The pods register during the minute after the last renewal.
+  // The pods register during the minute after the controller's last lease renewal.
   const records = Array.from({ length: 6 }, (_, i) => {
     clock.advance(10_000);
     const address = { kind: "ip", value: `192.0.2.${i + 1}` } as const;

@@ -21,7 +21,7 @@ test.each([
   { code: status.UNAVAILABLE, counts: "failed", because: "the endpoint cannot" },
   { code: status.INTERNAL, counts: "failed", because: "the endpoint is broken" },
   { code: status.CANCELLED, counts: "cancelled", because: "nobody wanted the answer" },
-] as const)("status $code counts as $counts: $because", async ({ code, counts }) => {
+] as const)("the gRPC status $code counts as $counts, because $because", async ({ code, counts }) => {
   const { mesh, client } = await oneServer();
   const before = mesh.upstream().stats[counts];
   expect(await client.say(`fail ${code}`)).toBe(`${code}: told to fail ${code}`);
@@ -107,7 +107,7 @@ test("an endpoint that drains while credentials are fetched is not called", asyn
   mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
   const before = b.callCount;
   for (const fetched of fetches.splice(0)) fetched();
-  // The call that was assigned to b is picked again, and fetches its credentials again.
+  // The call that was assigned to b gets another endpoint, and fetches its credentials again.
   await waitUntil("one waits again", () => fetches.length === 1);
   for (const fetched of fetches.splice(0)) fetched();
   expect(await Promise.all(answers)).toEqual(["a", "a"]);

@@ -249,7 +249,7 @@ test.each([
   ["resets", "PUT", resets, ["sent", "sent"]],
   ["resets", "POST", resets, ["ENDPOINT_FAILED", "sent"]],
 ])(
-  "if one of two instances %s streams, %s requests are retried only when that is safe [full]",
+  "if one of two instances %s streams, %s requests are retried only when a retry is safe [full]",
   async (_, method, serve, expected) => {
     const { mesh } = await meshOf([serve, echo]);
     const send = () =>
@@ -261,7 +261,7 @@ test.each([
   },
 );
 
-test("a POST that a GOAWAY excludes is retried, and the earlier request completes [full]", async () => {
+test("a POST that the server rejects with GOAWAY is retried, and the earlier request completes [full]", async () => {
   const first = Promise.withResolvers<ServerHttp2Stream>();
   let seen = 0;
   const { mesh } = await meshOf([

@@ -179,7 +179,7 @@ for (const file of FILES) {
   });
 }
 
-test("the reference has no page without a proto file", () => {
+test("every page of the API reference has a proto file", () => {
   const expected = FILES.map((file) => `${stem(file)}.md`);
   const found = readdirSync(new URL(REFERENCE, import.meta.url));
   expect(found.filter((name) => !expected.includes(name))).toEqual([]);

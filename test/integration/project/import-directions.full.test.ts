@@ -57,7 +57,7 @@ async function brokenRules(): Promise<string[]> {
   return [...new Set(summary.violations.map(({ rule }) => rule.name))];
 }
 
-test("a tree that follows the rules has no violations", async () => {
+test("a source tree that follows the import rules has no violations", async () => {
   expect(await brokenRules()).toEqual([]);
 });
 
@@ -77,7 +77,7 @@ test.each([
   ["dashboard-runs-in-browsers", "dashboard/bad.ts", "../proxy/path.ts"],
   ["src-does-not-import-test", "proxy/bad.ts", "./path.test.ts"],
   ["resolvable", "proxy/bad.ts", "./missing.ts"],
-])("%s: %s may not import %s", async (rule, file, imports) => {
+])("the import rule %s forbids %s to import %s", async (rule, file, imports) => {
   await plant({
     [`src/${file}`]: `import * as bad from "${imports}";\nexport const used = bad;\n`,
   });

@@ -42,7 +42,7 @@ function resolves(link: string): boolean {
   return anchor === undefined ? existsSync(path) : ANCHORS.get(path)?.includes(anchor) === true;
 }
 
-test("anchors follow GitHub's rules", () => {
+test("the link checker derives heading anchors as GitHub does", () => {
   expect(anchorsOf("# The `a_b` flag, again\n## Limits\n### Limits")).toEqual([
     "the-a_b-flag-again",
     "limits",

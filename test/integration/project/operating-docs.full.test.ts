@@ -121,7 +121,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
     await replicasWork(flagsOf("password", files));
   });
 
-  test("the documented permissions allow flow control subjects with and without the domain and account of newer servers", async () => {
+  test("the documented NATS permissions allow flow control subjects in both the old and the new format", async () => {
     const nats = await natsWith(withPermissions(documented("nats", "password")));
     const connection = await connect({ servers: nats.url, user: "weir", pass: "change-me" });
     onTestFinished(() => connection.close());

@@ -29,7 +29,7 @@ async function proxyTo(port: number, connectTimeoutMs = 20_000) {
   return { proxy, client: new Http2Client(proxy) };
 }
 
-test("requests are shed without parsing their headers, and later ones are forwarded whole", async () => {
+test("requests are shed without parsing their headers, and later requests keep all their headers", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   const handle = vi.spyOn(RequestPath.prototype, "handle");
   const { proxy, client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
@@ -52,7 +52,7 @@ test("requests are shed without parsing their headers, and later ones are forwar
   expect(JSON.parse((await ask(99)).body).headers["x-id"]).toBe("99");
 });
 
-test("a shed request is not attributed to the host or the wrong token of an earlier one", async () => {
+test("a shed request is checked against its own host and token, not those of an earlier request", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   const tokens = {
     nameOf: (token: string) => (token === "right" ? "me" : undefined),
@@ -85,7 +85,7 @@ test.each([
       return void response.writeHead(503, { "x-weir-refused-by": "overload" }).end();
     mostOpen = Math.max(mostOpen, ++open);
     const finish = () => response.end(String(open--));
-    // Without a limit, all requests arrive although none is answered.
+    // Without a concurrency limit, all requests reach the server before any response is sent.
     if (isBusy) setTimeout(finish, 30);
     else if (held.push(finish) === 90) for (const one of held.splice(0)) one();
   });
@@ -100,7 +100,7 @@ test.each([
   await first;
 });
 
-test("an HTTP/1.1 request queued too long for a concurrency-limited HTTP/2 instance is rejected before its timeout", async () => {
+test("an HTTP/1.1 request that waits too long for an overloaded HTTP/2 instance is rejected before its timeout", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   const { port } = await startHttp2Server(echoHttp2);
   const { proxy } = await proxyTo(port, 3_600_000);
@@ -119,7 +119,7 @@ test("an HTTP/1.1 request queued too long for a concurrency-limited HTTP/2 insta
   expect(await sendRaw(proxy.port, request)).toContain("its agent is overloaded");
 });
 
-test("a connection that times out fails no waiting request while another connection carries responses", async () => {
+test("a connect timeout fails no waiting request while another connection still receives responses", async () => {
   const server = await startHttp2Server(
     ({ url }, response) => {
       if (url === "/") return void response.end("ok");
@@ -178,7 +178,7 @@ test("a request head buffered in the write batch is sent before its body and bef
   expect(await received.promise).toBe("head body last");
 });
 
-test("a stream of a shared connection is confirmed at once, and served when it is admitted", async () => {
+test("a multiplexed stream is confirmed at once, but served only when the admission queue allows it", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(AdmissionQueue.prototype, "tryStart").mockReturnValue(false);
   const enqueue = vi.spyOn(AdmissionQueue.prototype, "enqueue").mockReturnValue();

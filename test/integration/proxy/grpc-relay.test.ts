@@ -51,7 +51,7 @@ function callWith(client: EchoClient, metadata: Metadata) {
   );
 }
 
-test("a unary call is answered by its service", async () => {
+test("a unary gRPC call is relayed to the service and back", async () => {
   const server = await textServer({ unary: answerBack });
   const client = clientOf(await proxyToGrpc([server]));
   expect(await client.say("hello")).toBe("hello");
@@ -111,7 +111,7 @@ test("messages of 4 MB pass both ways, several at once on one connection", async
   expect(proxy.path.inFlight).toBe(0);
 });
 
-test("a compressed message is understood by its service", async () => {
+test("a compressed gRPC message reaches the service intact", async () => {
   const server = await textServer({ unary: answerBack });
   const client = clientOf(await proxyToGrpc([server]), {
     "grpc.default_compression_algorithm": compressionAlgorithms.gzip,

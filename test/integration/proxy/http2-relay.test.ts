@@ -90,7 +90,7 @@ test.each([
   expect(answer).toMatchObject({ status, headers, body: "" });
 });
 
-test("repeated headers stay apart, and trailers follow the body", async () => {
+test("repeated headers are not merged, and trailers follow the body", async () => {
   const proxy = await proxyTo((_request, response) => {
     response.setHeader("set-cookie", ["a=1", "b=2"]);
     response.addTrailers({ "x-sum": "42" });

@@ -117,7 +117,7 @@ test.each([
   },
 );
 
-test("headers that need more than one frame arrive", async () => {
+test("headers that span several HTTP/2 frames are relayed", async () => {
   let received = "";
   const server = await textServer({
     unary: ({ metadata }, reply) => {

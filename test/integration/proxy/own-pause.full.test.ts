@@ -38,7 +38,7 @@ test("an event loop stall in the agent while it awaits the response does not cau
 test.each([
   [false, "failure"],
   [true, "cancelled"],
-])("with isDelayed %s, a missed deadline counts as %s", async (isDelayed, outcome) => {
+])("a missed deadline of a request that the agent delayed (%s) counts as %s", async (isDelayed, outcome) => {
   const { path, port, handle, service } = await aProxy(504);
   const end = vi.spyOn(service, "end");
   path.handle = (exchange) => handle(Object.assign(exchange, { isDelayed }));

@@ -88,7 +88,7 @@ async function aFullTcpPool(
   return { proxy, services, open, first };
 }
 
-test("a TCP connection waits for a full primary, and does not go to its backup", async () => {
+test("a TCP connection waits for a primary instance at its connection limit, and does not go to the backup", async () => {
   const { proxy, services, open, first } = await aFullTcpPool([0, 1], { retryAttempts: 2 });
   const second = open("second");
   await waitUntil(() => expect(proxy.service.stats.inFlight).toBe(2));

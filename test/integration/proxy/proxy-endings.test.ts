@@ -184,7 +184,7 @@ test("an endpoint that closes after every response gets a new connection for eac
   for (let i = 0; i < 20; i++) {
     statuses.push((await sendRaw(proxy.port, `${post}Connection: close\r\n\r\nonce`)).slice(9, 12));
   }
-  // The agent learns this from the first close, so an early request may still hit a closing connection.
+  // Early requests may hit a closing connection, until the agent learns that this endpoint always closes.
   expect(statuses.slice(2).every((status) => status === "200")).toBe(true);
 });
 

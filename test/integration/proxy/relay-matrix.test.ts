@@ -132,7 +132,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     expect(isGrpc ? grpcStatusOf(result) : result.status).toBe(isGrpc ? 13 : 502);
   });
 
-  // HTTP/2 clients receive the reset code, except NO_ERROR and REFUSED_STREAM, which would suggest no harm.
+  // HTTP/2 clients get the instance's reset code, except NO_ERROR and REFUSED_STREAM, which would hide the failure.
   const resets = [
     { code: 0, passed: 2, status: 13 },
     { code: 2, passed: 2, status: 13 },

@@ -51,7 +51,7 @@ test.skipIf(!canMount())(
     await register("a", "8081");
     await register("b", "8082");
     expect((await weir("evict", "orders", "b", ...at)).code).toBe(0);
-    // The journal's last page has room for a few entries even on a full disk, so wait until a new page is needed.
+    // Wait until the journal is empty, because its last page has room for a few entries even on a full disk.
     await waitUntil("a snapshot has all of the journal", () =>
       readdirSync(stateDir).every((name) => !name.startsWith("journal-")),
     );

@@ -47,7 +47,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
     expect(await first.write("again", (revision ?? 0) + 1)).toBeUndefined();
   });
 
-  test("a lease cell lacks a quorum on the last surviving server, but not on a server without JetStream [full]", async () => {
+  test("the leader lease reports a lost NATS quorum, but not if JetStream is merely disabled [full]", async () => {
     const [first, ...others] = await natsCluster();
     if (first === undefined) throw new Error("no server");
     const [cell, plain] = [cellAt(first, 3), cellAt(await natsServer())];

@@ -195,7 +195,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     const asked = foreign.bus.request("weir.test.pull", bytes(""), 50);
     await expect(asked).rejects.toMatchObject({ reason: "timeout" });
     await waitUntil(() => expect(replies).toEqual([false]));
-    // Whatever was sent has reached the witness after these round trips.
+    // After these round trips, any reply would have reached the `witness` client.
     await flushSubscriptions(us.bus);
     await flushSubscriptions(witness.bus);
     expect(heard).toEqual([]);

@@ -201,7 +201,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     const agent = new TestAgent(other.plane, "agent-1").watch();
     server.signal("SIGSTOP");
     onTestFinished(() => server.signal("SIGCONT"));
-    // A signal takes a moment to stop a running process.
+    // Wait, because SIGSTOP takes a moment to stop the server.
     await pause(100);
     one.register("c");
     await waitUntil("it is noticed", () => !one.bus.state.isConnected);
@@ -229,7 +229,7 @@ describe.skipIf(findNatsServer() === undefined)("a skewed wall clock", () => {
     right[0]?.register("b");
     right[1]?.register("c");
     await waitForAgreement([off, ...right], ["b=r-b.1 healthy", "c=r-c.1 healthy"]);
-    // With only two clocks the later clock wins, so wait until the replica has compared all three.
+    // Wait until the replica has compared all three clocks, because with only two the later clock wins.
     await waitUntil("the first one hears both others", () => {
       const members = off.plane.admin.cluster()?.members ?? [];
       return members.filter(({ state }) => state === "alive").length === 3;

@@ -74,7 +74,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   );
 
   test(
-    "a cluster keeps a single server's revisions through a crash during migration, a damaged file, a new replica id, and the loss of all replicas but one",
+    "a single server's revisions survive migration to a cluster, and later crashes and losses of replicas",
     async () => {
       const { cwd, at, weir, start, found, ask, apply, resources } =
         await anOwnNatsClusterHarness();

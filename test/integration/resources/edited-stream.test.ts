@@ -126,7 +126,7 @@ describe.skipIf(findNatsServer() === undefined)(
       }
     });
 
-    test("the store sets max_bytes for an account that requires it, and a deleted leader bucket is recreated", async () => {
+    test("the store and the leader lease work in a NATS account that requires max_bytes, even after a bucket is deleted", async () => {
       const config =
         "accounts { A { jetstream { max_bytes_required: true }, users: [{ user: a, password: b }] } }";
       const server = await natsServer({ hasJetStream: true, config });

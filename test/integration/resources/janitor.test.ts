@@ -58,7 +58,7 @@ class ReplicaClock implements Clock {
     this.#frozenAtMs = systemClock.nowMs();
   }
 
-  /** Resumes as after SIGCONT, in the worst case: due timers run without seeing how much time has passed. */
+  /** Resumes as after SIGCONT. Simulates the worst case, in which due timers run without noticing the pause. */
   wake(): void {
     const due = this.#due;
     this.#due = [];

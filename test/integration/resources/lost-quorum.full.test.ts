@@ -49,8 +49,8 @@ describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its q
     }
   });
 
-  // In this case NATS 2.10 deletes only its local consumer. The assignment remains, and fails /healthz with "consumer
-  // not found".
+  // After such an outage, NATS 2.10 deletes only its local consumer. The consumer's assignment remains, so /healthz
+  // fails with "consumer not found".
   test("an abandoned watch consumer is removed even if its create request is repeated after the outage", async () => {
     const servers = await natsCluster();
     const store = await storeAt(split(servers, "n0").survivor);
@@ -63,7 +63,8 @@ describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its q
     await connection.flush();
     await store.close();
     for (const server of others) await server.kill();
-    // The survivor steps down within 20 s, so its request to remove the consumer (5 s after the unsubscribe) is lost.
+    // Wait until the surviving NATS server steps down (20 s), so that its request to remove the consumer, 5 s after the
+    // unsubscribe, is lost.
     await delay(22_000);
     interest.unsubscribe();
     await delay(8_000);

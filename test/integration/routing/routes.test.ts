@@ -200,7 +200,7 @@ test("a session stays on its instance in a traffic split, until its version's we
 });
 
 test.each(WAYS)(
-  "%s stays on its first version through the visitor cookie (%s instances) [full]",
+  "the visitor cookie keeps %s on its first version of a traffic split (%s instances) [full]",
   async (client, protocol) => {
     const mesh = await aRoutedMesh(protocol);
     for (const id of ["v1", "v2"]) await mesh.instance(id);
@@ -217,7 +217,7 @@ test.each(WAYS)(
   },
 );
 
-test("a session stays at a replaced version for sessionDrain, unless a rule selects another version [full]", async () => {
+test("a session stays on a retired version for the sessionDrain period, unless a rule selects another version [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const policy = "policy: adaptive?session=header:x-session&sessionDrain=1h";
@@ -236,7 +236,7 @@ test("a session stays at a replaced version for sessionDrain, unless a rule sele
   expect(await bodyOf("/beta", { headers })).toBe("v2");
 });
 
-test("the first POST reaches a fallback service after a dozen dead instances", async () => {
+test("even the first POST reaches a fallback service when a dozen instances are dead", async () => {
   const mesh = await aRoutedMesh();
   for (let i = 0; i < 12; i++) await mesh.register(`dead-${i}`, await freePort(), {});
   await mesh.instance("spare", "fallback");

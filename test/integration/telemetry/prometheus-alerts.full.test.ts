@@ -187,7 +187,7 @@ const WITH_CONSEQUENCES: Readonly<Record<string, Readonly<Record<string, string>
 
 /** Faults of services that export only some of the series, keyed by the alert that should fire. */
 const WITH_FEWER_SERIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  // The service's replica has not been upgraded yet.
+  // The service's replica runs an older release.
   WeirServiceFailing: {
     'weir_service_instances{instance="b",service="old",state="healthy"}': "1",
     'weir_service_requests_total{instance="b",service="old",code_class="failure"}': "+60",

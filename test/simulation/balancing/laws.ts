@@ -46,7 +46,7 @@ export const sharesFollowWeights: BalancingLaw = (seed, policy) => {
   const fleet = generateFleet(seed);
   const lightest = fleet.weights.indexOf(Math.min(...fleet.weights));
   const record = runFleet(fleet, policy, { requests: requestsFor(fleet, lightest, 400) });
-  // With `routes`, about 20 of 400 requests cause most of the load, so a load-aware policy's shares vary more.
+  // With mixed request costs, about 20 of 400 requests cause most of the load, so traffic shares vary more.
   const tolerance = fleet.sizes === "routes" ? 1 / 3 : 0.2;
   const wrong = fleet.weights
     .map((_, instance) => relativeTrafficShare(fleet, record, instance))
@@ -180,7 +180,7 @@ function worseThanRoundRobin(
   const [own, simple] = [figuresOf(policy), figuresOf("weighted_round_robin")];
   const ratio = own.p99Ms / simple.p99Ms;
   const moreErrors = own.errorsPercent - simple.errorsPercent;
-  // If round robin fails over 1 % more of the requests, its p99 is not comparable and the policy passes.
+  // If round robin's error rate is over 1 point higher, its p99 is not comparable and the policy passes.
   if (moreErrors < -1 || (ratio <= 1.1 && moreErrors <= 1)) return undefined;
   return `p99 ${ratio.toFixed(2)} times, errors ${moreErrors.toFixed(1)} points more`;
 }

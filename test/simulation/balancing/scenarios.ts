@@ -113,7 +113,7 @@ export const MAIN_SCENARIOS = {
   antagonists,
   black_hole: { ...equal, fault: "fails" },
   cold_restart: { ...equal, restarted: 5 },
-  /** Each client sends two requests a second, so its reports are old. */
+  /** Each client sends only two requests a second, so the load reports that it has are stale. */
   many_clients: {
     ...equal,
     clients: 200,

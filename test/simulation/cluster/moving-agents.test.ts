@@ -26,7 +26,7 @@ function join(network: FakeBusNetwork, a: string, b: string): void {
   network.link(b, a).isCut = false;
 }
 
-test("an update sent to agents immediately has a position that covers changes not yet replicated", async () => {
+test("an urgent update's replication position covers changes that are not replicated yet", async () => {
   const cluster = new FakeCluster();
   cluster.network.everyLink({ delayMs: [0, 0] });
   const one = cluster.replica("one");
@@ -53,7 +53,7 @@ test("an update sent to agents immediately has a position that covers changes no
   expect(toldForGood(moved)).toContain("+b:");
 });
 
-test("a replica that learns of a registration and its move to another owner together keeps the instance", async () => {
+test("a replica keeps an instance when it learns of the registration and an owner change at the same time", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -154,7 +154,7 @@ test("a partitioned replica sends no settled update until it has received the ch
   expect(agent.updates.at(-1)).toMatchObject({ settled: true });
 });
 
-test("records copied from a peer do not count as more complete than the peer's own state", async () => {
+test("a replica that copies incomplete records from a peer does not consider itself caught up", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -185,7 +185,7 @@ test("records copied from a peer do not count as more complete than the peer's o
   expect(toldForGood(moved)).toContain("+a:");
 });
 
-test("a partitioned replica publishes the version of a process that registers again unchanged", async () => {
+test("a partitioned replica publishes a new content version when a process registers again unchanged", async () => {
   const cluster = new FakeCluster();
   const one = cluster.replica("one");
   cluster.replica("two");

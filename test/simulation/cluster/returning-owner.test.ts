@@ -135,7 +135,7 @@ test("a deregistration just before a replica loses its state still reaches the p
   expect(views(again, two, three)).toEqual(new Set(["gone"]));
 });
 
-test("an outdated attachment that only a restarted replica remembers is treated as ownerless and removed", async () => {
+test("an outdated attachment that a replica restores from an old disk is removed", async () => {
   const cluster = new FakeCluster();
   const one = cluster.replica("one");
   const two = cluster.replica("two");
@@ -152,7 +152,7 @@ test("an outdated attachment that only a restarted replica remembers is treated 
   await cluster.pass(1_000);
   expect(views(two)).toEqual(new Set(["3+0@one"]));
   cluster.network.kill("one");
-  // Simulates a restart from an old disk: the replica knows neither the end of this attachment nor its successor.
+  // Simulates a restart from an old disk: the replica knows only generation 2, not its expiry or generation 3.
   const again = cluster.replica("one", "again");
   register(again, 2);
   cluster.refused.add("10.0.0.1:8081");

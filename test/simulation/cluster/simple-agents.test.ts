@@ -68,7 +68,7 @@ async function settledPair() {
   return { cluster, one, two };
 }
 
-test("a lagging replica rejects an agent's cursor but counts the agent for drains, and accepts it after catching up", async () => {
+test("a lagging replica rejects a simple-mode agent until it catches up, but counts the agent for drains", async () => {
   const { cluster, one, two } = await settledPair();
   const first = simpleAgent(one);
   cluster.network.partition(["one"], ["two"]);
@@ -94,7 +94,7 @@ test("a lagging replica rejects an agent's cursor but counts the agent for drain
   expect(moved).toMatchObject({ lists: ["b"], error: "" });
 });
 
-test("a replica accepts a cursor after waiting 30 s for changes that never arrive", async () => {
+test("a replica serves a simple-mode agent after waiting 30 s for changes that never arrive", async () => {
   const { cluster, one } = await settledPair();
   const lost = simpleAgent(one).cursor.map((position) => ({ ...position, sequence: 99 }));
   const early = simpleAgent(one, lost);
@@ -104,7 +104,7 @@ test("a replica accepts a cursor after waiting 30 s for changes that never arriv
   expect([early.lists, late.lists]).toEqual([[], ["ab"]]);
 });
 
-test("the majority accepts a cursor of a replica that has been silent for 30 s", async () => {
+test("the majority serves a simple-mode agent that comes from a replica that has been silent for 30 s", async () => {
   const { cluster, one, two } = await settledPair();
   cluster.replica("three");
   await cluster.pass(5_000, 100);
@@ -117,7 +117,7 @@ test("the majority accepts a cursor of a replica that has been silent for 30 s",
   expect(moved.lists).toEqual(["ab"]);
 });
 
-test("a drain waits until a simple agent acknowledges the endpoint list and finishes its in-flight requests", async () => {
+test("a drain waits until an agent in simple mode acknowledges the endpoint list and finishes its requests", async () => {
   const { cluster, one } = await settledPair();
   const agent = simpleAgent(one);
   const pending = async (id: string) => {
@@ -138,7 +138,7 @@ test("a drain waits until a simple agent acknowledges the endpoint list and fini
   expect(await pending("b")).toEqual(["last-endpoint"]);
 });
 
-test("a simple agent's endpoint list is filtered by metadata", async () => {
+test("the endpoint list of an agent in simple mode is filtered by metadata", async () => {
   const { one } = await settledPair();
   expect(simpleAgent(one, undefined, new Map([["zone", "x"]])).lists).toEqual(["b"]);
 });

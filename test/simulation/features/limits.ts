@@ -114,7 +114,7 @@ function noteReports(world: World, { watches }: ControlPlane, callers: readonly 
   };
 }
 
-/** Checks that no agent gets the share of another agent that keeps reporting, even across partitions. */
+/** Checks that no agent takes the rate limit share of an agent that keeps reporting, even during a partition. */
 function checkExcess(world: World, callers: readonly Caller[]): void {
   const { nowMs } = world.timeline;
   for (const caller of callers) {

@@ -18,7 +18,7 @@ const RESOLUTION_MS = 10;
 export const PROCESS_ORDER: Feature<"redeploy" | "slow_bus" | "moved_client"> = {
   name: "process-order",
   isIn: (seed) => seed % 5 === 1,
-  // After these a replica cannot know when a process first registered.
+  // After these faults, a replica cannot know when a process first registered.
   excludes: ["clock_step", "lost_disk"],
   steps: { redeploy: 40, slow_bus: 4, moved_client: 30 },
   faults: ["slow_bus", "moved_client"],
@@ -98,7 +98,7 @@ function checkSupersessions(
       if (reason !== "superseded" || silent.has(entry.life) || !entry.isRunning()) return;
       // An evicted process has no right to the id, even at replicas that have not received the eviction.
       if (entry.isEvicted) return;
-      // A later process superseded it at another replica, and those updates may arrive here out of order.
+      // A later process superseded this one at another replica, and the updates may arrive here out of order.
       if (world.ledger.rivalsOf(entry).some((rival) => isEarlier(entry, rival))) {
         silent.add(entry.life);
         return;

@@ -14,10 +14,10 @@ import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
 import { replicaKnowsPeer } from "./known-replicas.ts";
 
-/** The longest stay at an isolated replica: 8 s to detect, 10 s for clients to leave, 5 s to disconnect them. */
+/** How long a client may stay at an isolated replica: 8 s to detect, 10 s to leave, 5 s to be disconnected. */
 const FIRST_STAY_MS = 30_000;
 
-/** The longest stay at an isolated replica for a client that keeps returning, as all replicas may be isolated. */
+/** How long a returning client may stay at an isolated replica. Longer, because all replicas may be isolated. */
 const LONGEST_STAY_MS = 330_000;
 
 /** A replica that has been out of contact for this long has disconnected its clients. */

@@ -133,7 +133,7 @@ function whyWrong(world: World, program: RegistryProgram): string | undefined {
   const key = serviceKey("default", protocol.service);
   // A program that sends no reports never learns that its registration was lost, or removed after failed probes.
   const mayBeLost = protocol.report === undefined && (mayHaveLostDisk(world) || !life?.isSteady);
-  // Reports carry only the id, and a replica may have misordered or forgotten the processes that shared that id.
+  // Reports carry only the instance id, and a replica may have misordered or forgotten that id's processes.
   const isTwin = lives.some((one) => one.id === life?.id && one !== life);
   const hadWrongClock = world.fired.has("clock_step") || world.fired.has("wrong_clock_boot");
   if (isTwin && (hadWrongClock || mayHaveLostDisk(world))) return undefined;

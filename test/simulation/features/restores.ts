@@ -49,7 +49,7 @@ export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"
         },
         store_repair: repair,
       },
-      // Agents keep resources that the restore has lost for this long.
+      // After a restore, agents keep the lost resources for this long.
       moreTimeMs: HOLD_MS,
       heal() {
         world.timeline.after(REPAIR_EVERY_MS, function again() {
@@ -62,7 +62,7 @@ export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"
 };
 
 /**
- * Repairs the store at a replica that reports a replaced stream. That replica's resources must then stay in effect.
+ * Repairs the store at a replica that reports a replaced stream, and expects that replica's resources to survive.
  * @returns the replica's process, if any
  */
 function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined {
@@ -71,7 +71,7 @@ function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined 
     ({ plane, process }) =>
       process.isRunning && plane?.admin.policyStore.problemKind === "replaced",
   );
-  // Prefer the replica that rejects the stream: the others may raise the alarm only because they differ from it.
+  // Prefer the replica that rejects the stream. Other replicas may raise the alarm only because their state differs.
   const distrusts = alarmed.find(
     ({ plane }) => plane?.resources.store.state.problemKind === "replaced",
   );
@@ -88,7 +88,7 @@ function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined 
     try {
       await store.shared?.repair();
     } catch (error) {
-      // The restored resources leave no room for the reserve, so add storage as the error message advises.
+      // The restored resources leave no spare storage, so add storage as the error message advises.
       if (/storage is used up/.test(String(error))) jetStreamOf(world).capacityBytes *= 1.1;
       throw error;
     } finally {

@@ -26,7 +26,7 @@ const versionsIn = ({ retired = [] }: RolloutSpec): string[] =>
 export class RolloutInvariants {
   readonly #world: World;
   readonly #service: ServiceKey;
-  /** Another service, whose rule names a subset that holds all instances. */
+  /** The rules of a second service that routes to the rolled-out service, through a subset with all its instances. */
   readonly #edge: ServiceRules;
   /** When any replica last listed a healthy instance, by version. */
   readonly #healthyAtMs = new Map<string, number>();
