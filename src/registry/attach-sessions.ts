@@ -16,8 +16,8 @@ import { drainingError } from "./registry-errors.ts";
 export const MAX_SESSIONS = 20_000;
 
 /**
- * How long this replica renews the leases of a redirected client, because the shortest lease is only 3 s. Allows for a
- * 5 s attempt at an unreachable replica, and for the next attempt.
+ * How long this replica keeps renewing the leases of a client that it has redirected, because a lease may be only 3 s.
+ * This covers a 5 s attempt at an unreachable replica, and the next attempt.
  */
 export const MOVE_GRACE_MS = 7_000;
 

@@ -20,10 +20,7 @@ export interface LateDeregistration {
   end(record: InstanceRecord, atHlc: number): void;
 }
 
-/**
- * Remembers deregistrations by name while a replica is unreachable, and applies them to older registrations that arrive
- * later.
- */
+/** Remembers deregistrations while a replica is unreachable, and applies them to older registrations that arrive later. */
 export class LateDeregistrations {
   readonly #clock: Clock;
   readonly #contact: Pick<Contact, "hearsEveryone">;

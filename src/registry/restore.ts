@@ -83,7 +83,7 @@ function restoreInstances(
     if (known === undefined) groups.set(leaseMs, group);
     registry.merge(key, id, [processFromSnapshotRecord(registry.self, saved)], time, group);
     const record = registry.find({ service: key, instanceId: id, registrationId });
-    // The journal may be older than the snapshot.
+    // Keep the later time, because a journal entry may be older than the snapshot.
     if (
       record !== undefined &&
       (saved.repeatedHlc ?? 0) > (registry.dates.lastRepeated(record) ?? 0)

@@ -21,7 +21,7 @@ export function savedRecord({ unowned, dates }: Registry, record: InstanceRecord
     operatorRevision: record.operatorRevision,
     isDraining: record.isDraining,
     ...(record.adoption > 0 && { adoption: record.adoption }),
-    // Omit a guess's revision: the guess flag is not saved, so the restored state would differ under the same revision.
+    // Omit a guess's revision. The guess flag is not saved, so two different states would have the same revision.
     ...(!isGuess(record.process.attachment) && { written: { epoch: owner.epoch, revision } }),
     ...(unowned.has(record) && { isUnowned: true }),
     ...(repeatedHlc !== undefined && { repeatedHlc }),

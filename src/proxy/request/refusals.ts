@@ -20,7 +20,7 @@ export function unroutedResponse(
   isAtLocalPort: boolean,
 ): [status: number, ReasonFlag, message: string] {
   const { host, path, isForAnyHost } = exchange;
-  // Not 404, which the program would mistake for a response from the requested host.
+  // Uses 502, because the calling program would mistake a 404 for a response from the requested host.
   if (isForAnyHost === true && !isAtLocalPort) return [502, "NR", outsideMesh(host)];
   if (isAtLocalPort || isRefusedHost(routes, host, path)) return [403, "BR", foreignHost(host)];
   return [404, "NR", noRoute(exchange)];

@@ -78,7 +78,7 @@ export interface RequestPathOptions {
   readonly outside?: OutsideHosts | undefined;
   /** Detects host names that are mesh services although no setting declares them. Default: no detection. */
   readonly undeclared?: UndeclaredNames | undefined;
-  /** Default: no filters are applied, and guarded rules fail. */
+  /** Default: no filters are applied, and rules that require one fail. */
   readonly filters?: FilterOptions | undefined;
 }
 
@@ -193,7 +193,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     return this.#table.lookup(namespace, service)?.rules;
   }
 
-  /** Handles a request on a public port, where only the Route's rules forward. @param route or a direct response */
+  /** Handles a request on a public port, which forwards only by a Route's rules. @param route may be a direct response */
   handleAtEdge(exchange: Exchange, route: RouteMatch | OwnResponse): void {
     const nowMs = this.clock.nowMs();
     this.#inFlight += 1;
@@ -269,7 +269,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const found =
       this.#table.lookup(namespace, service) ??
       (await this.#table.waitFor(namespace, service, SERVICE_WAIT_MS));
-    // HTTP for unknown services: HTTP clients show the error message, while most hide why a tunnel was refused.
+    // Unknown services default to HTTP, because clients show an HTTP error, but most hide why a tunnel was refused.
     return (found && portForNewConnection(found, route.destination)?.protocol) ?? fallback;
   }
 
@@ -277,7 +277,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     return matchHost(this.#routes, host) === undefined && this.#undeclared?.hasLeft(host) === true;
   }
 
-  /** Whether a request may leave the mesh. Precedes path prefixes, which do not apply to forward-proxy requests. */
+  /** Whether a request may leave the mesh. Checked before path prefixes, which do not apply to forward-proxy requests. */
   #mayLeave({ host, clientAddress }: Exchange): boolean {
     if (this.#outside === undefined || matchHost(this.#routes, host) !== undefined) return false;
     return THIS_MACHINE.trusts(clientAddress);

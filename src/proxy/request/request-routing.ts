@@ -10,7 +10,7 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { Router } from "./router.ts";
 
-/** Exists only for requests to services that have rules. */
+/** The routing state of one request to a service that has rules. */
 export class RequestRouting<Request extends RouteRequest> {
   decision: Decision;
   readonly #router: Router<Request>;
@@ -99,7 +99,7 @@ export class RequestRouting<Request extends RouteRequest> {
       avoided,
     );
     const service = router.serviceOf(next.backend.service, called);
-    // Avoid the whole-service backend while a rule's backend is healthy: it includes versions that get no traffic.
+    // Prefer a healthy backend of the rule to the whole service, which includes versions that should get no traffic.
     const isWorse = next.backend === next.rules.whole && this.#hasHealthy();
     const isResponse = (next.redirect ?? next.backend.status) !== undefined;
     if (service === undefined || isResponse || isWorse) return undefined;
@@ -118,7 +118,7 @@ export class RequestRouting<Request extends RouteRequest> {
       this.service?.replacedSessions?.keepsSessions(endpoint.id, nowMs)
     ) {
       const successor = own.find((one) => selectsWithoutRollout(one, endpoint.metadata));
-      // A retry goes to the successor, but the route statistics must not count the request for the new version.
+      // Retries use the new version's backend. It is renamed so that this request does not count for the new version.
       backend = successor && { ...successor, name: rules.whole.name };
     }
     if (backend !== undefined) this.decision = { ...this.decision, backend };

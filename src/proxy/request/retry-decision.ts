@@ -10,7 +10,7 @@ export interface RetrySituation {
   readonly exchange: Exchange;
   readonly service: UpstreamService;
   readonly routing: RequestRouting<Exchange> | undefined;
-  /** Includes the latest attempt. */
+  /** The number of attempts so far, including the latest. */
   readonly attempts: number;
   readonly tried: readonly EndpointLoad[];
   /** Whether the request's destination is one specific instance. */

@@ -57,7 +57,7 @@ test.each([
   { conditions: [], hasRoute: false, isService: false },
   { conditions: [], hasRoute: true, isService: true },
 ])(
-  "in a pod, a Service with instances $conditions and a Route ($hasRoute) is in the mesh: $isService",
+  "in a pod, a Service (instance conditions: $conditions, has a Route: $hasRoute) counts as a mesh service: $isService",
   async ({ conditions, hasRoute, isService }) => {
     const loads = conditions.map((one) => ({
       endpoint: { metadata: new Map([["kubernetes.condition", one]]) },

@@ -76,7 +76,7 @@ export class TunnelConnection implements ClientRelay {
     return this.#phase === "listening" && this.#heard.length === 0;
   }
 
-  /** Looks up the service's protocol again. It is unknown until an instance exists, and the client may await a greeting. */
+  /** Looks up the protocol again, as it is unknown until an instance exists. A TCP client may be awaiting a greeting. */
   #askAgain(): void {
     const fallback = this.#waitedMs < FIRST_INSTANCE_TIMEOUT_MS ? "http1" : "tcp";
     this.#context.handler.protocolOf(this.#tunnel.host, fallback).then(

@@ -62,7 +62,7 @@ export function accessRecordFields(exchange: Exchange, { outcome, cause }: Reque
 /** Added to the flags of a request that was tried more than once. */
 const RETRIED = "RX";
 
-/** Comma-separated; `""` if there are none. */
+/** Returns the flags separated by commas; `""` if there are none. */
 export function flagsOf({ reason, attempts }: AccessRecord): string {
   const flags = reason === undefined ? [] : [reason as string];
   if (attempts > 1) flags.push(RETRIED);

@@ -124,7 +124,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
   sent(): void {
     if (this.#stream?.isHolding !== false) return;
     this.user?.drained();
-    // Deferred, because the stream closes only after this call if these were its last bytes.
+    // Deferred, because if these were the stream's last bytes, it closes only after this call returns.
     if (this.#isWebSocket && this.#hasEnded) queueMicrotask(() => this.#closeWebSocket());
   }
 
@@ -155,7 +155,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
       this.#stream?.headers(responseBlock(parseEndToEndHeaders(body.trailers)), true);
   }
 
-  /** Closes the carrier and returns `false` on a `fault`, the protocol error in the latest response part (`""` if none). */
+  /** Closes the carrier and returns `false` if the latest response part has a protocol error. @param fault `""` if none */
   #accepts(fault: string, isEnd: boolean): boolean {
     if (fault === "") this.#hasEnded = isEnd;
     else this.#close(new Error(fault));
@@ -187,10 +187,10 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
   #finish(trailers: Buffer | undefined): void {
     if (this.#lastPiece !== undefined) this.#pass(this.#lastPiece);
     if (this.#isChunked) this.#pass(lastChunk(trailers));
-    // Only a WebSocket ends the connection. Otherwise it stays usable while the rest of the request arrives.
+    // Only a WebSocket closes the connection here. Other connections stay open for the rest of the request body.
     if (!this.#isWebSocket) return;
     this.user?.endpointEnded();
-    // Deferred, because the stream closes only after this call if the client has ended its side.
+    // Deferred, because if the client has already ended its side, the stream closes only after this call returns.
     queueMicrotask(() => this.#closeWebSocket());
   }
 

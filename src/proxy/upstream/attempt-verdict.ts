@@ -98,7 +98,7 @@ export function verdictOnFailure(
   }
   if (!mayBeDeadlineMiss(end, status)) {
     if (foundNoRoom(attempt, load, timeouts)) return "serving";
-    // A full pool proves nothing, because a slow service also fills it. The pending requests reveal a hang.
+    // A full pool proves nothing, because a slow service also fills it. If the endpoint hangs, open requests time out.
     return end === "pool-full" ? "unknown" : undefined;
   }
   const { shedAtMs, succeededAtMs, endpoint } = load;

@@ -122,7 +122,7 @@ export interface ChannelService {
 
   whyEmpty(): string;
 
-  /** Monotonic. */
+  /** Returns the monotonic time. */
   nowMs(): number;
 
   /** Unsubscribes. Calls in flight still report their end to their endpoint. */

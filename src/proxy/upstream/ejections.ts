@@ -16,7 +16,7 @@ import type { UpstreamService } from "./upstream-service.ts";
 /** Rate-limits the probes of a suspected endpoint, because every request to a slow service raises a suspicion. */
 const SUSPICION_INTERVAL_MS = 5_000;
 
-/** A health check detects a dead application within this time, even with three checks that are 15 s apart. */
+/** How long to wait for a trial request. Long enough for three health checks, 15 s apart, to detect a dead application. */
 export const HEALTH_PROOF_MS = 60_000;
 
 export interface EjectionsDependencies {
@@ -37,7 +37,7 @@ export interface SuspectEndpoint {
 }
 
 interface History {
-  /** Consecutive failures only. */
+  /** The number of consecutive failures. */
   failures: number;
   /** When the endpoint last became reachable; -Infinity if never. */
   returnedAtMs: number;
@@ -90,7 +90,7 @@ export class Ejections {
       this.#return(suspect);
   }
 
-  /** Also prevents new timers and probes. */
+  /** Cancels all timers and probes, and prevents new ones. */
   stop(): void {
     this.#isStopped = true;
     for (const timers of [this.#pending, this.#awaitedTrials]) {
@@ -137,7 +137,8 @@ export class Ejections {
     const { connectTimeoutMs } = service.settings;
     const beganAtMs = clock.nowMs();
     const probe = { kind: "tcp", host: address.value, port } as const;
-    // Probe through a tunnel: a standby's clients may never reconnect, so failback cannot wait for a trial request.
+    // Probe the application through a tunnel. No trial request may come, because a backup's clients keep their
+    // connections.
     const isTunnel = load.isUnreachable && traffic === "tcp" && target.tls?.kind === "mesh";
     const tunnel = isTunnel ? tunnelProber?.(target, connectTimeoutMs, abort.signal) : undefined;
     const reachesApplication = tunnel !== undefined || !isBehindAgent(load.endpoint);
@@ -182,16 +183,16 @@ export class Ejections {
     if (isProven) service.restore(load);
     else this.#offerTrial(suspect);
     if (!wereAllEjected) return;
-    // This agent's network was probably at fault. Probe the other endpoints, so that one does not get all requests.
+    // All were ejected, so the local network probably failed. Probe the rest now, or one endpoint gets all requests.
     for (const other of service.loads) {
       if (other.isUnreachable) this.#probe({ service, load: other, traffic });
     }
   }
 
   /**
-   * Offers an endpoint a trial request. Clients with long-lived connections to a backup never send one, so after a
-   * timeout a passing health check counts instead. This happens once per outage, so that a missing health check cannot
-   * cause repeated failbacks.
+   * Offers an endpoint a trial request. If clients keep long-lived connections to a backup, no request comes. After a
+   * timeout, a passing health check then restores the endpoint. This is allowed once per outage, so that an endpoint
+   * without a real health check cannot cause repeated failbacks.
    */
   #offerTrial({ service, load }: SuspectEndpoint): void {
     const { clock } = this.#deps;

@@ -31,7 +31,7 @@ export class EndpointChoice {
     const levels = limit === undefined ? all : withSubsets(all, limit);
     this.#loads = loads;
     this.#usable = undefined;
-    // `flatMap` copies one item at a time.
+    // Uses `concat`, because `flatMap` is slower: it copies one item at a time.
     this.candidates = ([] as EndpointLoad[]).concat(...levels.map((level) => level.loads));
     this.#isHealthy = this.candidates.some(isUsable);
     this.#picker = this.policies.update(levels);
@@ -57,7 +57,7 @@ export class EndpointChoice {
   ): EndpointLoad | undefined {
     if (tried.length === 0) return this.#picker.pick(nowMs, random, key);
     for (let draw = 1; draw <= MAX_REDRAWS; draw++) {
-      // A hashing policy picks another endpoint only for another key.
+      // Vary the key, because a hashing policy always picks the same endpoint for the same key.
       const load = this.#picker.pick(nowMs, random, mix32(key + tried.length * MAX_REDRAWS + draw));
       if (load === undefined || !tried.includes(load)) return load;
     }

@@ -132,7 +132,7 @@ test("connections survive a re-registration of the same instance, and close when
   expect(plain.cut).toEqual(["master"]);
 });
 
-test("a failback gives calls a grace period, and marks only unpinned attempts as cut", () => {
+test("a failback aborts calls after a grace period, but not attempts that are pinned to the instance", () => {
   const { clock, has, load } = database(BOTH, [BACKUP]);
   const broken: string[] = [];
   const short = () => void broken.push("short");
@@ -152,7 +152,7 @@ test.each([
   { outcome: "success", cut: ["backup"] },
   { outcome: "failure", cut: [] },
 ] as const)(
-  "a failback waits for a trial request to the master: $outcome closes the connections to $cut",
+  "when the trial request to a recovered primary ends in $outcome, the connections to $cut are closed",
   ({ outcome, cut }) => {
     const { service, load, clock, ...db } = database(BOTH, [MASTER, BACKUP]);
     service.eject(load, { why: "refused", sinceMs: 0 });

@@ -44,13 +44,13 @@ test.each([
   ["takes that of an earlier release, which sends no position", WITHOUT_POSITION, OTHER, 6],
   ["takes that of a new store", record(1, { store: 2 }), OTHER, 1],
   ["goes back with its own replica", record(4), EPOCH, 4],
-])("for resource revisions, an agent %s", (_, update, epoch, expected) => {
+])("when a replica sends a resource revision, an agent %s", (_, update, epoch, expected) => {
   const { table, revision } = anAgent();
   table.apply(update, epoch);
   expect(revision()).toBe(expected);
 });
 
-test("an agent accepts an older resource revision if the replica does not catch up within the hold time", () => {
+test("an agent accepts an older resource revision if the replica does not catch up within two minutes", () => {
   const { table, clock, revision } = anAgent();
   table.apply(record(3), OTHER);
   clock.advance(HOLD_MS - 1);

@@ -38,7 +38,7 @@ export class ResourceRollbackGuard<Entry extends ServiceRecord> {
   }
 }
 
-/** A record without a position counts as older if it has no resources. With resources, it is from an earlier release. */
+/** Without a position, a record counts as older only if it has no resources. Otherwise an earlier release sent it. */
 function isOlder(content: RecordContent, own?: ResourcesPosition): boolean {
   const { resourcesPosition: offered, resources = [] } = content;
   if (own === undefined) return false;

@@ -21,10 +21,10 @@ const USUAL_SHARE = 0.1;
 /** The initial backoff step: the first ejection lasts 4 s, as failing programs recover more slowly than starting ones. */
 const FIRST_STEP = 2;
 
-/** One request in this many may be a trial. An endpoint that has waited the longest ejection time is exempt. */
+/** One request in this many may be a trial. An endpoint that has waited for the maximum ejection time always gets one. */
 export const REQUESTS_PER_TRIAL = 100;
 
-/** Agents need no jitter, because each has seen different requests fail. */
+/** No jitter is needed, because each agent sees failures at different times. */
 const NO_JITTER = (): number => 0;
 
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -121,7 +121,7 @@ export class Outliers {
     this.#service.restore(load);
   }
 
-  /** Ejects the endpoint again for the duration of its trial, because it may hang. A failed trial needs no handling. */
+  /** Ejects the endpoint again while its trial request runs, in case it hangs. If the trial fails, it stays ejected. */
   trialBegan(load: EndpointLoad, nowMs: number): void {
     const history = this.#historyOf(load);
     history.ejections += 1;

@@ -19,7 +19,6 @@ export interface CalledService {
   endpointOf(load: EndpointLoad): BalancedEndpoint | undefined;
 }
 
-/** The channel's endpoints are all `BalancedEndpoint`s. */
 export class RoutedCall implements CallRoute {
   readonly #decide: () => RequestRouting<OwnRequest>;
   #isUndecided: boolean;

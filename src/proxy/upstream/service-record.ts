@@ -30,8 +30,8 @@ export type RecordContent = Partial<
 >;
 
 /**
- * Whether this agent's record was deleted before the replica started. A replica sends a service's record before its
- * endpoints, so settled endpoints without a preceding record mean that the replica never had one.
+ * Whether the agent's cached service record was deleted before the replica started. A replica sends a service's record
+ * before its endpoints, so settled endpoints without a record mean that the replica has none.
  */
 export function isServiceRecordDeleted(
   record: ServiceRecord,

@@ -171,7 +171,7 @@ export class UpstreamService {
     const known = this.#subsets.get(subset);
     if (known?.version === this.#whole.version) return known;
     const choice = known ?? this.#newChoice();
-    // A subset never falls back to a draining endpoint: a drain counts as safe if the service has another endpoint.
+    // A subset excludes draining endpoints, because a drain completes as soon as the service has any other endpoint.
     const loads = this.#allowed().filter(
       ({ endpoint }) => endpoint.state !== "draining" && isInSubset(endpoint.metadata, subset),
     );
@@ -335,7 +335,7 @@ export class UpstreamService {
     return this.#whole.policies.readsReports;
   }
 
-  /** Call before `end`. */
+  /** Records the load report from a response. Call it before `end`. */
   reported(load: EndpointLoad, report: LoadReport, nowMs: number, choice = this.#whole): void {
     choice.policies.reported(load, report, nowMs);
   }

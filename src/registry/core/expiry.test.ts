@@ -53,7 +53,7 @@ beforeEach(() => fleet(100));
 
 describe("imported pods whose controller is down", () => {
   test.each([2, 60])(
-    "%i of 100 imported pods stay as suspects without their controller, and do not block other expiries",
+    "without their controller, %i of 100 imported pods are kept as suspect, and other instances still expire",
     (count) => {
       fleet(100, 100, count);
       run(1_000, 900_000, count + 1);
@@ -79,7 +79,7 @@ describe("expiry while a replica is unreachable", () => {
     return expireDue(registry, guard, time, { isAttached: () => isAttached });
   };
 
-  test("a disconnected client's registration becomes unowned until its port is closed", () => {
+  test("while a replica is unreachable, a disconnected client's registration is kept until its port is closed", () => {
     expect(round(15_000, false)).toEqual({ silent: 0, refused: 0, replaced: 0 });
     const [record] = registry.unowned.group.members();
     expect(record).toMatchObject({ id: "i0", isSuspect: true });
@@ -92,7 +92,7 @@ describe("expiry while a replica is unreachable", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("an unowned registration expires when its machine responds to no probe for 30 s", () => {
+  test("a registration without a connected client expires when its machine responds to no probe for 30 s", () => {
     round(15_000, false);
     const { unowned } = registry;
     for (const record of unowned.group.members()) {
@@ -106,7 +106,7 @@ describe("expiry while a replica is unreachable", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("unreachable unowned registrations are kept when there are many of them", () => {
+  test("registrations without a connected client are kept if many of them are unreachable at once", () => {
     fleet(100, 50);
     const { unowned } = registry;
     for (const record of sessions.slice(0, 16).flatMap((group) => group.members())) {
@@ -207,7 +207,7 @@ describe("a pause of this process", () => {
     },
   );
 
-  test("rearmAll restarts every lease after a pause", () => {
+  test("restarting the leases after a pause gives every instance a full lease", () => {
     run(0, 5_000, 100);
     rearmAll(registry, 500_000);
     expireDue(registry, guard, { nowMs: 514_000, wallMs: 0 });

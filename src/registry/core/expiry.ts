@@ -10,10 +10,10 @@ export const EXPIRY_INTERVAL_MS = 1_000;
 /** A longer gap between expiry rounds means that this process was paused, rather than that clients went silent. */
 const MAX_GAP_MS = 3 * EXPIRY_INTERVAL_MS;
 
-/** How long imported pods outlive their controller: enough to repair it, before too many addresses are reused. */
+/** How long imported pods are kept without their controller: time to repair it, before many addresses are reused. */
 const IMPORTED_KEPT_MS = 86_400_000;
 
-/** Suspends expiry by silence while a replica is unreachable: a silent client may be connected there. */
+/** Suspends the expiry of silent clients' leases while a replica is unreachable, as they may be connected there. */
 export interface ExpiryHold {
   /** Whether the Attach session is still open at this replica. */
   readonly isAttached: (sessionId: string) => boolean;
@@ -96,8 +96,8 @@ export function expireDue(
 }
 
 /**
- * Marks a silent registration suspect instead of removing it. Its client may be connected to an unreachable
- * replica, so without a session here it becomes unowned until its client reconnects or its port is closed.
+ * Marks a silent registration as suspect instead of removing it, because its client may use an unreachable replica.
+ * Without a session here, the registration becomes unowned until the client reconnects or its port is closed.
  */
 function suspend(
   registry: Registry,

@@ -47,7 +47,7 @@ export function reclaimFromGuess(
   return { ...guess, attachment: { ...process.attachment, adoption, owner: self, revision: 0 } };
 }
 
-/** Returns a third replica's state without its guess about an instance whose owner is still reachable. */
+/** Removes a peer's guess from the state that the peer sent, for an instance whose owner is still reachable. */
 export function withoutGuess(record: InstanceRecord, theirs: InstanceState): InstanceState {
   const { registrationId, attachment, end } = record.process;
   if (isGuess(attachment)) return theirs;

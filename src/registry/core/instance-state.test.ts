@@ -110,7 +110,7 @@ describe("two processes with the same instance id", () => {
 });
 
 describe("merging the states of one process", () => {
-  test("the latest attachment wins, and an attachment newer than the end revives the process", () => {
+  test("an attachment revives an expired process only if it is newer than the expiry", () => {
     const end = { generation: 2, adoption: 0, reason: "expired", hlc: 5 } as const;
     const over = { ...aProcess({ generation: 2 }), attachment: undefined, end };
     expect(servedProcessOf(join([aProcess({ generation: 1 })], [over]))).toBeUndefined();

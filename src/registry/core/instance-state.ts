@@ -24,7 +24,7 @@ export interface Decision {
   readonly isDraining: boolean;
 }
 
-/** Marks all attachments up to this generation and adoption as ended. */
+/** The end of a process's attachments, up to the given generation and number of takeovers (`adoption`). */
 export interface ProcessEnd {
   /** The last ended generation. `FINAL_GENERATION` means that the process may not attach again. */
   readonly generation: number;

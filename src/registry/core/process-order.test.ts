@@ -83,7 +83,7 @@ test.each([
   [1, 2],
   [2, 1],
 ])(
-  "the later of two superseded processes gets the id, when version %d registers before %d",
+  "of two superseded processes that register again (version %d, then %d), the later started one gets the instance id",
   (...order) => {
     const one = new Replica("one");
     for (const version of [1, 2, 3]) one.register(version, version);
@@ -133,7 +133,7 @@ test.each([
 );
 
 test.each([true, false])(
-  "a process displaces a successor known only from a drain only if all replicas are reachable: %s",
+  "an older process replaces a successor known only from a journaled drain only if all replicas are reachable (%s)",
   (hearsAll) => {
     const drained = aProcess(
       { registrationId: "later" as RegistrationId },

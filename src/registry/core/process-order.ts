@@ -19,16 +19,16 @@ import { MAX_FORMER } from "./record.ts";
 const DERIVED = "derived-";
 
 /**
- * Matches the id of a returned process, which encodes its first registration time, because every release preserves ids.
- * The fixed width makes these ids sort by time.
+ * Matches the id of a superseded process that registered again. The id holds the first registration time, because
+ * replicas of every release preserve ids. The fixed width makes these ids sort by time.
  */
 const RETURNED = /^derived-r([0-9a-z]{11})/;
 
 export interface Identity {
   readonly registrationId: RegistrationId;
   /**
-   * The timestamp for a superseded process that returns: just after its successor, and thus before every process that
-   * started later, even at an unreachable replica.
+   * The timestamp for a superseded process that registers again. It is just after the successor's, so the process stays
+   * older than every process that started later, even at an unreachable replica.
    */
   readonly returnsAtHlc?: number;
 }
@@ -69,7 +69,7 @@ export function identityOf(
     return { registrationId };
   if (holder !== undefined) {
     const holderStartHlc = startInId(holder.registrationId) ?? holder.firstHlc;
-    // The process has already returned, but the response to its last attempt was lost.
+    // The process has already registered again, but the response to that attempt was lost.
     if (holderStartHlc === startHlc && isSamePlace(holder.attachment.instance, instance))
       return { registrationId: holder.registrationId };
     // A service's last instance is kept for a day after it dies, and must not block a live process for that long.
@@ -121,14 +121,14 @@ function derive(
 ): RegistrationId {
   const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
   let attempt = `${key}/${instance.id}/${formatAddress(instance.address, 0)}/${ports}/${instance.registrationId}`;
-  // Vary the id, because this replica has forgotten the first ids, which a peer or the journal may know as ended.
+  // Old ids were trimmed from `state`, but a peer or the journal may know them as ended. Avoid deriving them again.
   if (state.length > MAX_FORMER) attempt = `${attempt}/${state[0]?.registrationId}`;
   for (;;) {
     const derived = `${DERIVED}${mark}${hash64(attempt).toString(16)}`;
     const id = withMachineTag(derived, machineOf(instance.registrationId)) as RegistrationId;
     const known = state.find(({ registrationId }) => registrationId === id);
     if (known?.end === undefined || known.attachment !== undefined) return id;
-    // Append rather than replace, because one successor may have ended several processes at the same time.
+    // Append the end time to the earlier ones, because several processes may have been superseded at the same time.
     attempt = `${attempt}/${known.end.hlc}`;
   }
 }

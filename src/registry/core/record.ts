@@ -228,8 +228,8 @@ export function sameDefaults(
 }
 
 /**
- * Trims the list to `MAX_FORMER`. Keeps the process that ended last, and the last that ended without being superseded,
- * even if a wrong clock dated them early, because other replicas may still consider them live.
+ * Trims the list of former processes to the limit. Always keeps the process that ended last, and the last one that was
+ * not superseded. A wrong clock may have dated them early, and other replicas may still consider them live.
  */
 function trimmed(former: InstanceState): InstanceState {
   if (former.length <= MAX_FORMER) return former;

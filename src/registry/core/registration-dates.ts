@@ -33,7 +33,7 @@ export class RegistrationDates {
     const claimed =
       firstRegisteredHlc ??
       (unansweredMs === undefined ? undefined : hlcAt(time.wallMs - unansweredMs));
-    // A timestamp from a clock that was ahead still shows that the process is older than its successor.
+    // Accept a future timestamp that precedes the successor's: it still shows that this process is the older one.
     if (claimed !== undefined && claimed > hlcAt(time.wallMs) && claimed < (newest?.firstHlc ?? 0))
       return { firstHlc: claimed, hearsAll: this.#hearsAll };
     // The clock is read only if the client has claimed a registration time.
@@ -58,8 +58,8 @@ export class RegistrationDates {
   }
 
   /**
-   * Returns the first registration time for a process that is new to this replica. A client could forge its claim to
-   * seem the oldest, so claims reach back only as far as this replica may have missed registrations.
+   * Returns the first registration time for a process that is new to this replica. A client could forge an early time
+   * to seem the oldest, so its claim counts only within the period in which this replica may have missed registrations.
    * @param given a timestamp that the registry itself assigned
    * @param newest the newest process with the same id, which a wrong clock may have dated in the future
    */

@@ -96,7 +96,7 @@ describe("registering", () => {
     expect(registry.find(aLease("a"))?.instance.registrationId).toBe("new");
   });
 
-  test("a manual registration finds a free id after one successor has ended several registrations", () => {
+  test("a manual registration gets a new id each time, even if its earlier ids were all superseded at the same moment", () => {
     const byHand = anInstance({ registrationId: named(""), generation: 0 });
     const end = {
       generation: FINAL_GENERATION,
@@ -284,7 +284,7 @@ describe("merging another replica's state", () => {
     expect(registry.find(lease)?.instance.generation).toBe(2);
   });
 
-  test("a merged deregistration ends a local registration, and its client is then rejected", () => {
+  test("a deregistration received from another replica ends a local registration, and its client is then rejected", () => {
     registered(anInstance());
     merge(over("deregistered", { ...aProcess(), firstHlc: 1 }));
     expect(changes).toEqual(["+a r1 healthy", "-a r1 deregistered"]);
@@ -301,7 +301,7 @@ describe("merging another replica's state", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("a merged instance that this replica owned but lost is restored with a local lease", () => {
+  test("a replica that has lost one of its instances restores it from a peer's state, with a local lease", () => {
     merge(aProcess({}, { owner: "us" }));
     expect(registry.find(lease)?.isOwn).toBe(true);
     expect([...registry.leases.groups()]).toHaveLength(1);

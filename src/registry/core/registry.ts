@@ -366,7 +366,7 @@ export class Registry {
       state,
       (process, present) => group ?? this.#groupOf(process, present, time.nowMs),
     );
-    // Publish even if not reclaimed, because replicas in contact with this replica have ignored the guess.
+    // Always publish the state after a guess, because the replicas that can reach this one have ignored the guess.
     if (guess !== undefined) this.#listener.written(service, id);
     const repeatedHlc = own?.isGone === true ? this.dates.lastRepeated(own) : undefined;
     if (own === undefined || repeatedHlc === undefined) return;

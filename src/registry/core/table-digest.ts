@@ -2,7 +2,7 @@ import { hash32, mix32, SequenceHash } from "../../shared/core/hash.ts";
 import type { InstanceId, ServiceKey } from "../../shared/core/names.ts";
 import type { ProcessState } from "./instance-state.ts";
 
-/** Few enough buckets that all sums fit into one small message, and enough that each bucket is small. */
+/** A compromise: all checksums fit into one small message, and each bucket still holds few instances. */
 export const BUCKET_COUNT = 1_024;
 
 const hash = new SequenceHash();

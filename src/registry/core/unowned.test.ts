@@ -44,7 +44,7 @@ beforeEach(() => {
 });
 
 describe("an unowned registration", () => {
-  test("an unowned registration never expires through silence alone", () => {
+  test("a registration adopted from a dead replica does not expire only because its client is silent", () => {
     adopted(3);
     rounds(0, 120_000);
     expect(removed).toEqual([]);
@@ -129,7 +129,7 @@ test.each([
   { client: "comes back", isBack: true, expected: [] },
   { client: "stays away", isBack: false, expected: ["i0 expired"] },
 ])(
-  "after a restart, a registration sharing a port with a newer service is kept for one lease: its client $client",
+  "after a restart, a registration that shares a port with a newer service is kept for one lease (its client $client)",
   ({ isBack, expected }) => {
     const [{ instance }] = adopted(1) as [InstanceRecord];
     const younger = anInstance({ service: "metrics", address: instance.address });

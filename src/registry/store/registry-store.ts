@@ -29,8 +29,8 @@ export interface SavedTombstone {
   readonly instanceId: InstanceId;
   readonly registrationId: RegistrationId;
   /**
-   * `registration`: the process ended permanently. `generation`: only its attachments up to this generation and
-   * adoption ended.
+   * `registration`: the process ended permanently. `generation`: only attachments up to `generation` and `adoption`
+   * ended.
    */
   readonly kind: "registration" | "generation";
   readonly generation: number;
@@ -55,7 +55,7 @@ export interface SnapshotHeader {
 
 /** A confirmed decision that must survive a restart. Idempotent. Stored as JSON, so field names must not change. */
 export type JournalEntry =
-  /** Written for clients that register only once. Release 0.1 skips this entry, in which it finds no known instance. */
+  /** Written for clients that register only once. Release 0.1 safely skips this kind of entry. */
   | { readonly kind: "register"; readonly record: SnapshotRecord }
   | { readonly kind: "deregister" | "evict" | "supersede"; readonly fence: SavedTombstone }
   | {
