@@ -78,7 +78,7 @@ export class Programs {
     if (first !== undefined && !this.#programs.some(hasHope)) throw first.problem;
   }
 
-  /** Starts each entry that is not running, in a separate `Change`. Schedules a retry for entries that fail. */
+  /** Starts each entry that is not running, independently of the others. Schedules a retry for entries that fail. */
   async startWaiting(
     signal?: AbortSignal,
   ): Promise<Required<Omit<SettingsReloadResult, "needRestart">>> {

@@ -16,7 +16,7 @@ export interface CaptureRules {
   readonly table: string;
   /** The script for `nft -f`, which applies it atomically. */
   readonly script: string;
-  /** A connection to this address's `PROOF_PORT` arrives at its `CAPTURE_PORT` exactly when these rules are in force. */
+  /** A connection to this address's check port arrives at its `CAPTURE_PORT` exactly when these rules are in force. */
   readonly proofAddress: string;
 }
 
