@@ -21,7 +21,7 @@ export interface PublicPort {
   readonly certificates: readonly PublicCertificate[];
   /** Whether the port obtains certificates for its Route's hosts through ACME. */
   readonly takesIssued?: boolean;
-  /** Whether its requests are redirected to HTTPS. */
+  /** Whether the port redirects its requests to HTTPS. */
   readonly redirects: boolean;
   /** The name of the setting that supplied the address, for error messages. */
   readonly flag: string;
@@ -59,7 +59,7 @@ export interface AcmeIssuedState {
 
 export interface PublicCertificates {
   useIssued(issued: AcmeIssuedState): void;
-  /** Whether the ACME port has a certificate file for this name or wildcard that is not about to expire. */
+  /** Whether the ACME port has a certificate file for `host` (a name or wildcard) that does not expire soon. */
   hasFileFor(host: string, wallMs: number): boolean;
   /** Returns the states of the certificates that are loaded from files. */
   states(): CertificateState[];

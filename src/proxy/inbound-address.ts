@@ -107,7 +107,7 @@ async function withDefaultInbound(
     programHost: local.addressChoice === undefined ? address.value : LOOPBACK,
     ...(isElsewhere && { addressChoice: "default" }),
   };
-  // Without a route to the control plane, the address is chosen later, as for instances without a listener.
+  // If no route leads to the control plane yet, listen on all interfaces and choose the address later.
   return atOwnAddress(behind, context).catch(() => ({
     ...behind,
     inbound: "0.0.0.0:0",

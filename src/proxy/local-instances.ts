@@ -163,7 +163,7 @@ function violationsOf(
   };
   const isIp = (text: string) => isIP(text) !== 0;
   for (const { field, description } of instanceViolations(whole, "instance", isIp) ?? []) {
-    // The field's path on the wire resembles that of the setting.
+    // Convert the protobuf field path to a settings path; the two are nearly identical.
     const steps = field.split(/[.[\]]+/).slice(1);
     found.push({ path: [...path, ...steps.filter((step) => step !== "")], description });
   }

@@ -74,7 +74,7 @@ export class MeshSecurity {
     this.#programs.delete(key);
   }
 
-  /** Call this every second, because certificates expire. @returns reports of callers and open ports since the last call */
+  /** Rechecks access; call it every second, as certificates expire. @returns new reports of callers and open ports */
   secondPassed(): ServiceTraffic[] {
     if (this.#seconds++ % PORT_CHECK_SECONDS === 0) void this.#checkPorts();
     const callers = [...this.#gates.values()].flatMap((gate) => {

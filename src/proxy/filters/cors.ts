@@ -9,7 +9,7 @@ const ALLOW_ORIGIN = "access-control-allow-origin";
 const ALLOW_CREDENTIALS = "access-control-allow-credentials";
 const EXPOSE_HEADERS = "access-control-expose-headers";
 
-/** Removed from the service's response, because the rule overrides them. */
+/** The response headers that are removed, because the CORS rule overrides them. */
 const REMOVED: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CREDENTIALS, EXPOSE_HEADERS]);
 
 /**
@@ -54,7 +54,7 @@ export const open: FilterFactory<"cors"> = ({ spec }) => {
   };
 };
 
-/** Converts an allowed origin to a regular expression. None matches `null`, the origin of every sandboxed page. */
+/** Converts an allowed origin to a regular expression. The result never matches the origin `null` of sandboxed pages. */
 function patternOf(origin: string): string {
   if (origin === "*") return "[a-z][a-z\\d+.-]*://[^\\s,/]+";
   // Browsers omit the default port.
@@ -62,7 +62,7 @@ function patternOf(origin: string): string {
   return plain.replace(/[.+[\]]/g, "\\$&").replace("*", "[\\w.-]+");
 }
 
-/** `*` echoes the request, because browsers ignore `*` for credentials and Authorization. */
+/** Builds preflight headers. `*` becomes the requested value, as browsers ignore `*` for credentials and Authorization. */
 function grants(spec: CorsSpec, exchange: Exchange, method: string): HeaderList {
   const { allowMethods = [], allowHeaders = [], maxAge = DEFAULT_MAX_AGE_SECONDS } = spec;
   const listed = (names: readonly string[], asked: string) =>

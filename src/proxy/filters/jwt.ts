@@ -36,7 +36,7 @@ const FAULTS: Readonly<Record<SignatureFault, string>> = {
 
 interface Verifier {
   readonly issuer: string;
-  /** The claims of a token that this issuer's keys have verified before. */
+  /** Returns the cached claims of a token that this issuer's keys have already verified. */
   known(token: string): Claims | undefined;
   judge(filterContext: FilterContext, claims: Claims): Verdict;
   verify(filterContext: FilterContext, token: string): Promise<Verdict>;

@@ -88,7 +88,7 @@ test("a flood of unknown key ids causes at most one download per five seconds", 
   expect(server.downloads).toBe(12);
 });
 
-test("a slow key server delays no token with a known key, and at most 5,000 other requests", async () => {
+test("a slow key server does not delay tokens with a known key, and delays at most 5,000 other requests", async () => {
   const { server, start } = aKeyServer();
   server.keys = "a,b";
   const { ask } = start();

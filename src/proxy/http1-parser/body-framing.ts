@@ -9,7 +9,7 @@ export type BodyKind = "none" | "length" | "chunked" | "until-close";
 /** Finds the end of a body that arrives in pieces. */
 export class BodyFraming {
   readonly kind: BodyKind;
-  /** In bytes, for the kind `length`; otherwise 0. */
+  /** The body's length in bytes if `kind` is `length`; otherwise 0. */
   readonly length: number;
   isDone: boolean;
   #left: number;

@@ -4,7 +4,7 @@ import { ChunkScanner } from "./chunk-scanner.ts";
 
 const bytesOf = (text: string) => Buffer.from(text, "latin1");
 
-/** The content of the body, without its framing. */
+/** Scans a chunked body that is split at `cuts`. @returns its content and the scanner's final state */
 function read(bytes: Buffer, cuts: readonly number[] = [], isRequest = true) {
   const scanner = new ChunkScanner(isRequest);
   const ends = [...new Set(cuts.map((cut) => cut % (bytes.length + 1)))].sort((a, b) => a - b);

@@ -11,7 +11,7 @@ const MAX_SIZE_DIGITS = 12;
 /** The limit for all chunk extensions of a body, so that parsing stays cheap. Real extensions hold at most a signature. */
 const MAX_EXTENSION_BYTES = 16 * 1024;
 
-/** Same limit as for a head. */
+/** The same limit as for a request head. */
 const MAX_TRAILER_BYTES = 32 * 1024;
 
 /** Trailers that would change the message's length, if a recipient merges them with the head. Source: RFC 9110, 6.5.1. */
@@ -47,7 +47,7 @@ export class ChunkScanner {
   trailers = "";
   /** Why the body is invalid; `""` while it is valid. */
   fault = "";
-  /** Excludes the chunk framing. */
+  /** The size of the chunk data so far, without the chunk framing. */
   contentBytes = 0;
   #part: Part = "size";
   /** The chunk size while its digits are parsed; afterwards, the chunk's remaining bytes. */

@@ -6,7 +6,7 @@ import type { ReasonFlag } from "../exchange.ts";
 /** Limits the length of error messages, because they may quote client input. */
 const MAX_MESSAGE_LENGTH = 1_000;
 
-/** An error response from the agent itself: a message for people, a flag for programs. */
+/** An error response from the agent itself, with a readable message and a machine-readable reason flag. */
 export interface Refusal {
   readonly status: number;
   readonly reason: ReasonFlag;

@@ -17,7 +17,7 @@ import { loadReportHeaderLine, withoutReport } from "./own-report.ts";
 import type { RequestUpload } from "./request-upload.ts";
 import { ResponseRelay } from "./response-relay.ts";
 
-/** How long the start of a short response is held back, so that the request can be retried if it breaks off. */
+/** How long a short, incomplete response is buffered, so that the request can be retried if the response fails. */
 const HOLD_MS = 20;
 
 /**

@@ -21,7 +21,7 @@ import { Http1Exchange } from "./http1-exchange.ts";
 /** The idle timeout announced to clients. Longer than most clients' own, so that they close first. Source: nginx. */
 const KEEP_ALIVE_SECONDS = 75;
 
-/** The real idle timeout. It exceeds the announced one, because a busy machine may delay a last-moment request. */
+/** The actual idle timeout. It exceeds the announced one, because a busy machine may read a request late. */
 export const CLIENT_IDLE_TIMEOUT_MS = (KEEP_ALIVE_SECONDS + 10) * 1_000;
 
 /**
@@ -131,7 +131,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   connectionLines(isLast: boolean): string {
     const isEnd = this.#hasEnded && this.#unread === undefined;
     this.#isLast ||= isLast || isEnd || this.#isDraining || this.#context.isStopping;
-    // A public port has an idle timeout of its own.
+    // Do not announce the default Keep-Alive timeout on a public port, which has a different idle timeout.
     if (!this.#isLast && this.#isTrusted !== undefined) return "connection: keep-alive\r\n\r\n";
     return this.#isLast ? CLOSE_LINES : KEEP_LINES;
   }
@@ -163,7 +163,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   }
 
   readOn(): void {
-    // A client that sends requests without reading the responses would fill the memory.
+    // Stop reading from a client that does not read its responses, because they would fill the memory.
     if (this.isBlocked && this.#exchange === undefined) {
       this.pause();
       return;

@@ -45,7 +45,7 @@ function ask(connection: EndpointConnection, readsOn: boolean): Promise<void> {
   });
 }
 
-test("a connection that ended during its request is not reused", async () => {
+test("the pool does not reuse a connection that was closed during a request", async () => {
   const pool = await poolTo(() => {});
   const first = await next(pool);
   const second = next(pool);
@@ -72,7 +72,7 @@ test("an endpoint that closes after each response gets one request per connectio
   expect(await next(pool)).not.toBe(later);
 });
 
-test("a response that arrived before writing failed can still be read", async () => {
+test("an endpoint socket can still read a response that arrived before a write failed", async () => {
   const port = await listen((socket) => {
     socket.pause();
     socket.write("refused", () => setTimeout(() => socket.resetAndDestroy(), 20));

@@ -32,8 +32,8 @@ export interface RequestPool extends WaitedPool {
 }
 
 /**
- * Sweeps after which an idle connection is closed. Node's servers close theirs after 5 s, and a request must not
- * use a closing connection.
+ * An idle connection is closed after this many sweeps. Node's servers close idle connections after 5 s, and a request
+ * must not use a closing connection.
  */
 const MAX_IDLE_SWEEPS = 4;
 
@@ -44,8 +44,8 @@ const MAX_KEEP_ALIVE_SECONDS = 60;
 const DISTRUST_SWEEPS = 60;
 
 /**
- * The limit of concurrent TLS handshakes. Each costs as much as dozens of requests, so the open connections serve a
- * burst sooner.
+ * Limits concurrent TLS handshakes. A handshake costs as much as dozens of requests, so a burst finishes sooner on the
+ * connections that are already open.
  */
 const MAX_HANDSHAKES = 16;
 
@@ -208,7 +208,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
 
   #connectFailed(connection: EndpointConnection, error: Error | undefined): void {
     this.#connecting--;
-    // A busy endpoint frees its open connections, so the waiters continue until their own timeouts.
+    // The endpoint is only busy, so waiting requests may still get an open connection before they time out.
     if (connection.timedOutWhileBusy) return;
     // Fail only one waiter, because each has its own pending connection, unless all were to share this connection.
     const isForAll = this.#mayShare && "encrypted" in connection.socket;

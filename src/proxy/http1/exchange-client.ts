@@ -20,7 +20,7 @@ export interface ExchangeClient extends AnswerSink {
   refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void;
   /** The exchange is complete, and the connection can be reused. */
   answered(): void;
-  /** Resumes reading, and offers the exchange the buffered bytes that it has not consumed. */
+  /** Resumes reading, and passes any unconsumed buffered bytes to the exchange. */
   readOn(): void;
   resume(): void;
   /** Closes the sending side. The client can still send. */

@@ -154,7 +154,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     const headText = traceparent === undefined ? ownText : withTraceparent(ownText, traceparent);
     const pool = this.#pools.forRequest(target, head.upgrade);
     client.idleTimeoutMs = limits.idleTimeoutMs;
-    // The client's own agent has already applied the half-close grace period.
+    // At an inbound listener, the caller's agent has already waited for the half-close grace period.
     if (listener.ownReport !== undefined) this.#halfCloseGraceMs = 0;
     this.#attempt = new Attempt(this, pool, limits, headText, timeoutMs, listener);
     this.#attempt.response.changes = route.changes?.response;

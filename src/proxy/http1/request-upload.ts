@@ -11,7 +11,7 @@ export class RequestUpload {
   isHeldBack = false;
   maxBytes = Number.POSITIVE_INFINITY;
   readonly pace = new UploadRateMonitor();
-  /** Called with a complete body that is short enough to be kept. */
+  /** Receives the complete body, if the body fits into the replay buffer. */
   #onWhole: ((body: Buffer) => void) | undefined;
   readonly #framing: BodyFraming;
   #connection: RequestCarrier | undefined;
@@ -86,7 +86,7 @@ export class RequestUpload {
     this.isHeldBack = false;
   }
 
-  /** Drops the kept bytes, because there will be no retry. */
+  /** Drops the buffered body, because there will be no retry. */
   forget(): void {
     this.canReplay = false;
     this.#kept.clear();

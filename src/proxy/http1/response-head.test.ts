@@ -55,7 +55,7 @@ test.each([
   { lines: ["HTTP/2 200"], text: "not HTTP/1.1" },
   { lines: ["HTTP/1.1 200 \x07"], text: "control character" },
   { lines: ["HTTP/1.1 200 OK", "no header"], text: "space in a header's name" },
-])("the response head $lines is rejected: $text", ({ lines, text }) => {
+])("a response head with the lines $lines is rejected with the reason $text", ({ lines, text }) => {
   expect(read(lines).fault).toContain(text);
 });
 

@@ -37,7 +37,7 @@ export class ResponseHead {
   /** Status line and fields for the client, without the empty line. */
   lines = "";
   bodyKind: BodyKind = "none";
-  /** Length of a body of the kind `length`; otherwise 0. */
+  /** The body's length in bytes if `bodyKind` is `length`; otherwise 0. */
   bodyBytes = 0;
   keepsConnection = false;
   /** The timeout in the endpoint's Keep-Alive header; `undefined` without one. */

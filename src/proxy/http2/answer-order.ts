@@ -10,7 +10,7 @@ const WRONG_BODY = "its body is not as long as its Content-Length says";
 export class ResponseOrderValidator {
   /** Whether the final response's head has arrived. */
   hasHead = false;
-  /** Missing bytes of a body whose length is known. */
+  /** The number of bytes still expected in a body whose length is known. */
   #bodyLeft = 0;
 
   /** Whether the body is complete, even if the endpoint has not ended the stream yet. */
@@ -18,7 +18,7 @@ export class ResponseOrderValidator {
     return this.hasHead && this.#bodyLeft === 0;
   }
 
-  /** @param method the request's method. @returns the problem, or `""` if valid. */
+  /** Checks a header block. @param method the request's method. @returns the problem, or `""` if valid. */
   headers(block: ResponseBlock, isEnd: boolean, method: string): string {
     const { status, fault } = block;
     if (fault !== "") return fault;
@@ -34,7 +34,7 @@ export class ResponseOrderValidator {
     return isEnd && isBodyLengthMismatch(this.#bodyLeft, true) ? WRONG_BODY : "";
   }
 
-  /** @returns the problem, or `""` if valid. */
+  /** Checks a DATA frame. @returns the problem, or `""` if valid. */
   data(byteCount: number, isEnd: boolean): string {
     if (!this.hasHead) return "its body comes before its head";
     this.#bodyLeft -= byteCount;

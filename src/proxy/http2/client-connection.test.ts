@@ -72,7 +72,7 @@ function request(id: number, method = "GET", path = "/"): Frame {
 /** A frame that causes a protocol error, which closes the connection. */
 const FAULT: Frame = { type: PUSH_PROMISE, flags: 0, id: 1, payload: Buffer.alloc(4) };
 
-test("a client that does not read cannot accumulate responses", async () => {
+test("the responses queued for a client that does not read are limited", async () => {
   const { client } = connect();
   for (let id = 1; id < 400_000 && client.writable; id += 200) {
     // The agent itself responds, with a head and no body.
@@ -92,7 +92,7 @@ test("bytes after a protocol error are not parsed as requests", () => {
   expect(exchanges).toHaveLength(1);
 });
 
-test("a finished connection is destroyed if its client never reads the last frames", () => {
+test("a closing connection is destroyed if its client never reads the last frames", () => {
   const { client, connection } = connect();
   client.say([FAULT]);
   expect(client.destroyed).toBe(false);

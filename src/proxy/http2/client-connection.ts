@@ -39,8 +39,8 @@ import { type TickUser, ticker } from "./ticker.ts";
 import { agentBudget, MAX_CLIENT_BUDGET, WindowBudget } from "./window-budget.ts";
 
 /**
- * Equals the agent's limit for all requests. With a lower limit, clients with many long streams would silently wait for
- * a free stream.
+ * Equals the agent's limit on concurrent requests. With a lower limit, clients with many long streams would silently
+ * wait for a free stream.
  */
 const MAX_STREAMS = 10_000;
 
@@ -158,7 +158,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     if (request === undefined) throw undecodableBlockFault(this.reader);
     const isShed = isShedOnArrival(this.admission.streams, request);
     this.#open(id, request, isEnd, isShed);
-    // Do not cache a request with an invalid token, because matching valid requests would get its error.
+    // Do not cache a request with an invalid token, because similar requests with a valid token would get its error.
     if (isShed && request.admitted !== undefined) this.#outlines.remember(bytes, from, to);
   }
 
@@ -222,7 +222,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     }
   }
 
-  /** Frames may cross a reset on the wire, so those up to the highest reset stream are ignored. Source: RFC 9113, 5.1. */
+  /** Ignores frames for streams up to the highest reset id, as they may predate the reset. Source: RFC 9113, 5.1. */
   protected override stray(type: number, id: number): void {
     if (id > this.#openedId || id % 2 === 0)
       throw new ConnectionFault(PROTOCOL_ERROR, "a frame refers to a stream that was never opened");
@@ -250,7 +250,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.#guard.earnByData();
   }
 
-  /** The client may be a proxy that carries the streams of others, so a flood first ends the connection gracefully. */
+  /** A flood first triggers a graceful shutdown, because the client may be a proxy that carries other clients' streams. */
   protected override wasted(cost: number): void {
     const isTold = this.#leaving === "told";
     if (this.#guard.spend(cost)) return;

@@ -108,7 +108,7 @@ test("no more connections are opened to an endpoint that accepts no streams for 
   const { pool, sockets } = await poolTo(0);
   const request = new Request(pool);
   await waitUntil("it is connected", () => sockets.length > 0);
-  // Leaves time for the settings to arrive and to take effect.
+  // Connecting a second pool gives the first pool time to receive and apply its settings.
   const other = new Request((await poolTo(10)).pool);
   await waitUntil("another one is asked", () => isAsked(other));
   for (const socket of sockets) greet(socket, 10);
@@ -126,7 +126,7 @@ test("all waiting requests fail if the endpoint sends no settings", async () => 
   expect(pool.isUnused).toBe(true);
 });
 
-test("a request that stopped waiting gets no stream", async () => {
+test("the pool gives no stream to a request that was removed from its queue", async () => {
   const { pool, sockets } = await poolTo(undefined);
   const [first, second] = [new Request(pool), new Request(pool)];
   await waitUntil("it is connected", () => sockets.length === 1);
@@ -152,7 +152,7 @@ test("a connection gets no new streams after a GOAWAY", async () => {
   await waitUntil("the first connection closes", () => sockets[0]?.destroyed);
 });
 
-test("a retired pool closes after its last stream, including waiting ones", async () => {
+test("a retired pool serves its waiting requests, and closes after the last stream", async () => {
   const { pool, sockets } = await poolTo(undefined);
   const request = new Request(pool);
   await waitUntil("it is connected", () => sockets.length === 1);
@@ -177,7 +177,7 @@ test("a connection whose writes fail gets no stream", async () => {
   expect(sockets).toHaveLength(2);
 });
 
-test("a connection gets no new streams for a while after many resets, so that its server does not close it", async () => {
+test("after many resets a connection gets no new streams for a while, to stay below the server's reset limit", async () => {
   const { pool } = await poolTo(10);
   const lasting = new Request(pool);
   await waitUntil("it is asked", () => isAsked(lasting));
@@ -186,7 +186,7 @@ test("a connection gets no new streams for a while after many resets, so that it
   await waitUntil("the next is asked", () => isAsked(next));
   expect(next.connection).not.toBe(lasting.connection);
   expect(lasting.lostBecause).toBe("");
-  // At the connection limit, a connection in its cooldown is still used.
+  // At the connection limit, the pool still uses a connection that is paused after too many resets.
   expect(lasting.connection?.hasRoom).toBe(true);
   next.connection?.leave();
   next.stream?.reset(8);

@@ -138,7 +138,7 @@ export class Http2Pool
   closed(connection: EndpointConnection, error: Error | undefined): void {
     this.#all.delete(connection);
     if (!this.#open.delete(connection) && !connection.timedOutWhileBusy) {
-      // All waiters were waiting for this connection.
+      // The pool opens one connection at a time, so its failure fails all waiting requests.
       const waiting = this.#waiting.takeAll();
       const why = error ?? new Error("the connection was closed before it was open");
       for (const waiter of waiting) waiter.connectFailed(why);
@@ -181,7 +181,7 @@ export class Http2Pool
     if (this.#all.size >= limits.maxConnectionsPerEndpoint) return;
     if (!this.#allowsStream()) return;
     for (const { isShut } of this.#open.values()) if (isShut) return;
-    // Streams can hold a connection for hours, so each process has one connection that needs no permit.
+    // Each process may open one connection without a permit, because streams can occupy the permitted ones for hours.
     const needsPermit = [...this.#all].some((one) => one.releasePermit === undefined);
     const releasePermit = needsPermit ? this.#permits.take(limits, 1) : undefined;
     if (needsPermit && releasePermit === undefined) return;

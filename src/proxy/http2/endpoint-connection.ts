@@ -25,7 +25,7 @@ export interface Http2ResponseReceiver extends StreamUser {
   readonly budget: WindowBudget;
   /** How long the whole connection may be silent before the endpoint is probed. */
   readonly maxSilenceMs: number;
-  /** The head of an interim or final response, or trailers. */
+  /** Receives the head of an interim or final response, or the trailers. */
   answered(block: ResponseBlock, isEnd: boolean): void;
 }
 
@@ -48,8 +48,8 @@ const HTTP1 = "HTTP/1.";
 const MAX_SHARED_STREAMS = 100;
 
 /**
- * Servers close a connection after too many resets (Netty: 200 in 30 s). After this many, a connection gets no new
- * streams for 30 s, so that even resetting its open streams stays within that limit.
+ * Servers close a connection after too many resets (Netty: 200 in 30 s). After this many resets, a connection gets no
+ * new streams for 30 s. It then stays within the server's limit even if all its open streams are reset.
  */
 const MAX_RESETS = 100;
 const REST_SWEEPS = 30;
@@ -163,7 +163,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     if (this.#resetCount === 0) this.#restSweeps = REST_SWEEPS;
   }
 
-  /** A stream timed out. If nothing has arrived since it was opened, new streams use another connection. */
+  /** Called when a stream times out. Retires the connection if it has received nothing since that stream opened. */
   doubt(stream: Http2Stream): void {
     if (stream.id >= this.#lastHeardId) this.leave();
   }

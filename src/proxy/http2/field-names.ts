@@ -1,6 +1,6 @@
 import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
 
-/** How the relay handles a field. All others are copied unread. */
+/** Classifies a header field for the relay. Fields of the kind `other` are copied without decoding. */
 export type FieldKind =
   | ":authority"
   | ":method"
@@ -28,11 +28,11 @@ export type FieldKind =
   | "x-weir-refused-by"
   /** The header that names the caller, in any spelling that servers treat as equivalent. */
   | "caller"
-  /** Applies to a client and its next proxy only. */
+  /** A header that is meant only for the first proxy, and is not forwarded. */
   | "proxy"
   /** Applies to HTTP/1.1 connections only. Source: RFC 9113, 8.2.2. */
   | "hop"
-  /** Not allowed in HTTP/2. */
+  /** A field name that HTTP/2 does not allow. */
   | "invalid"
   | "other";
 

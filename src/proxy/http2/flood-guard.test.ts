@@ -25,7 +25,7 @@ test("time and finished requests refill the flood allowance, up to the burst lim
   expect(spendAll(guard)).toBe(1_999);
 });
 
-test("a busy client may send pings around each request", () => {
+test("the flood guard tolerates the pings that a busy client sends with each request", () => {
   const guard = new FloodGuard();
   for (let count = 0; count < 100_000; count++) {
     for (let ping = 0; ping < 10; ping++) guard.spend();

@@ -2,7 +2,7 @@
 const BURST = 10_000;
 const EACH_SECOND = 1_000;
 
-/** Each finished request covers the cost of the pings and window updates around it. */
+/** The flood allowance that a finished request earns, to cover the pings and window updates that accompany it. */
 const EARNED_BY_REQUEST = 20;
 
 /** The allowance earned per body piece in either direction. grpc-go responds to each with a ping and two window updates. */

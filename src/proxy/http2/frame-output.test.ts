@@ -36,7 +36,7 @@ function newOutput() {
   return { socket, output: new FrameOutput(socket) };
 }
 
-test("frames of one turn of the event loop are sent together at its end", async () => {
+test("frames written in one event loop turn are sent together at the end of the turn", async () => {
   const { socket, output } = newOutput();
   const bytes = Buffer.from("hello");
   output.frame(DATA, END_STREAM, 2 ** 31 - 1, bytes, 1, 5);

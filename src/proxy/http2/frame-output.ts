@@ -28,8 +28,8 @@ function flushAll(): void {
 }
 
 /**
- * Buffers frames for one peer. All frames of a turn of the event loop are sent with one system call at its end, which
- * saves most of the work under load.
+ * Buffers the frames for one peer, and sends them with one system call at the end of the event loop turn. This saves
+ * most of the work under load.
  */
 export class FrameOutput {
   /** Whether data should wait, because the peer does not read. */
@@ -109,7 +109,7 @@ export class FrameOutput {
     if (!this.#socket.writable) return;
     const bytes = buffer.subarray(0, length);
     const release = (): void => void (spares.length < MAX_SPARES && spares.push(buffer));
-    // If other bytes are queued, which is common with TLS, the buffer is released only after its write.
+    // If the socket has queued bytes, as is common with TLS, release the buffer only after the write completes.
     if (this.#socket.writableLength > 0) this.#socket.write(bytes, (error) => error || release());
     else if (writeOut(this.#socket, bytes)) release();
     this.isBlocked = isFull(this.#socket);

@@ -80,14 +80,14 @@ const MIXED_HEARD = [
   'headers 5 "e" end',
 ];
 
-test("frames are parsed identically however their bytes are split", () => {
+test("the frame reader parses frames identically however their bytes are split", () => {
   const size = Buffer.concat(MIXED.map(frameBytes)).length;
   for (let pieceBytes = 1; pieceBytes <= size; pieceBytes++) {
     expect(read(MIXED, pieceBytes)).toEqual({ heard: MIXED_HEARD, code: undefined });
   }
 });
 
-test("frames may start after other bytes", () => {
+test("the frame reader can start at an offset in the buffer", () => {
   const listener = new Listener();
   new FrameReader(listener).read(Buffer.concat([Buffer.from("PRI"), ...MIXED.map(frameBytes)]), 3);
   expect(listener.heard).toEqual(MIXED_HEARD);
@@ -111,7 +111,7 @@ test.each([
   expect(read([sent])).toEqual({ heard: [is], code: undefined });
 });
 
-test("the highest bit of a stream's number is ignored", () => {
+test("the frame reader ignores the reserved bit of a stream id", () => {
   expect(read([frame(DATA, 0, "a", 2 ** 31 + 1)]).heard).toEqual(['data 1 "a" +0']);
 });
 

@@ -21,10 +21,10 @@ import {
  */
 const MAX_BLOCK_BYTES = 128 * 1024;
 
-/** Limits the frames of a header block, because they may be empty. */
+/** Limits the number of frames in a header block, because empty frames never reach the size limit. */
 const MAX_CONTINUATIONS = 32;
 
-/** The minimum size that uses a spare buffer. Node allocates smaller buffers from its own pool. */
+/** Partial frames of at least this size use a pooled buffer. Node allocates smaller buffers from its own pool. */
 const MIN_SPARE_BYTES = 4 * 1024;
 
 /** Free buffers for an incomplete frame. Nearly every full frame straddles two TLS records. */

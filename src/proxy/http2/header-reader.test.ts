@@ -173,7 +173,7 @@ test("a field is portable to other connections unless it refers to the dynamic t
   expect(isPortable("0f 2f 01 63")).toBe(false);
 });
 
-test("a field may be marked for indexing when the table has no room", () => {
+test("the header reader decodes a field marked for indexing even if the dynamic table has size 0", () => {
   const reader = new HeaderReader();
   expect(read(reader, "20 40 01 61 01 62")).toEqual(["a: b"]);
   const before = reader.tableChangeCount;

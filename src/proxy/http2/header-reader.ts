@@ -11,8 +11,8 @@ const MAX_KNOWN_NAMES = 1_000;
 const MAX_KNOWN_NAME_BYTES = 100;
 
 /**
- * Limits the total length of a block's references to earlier fields. A reference takes one byte and can stand for
- * thousands, so a small block could expand to more than the agent can write in a second.
+ * Limits the decoded size of a block's references to earlier fields. A one-byte reference can stand for thousands of
+ * bytes, so a small block could otherwise keep the agent busy for over a second.
  */
 const MAX_REFERRED_BYTES = 32 * 1024;
 
@@ -36,7 +36,7 @@ export class HeaderReader {
   /** Position of the current field in the block, after a change of the table's size. */
   fieldStart = 0;
   fieldEnd = 0;
-  /** Whether the field's bytes are valid on other connections. */
+  /** Whether the field can be copied to another connection, because it does not refer to the dynamic table. */
   isPortable = true;
   /** Whether a value contains control characters, which could inject headers into HTTP/1.1. */
   hasControls = false;
@@ -52,7 +52,7 @@ export class HeaderReader {
   #hasFields = false;
   #referredBytes = 0;
 
-  /** Changes with the dynamic table. While it is constant, identical blocks have the same meaning. */
+  /** Counts changes to the dynamic table. Identical blocks decode identically while the count stays the same. */
   get tableChangeCount(): number {
     return this.#table.changeCount;
   }

@@ -14,12 +14,11 @@ export interface TableEntry {
 /** The dynamic table of one direction of a connection. Source: RFC 7541, 2.3.2. */
 export class HeaderTable {
   changeCount = 0;
-  /** The latest entry comes last. */
   #entries: TableEntry[] = [];
   #bytes = 0;
   #maxBytes = DEFAULT_TABLE_BYTES;
 
-  /** Whether the table can hold entries. */
+  /** Whether the table is enabled: its size limit is above 0. */
   get isKept(): boolean {
     return this.#maxBytes > 0;
   }

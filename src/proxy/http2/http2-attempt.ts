@@ -85,7 +85,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     return isUsed ? KEEPALIVE_SILENCE_MS : this.#limits.idleTimeoutMs;
   }
 
-  /** @param block the request's head for this endpoint. */
+  /** @param block the request's header block, prepared for this endpoint. */
   start(block: Buffer, timeoutMs: number): void {
     this.#block = block;
     this.#timeoutMs = timeoutMs;
@@ -130,7 +130,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     exchange.replay();
   }
 
-  /** The head, with a `grpc-timeout` that excludes the time spent on earlier attempts and on connecting. */
+  /** Returns the head with its `grpc-timeout` reduced by the time spent on earlier attempts and on connecting. */
   #withTimeLeft(): Buffer {
     const { elapsedMs, request } = this.#exchange;
     if (elapsedMs < 1) return this.#block;
@@ -248,7 +248,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     this.#fail(isRefused ? "refused" : "reset", detail);
   }
 
-  /** The endpoint has accepted this many bytes of the request's body. */
+  /** Called when the endpoint has accepted `byteCount` more bytes of the request body. */
   sent(byteCount: number): void {
     this.#exchange.uploaded(byteCount);
     this.#awaitHead();
@@ -377,7 +377,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     this.#phase = "over";
     const stream = this.#stream;
     this.#stream = undefined;
-    // A stream that still holds a part of the response has its own timeout.
+    // Clear the timeout, unless the client's stream still has queued response data and times that itself.
     if (!this.#exchange.stream.isHolding) this.#exchange.stream.dueTick = Number.POSITIVE_INFINITY;
     if (stream !== undefined && this.#pool.whyLimited !== undefined) this.#lowerLimitIfLate();
     stream?.abandon(end === "protocol-error" ? PROTOCOL_ERROR : CANCEL);

@@ -82,10 +82,10 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   /** Called after a SETTINGS frame was applied. */
   protected abstract settled(settingCount: number): void;
 
-  /** The peer has caused work without any progress. @param cost in useless frames. */
+  /** Called when the peer causes work that serves no request. @param cost the equivalent number of useless frames */
   protected wasted(_cost: number): void {}
 
-  /** The peer has ended a stream before its response, or by an error. */
+  /** Called when the peer resets a stream before the response, or resets it with an error. */
   protected aborted(): void {}
 
   /** Called for a frame on a stream that is not open, or for data after the end of its stream. */
@@ -264,7 +264,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     this.settled((to - from) / SETTING_BYTES);
   }
 
-  /** Called once per frame, however many settings it contains. Has a cost, because it updates every stream. */
+  /** Applies a new initial window to every stream. Runs once per SETTINGS frame, and counts towards the flood limit. */
   #changeWindows(size: number): void {
     this.wasted(Math.ceil(this.streams.size / STREAMS_A_COST));
     const change = size - this.streamWindow;

@@ -103,7 +103,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     return this.client.caller;
   }
 
-  /** An overloaded process also delays calls that were never queued, because it reads their responses late. */
+  /** Whether this process delayed the call, by queueing it or by reading its response late under overload. */
   get isDelayed(): boolean {
     return this.#wasQueuedLong || (this.#arrivedAtMs !== 0 && this.client.admission.isOverloaded);
   }
@@ -190,7 +190,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   #refuse(refusal: Refusal): void {
     const { ownHeaders, errorPage: page } = this;
-    // Avoid copying the refusal, which would be much of the cost of shedding a request.
+    // Reuse a shed request's refusal as it is, because copying it would be a large part of the cost of shedding.
     const isComplete = this.isShed && refusal.reason === "UO" && !ownHeaders && !page;
     const whole = isComplete
       ? refusal
@@ -250,7 +250,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.#kept.clear();
   }
 
-  /** An endpoint has accepted this many bytes of the body. */
+  /** Called when an endpoint has accepted `byteCount` more bytes of the request body. */
   uploaded(byteCount: number): void {
     this.pace.bytes += byteCount;
     this.#sentBytes += byteCount;
@@ -279,7 +279,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.#forgetLong();
   }
 
-  /** The client has ended its body with trailers. @param block self-contained; may be empty. */
+  /** Called when the request ends with trailers. @param block does not use the dynamic table; may be empty. */
   trailers(block: Buffer): void {
     const isRefused =
       isBodyLengthMismatch(this.#bodyLeft, true) || this.#bodyBytes > this.#maxBodyBytes;
@@ -299,7 +299,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.#attempt?.clientLeft(detail);
   }
 
-  /** The client has accepted this many bytes of the response. */
+  /** Called when the client has accepted `byteCount` more bytes of the response. */
   sent(byteCount: number): void {
     this.bytesRelayed += byteCount;
     this.#attempt?.credit(byteCount);

@@ -25,7 +25,7 @@ function streamOf({ window = 100, connectionWindow = 1_000, answers = false } = 
   return { carrier, stream, user, say, widen };
 }
 
-test("data within the window is sent at once, and reported as sent", () => {
+test("a stream sends data that fits the window at once, and reports it as sent", () => {
   const { carrier, user, say } = streamOf();
   say("hello");
   say("", true);
@@ -53,7 +53,7 @@ test.each([
   expect(user.sentBytes).toBe(11);
 });
 
-test("an empty piece after waiting data does not end the stream", () => {
+test("an empty write after queued data does not end the stream", () => {
   const { carrier, say, widen } = streamOf({ window: 3 });
   say("hello");
   say("");
@@ -64,7 +64,7 @@ test("an empty piece after waiting data does not end the stream", () => {
   expect(carrier.endCount).toBe(1);
 });
 
-test("an empty piece that does not end the stream is not forwarded", () => {
+test("an empty write that does not end the stream sends no frame", () => {
   const { carrier, say } = streamOf();
   say("");
   expect(carrier.said).toEqual([]);
@@ -101,7 +101,7 @@ test("long data is split into frames of the allowed size", () => {
   expect(carrier.endCount).toBe(1);
 });
 
-test("small waiting pieces are joined", () => {
+test("a stream merges small queued writes into fewer frames", () => {
   const { carrier, say, widen } = streamOf({ window: 0 });
   for (let i = 0; i < 1_000; i++) say("x");
   expect(carrier.heldBytes).toBe(1_000);
@@ -133,7 +133,7 @@ test("an unread response waits for its client for a limited time", () => {
   expect(carrier.said).toEqual(["DATA h", "RST_STREAM 8"]);
 });
 
-test("a connection's window update skips streams that are blocked themselves", () => {
+test("a stream that waits for its own window is not listed as blocked by the connection's window", () => {
   const own = streamOf({ window: 1 });
   own.say("hello");
   expect(own.carrier.blocked.size).toBe(0);
@@ -149,7 +149,7 @@ test("a response that ends before its request resets the stream with NO_ERROR", 
   expect(stream.isClosed).toBe(true);
 });
 
-test("an early response lets the client finish a short body without a reset", () => {
+test("a stream whose request body is short closes without a reset after an early response", () => {
   const { carrier, stream, say } = streamOf({ answers: true });
   stream.hasShortBody = true;
   say("hello", true);

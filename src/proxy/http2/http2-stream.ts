@@ -20,7 +20,7 @@ export interface StreamUser {
   reset(code: number): void;
   /** The stream or its connection is lost. @param isRefused the peer has not processed the stream. */
   lost(detail: string, isRefused: boolean): void;
-  /** Called when data was sent, so that the data's source may send the same amount again. */
+  /** Called after data was sent, so that the sender of that data can be granted the same amount of credit. */
   sent(byteCount: number): void;
   /** The stream's `dueTick` is reached. */
   overdue(): void;
@@ -44,7 +44,7 @@ export interface StreamCarrier {
   carried(): void;
 }
 
-/** How long the rest of a response waits for a peer that does not read. Source: Envoy's default for idle streams. */
+/** How long queued response data waits for a peer that does not read. Source: Envoy's default for idle streams. */
 const MAX_UNREAD_MS = 300_000;
 
 const NOTHING = Buffer.alloc(0);
@@ -86,7 +86,7 @@ export class Http2Stream {
     this.#held = new HeldBytes(budget);
   }
 
-  /** Whether data waits, because the peer does not read. */
+  /** Whether data is queued because the peer does not read. */
   get isHolding(): boolean {
     return this.#held.length > 0;
   }
@@ -192,7 +192,7 @@ export class Http2Stream {
     this.close();
   }
 
-  /** Ends a stream to an endpoint that is no longer needed. @param code applies unless the response is complete. */
+  /** Ends an upstream stream that is no longer needed. @param code the reset code if the response is incomplete */
   abandon(code: number): void {
     if (!this.hasPeerEnded) this.reset(code);
     else if (!this.#hasEnded) this.reset(NO_ERROR);
@@ -218,7 +218,7 @@ export class Http2Stream {
     this.#held.add(bytes, from, to);
     this.#carrier.heldBytes += to - from;
     if (isEnd) this.#last = NOTHING;
-    // A part of it may fit into the window.
+    // Send as much as the window allows.
     this.flush();
   }
 

@@ -3,7 +3,7 @@
  * the code words define it.
  */
 
-/** Lengths in bits, by character; `23*5` stands for five in a row. The last one is the end-of-string symbol. */
+/** The Huffman code length of each character, in bits; `23*5` means five times 23. The last is the end-of-string symbol. */
 const WORD_LENGTHS =
   "13 23 28*7 24 30 28*2 30 28*8 30 28*9 6 10*2 12 13 6 8 11 10*2 8 11 8 6*3 5*3 6*7 7 8 15 6 12 10 13 6 7*22 8 7 8 " +
   "13 19 13 14 6 15 5 6 5 6 5 6*3 5 7*2 6*3 5 6 7 6 5*2 6 7*5 15 11 14 13 28 20 22 20*2 22*3 23 22 23*5 24 23 24*2 22 " +
@@ -13,7 +13,7 @@ const WORD_LENGTHS =
 
 const END_OF_TEXT = 256;
 
-/** For each state and half byte: the next state, the decoded character plus 1, and whether the text may end there. */
+/** The decoder's transitions by state and half byte: next state, decoded character plus 1, and an end-allowed flag. */
 const STEPS = new Uint32Array(256 * 16);
 const NEXT_STATE = 0xff;
 const MAY_END = 1 << 8;
@@ -24,7 +24,7 @@ const CHARACTER_SHIFT = 11;
 interface Node {
   readonly state: number;
   readonly children: (Node | number | undefined)[];
-  /** Whether the path consists of at most seven ones, which is valid padding. */
+  /** Whether the bits that lead to this node are valid padding: at most seven 1 bits. */
   readonly isPadding: boolean;
 }
 

@@ -10,7 +10,7 @@ test("a ping counts as keepalive only if no data was sent since the previous pin
   expect(keepalive.isUsed).toBe(true);
 });
 
-test("a probe from another agent counts as keepalive until the probe would time out", () => {
+test("a client counts as using keepalive for a limited time after it sends a probe", () => {
   const keepalive = new ClientKeepalive();
   keepalive.probed();
   keepalive.waited(26_000);

@@ -10,7 +10,7 @@ export class Liveness {
   /** Value of `silentMs` when the probe was sent. */
   #probedAtMs: number | undefined;
 
-  /** The endpoint has shown a sign of life, or none is expected. */
+  /** Resets the silence. Called when the endpoint sends something, or when nothing is expected from it. */
   heard(): void {
     this.silentMs = 0;
     this.#probedAtMs = undefined;
@@ -30,8 +30,8 @@ export class Liveness {
 const PROBED_FOR_MS = KEEPALIVE_SILENCE_MS + PROBE_TIMEOUT_MS + 5_000;
 
 /**
- * Tracks whether a client uses keepalive. The agent answers the client's pings, so it must detect frozen endpoints on
- * the client's behalf. Other clients would keep waiting for a busy or paused endpoint.
+ * Tracks whether a client sends keepalive pings. The agent answers those pings itself, so it must detect frozen
+ * endpoints for such a client. A client without keepalive expects to keep waiting for a busy or paused endpoint.
  */
 export class ClientKeepalive {
   #leftMs = 0;

@@ -61,7 +61,7 @@ function merged(own: Parameters<typeof encodeOrcaReport>[0], ofProgram: string):
   );
 }
 
-/** Does nothing if `value` is empty. */
+/** Appends a field to a header block, unless `value` is empty. */
 export function appendHeaderBlockField(bytes: Buffer, name: string, value: string): Buffer {
   return value === "" ? bytes : Buffer.concat([bytes, literalField(name, value)]);
 }

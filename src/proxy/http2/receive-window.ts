@@ -4,7 +4,7 @@ import { MAX_STREAM_WINDOW, type WindowBudget } from "./window-budget.ts";
 /** The window grows if half of it is used within this many round trips. Source: QUIC in Chromium. */
 const GROW_BELOW_ROUND_TRIPS = 2;
 
-/** The window shrinks above this many round trips. Far from the growth threshold, so that steady transfers are stable. */
+/** The window shrinks if using half of it takes more round trips. The gap to the growth threshold prevents flapping. */
 const SHRINK_ABOVE_ROUND_TRIPS = 16;
 
 /** The minimum assumed round trip time. On loopback, an event loop turn takes longer than the network. */
@@ -13,7 +13,7 @@ const MIN_ROUND_TRIP_MS = 1;
 /** Shrinks the initial window after each stream that needed less. About thirty small streams restore the default. */
 const INITIAL_WINDOW_DECAY = 7 / 8;
 
-/** A stream is timed from this size on, so that small messages do not read the clock. */
+/** A stream's speed is measured only after this many bytes, so that small messages need no clock read. */
 const SMALL_BYTES = 8 * 1024;
 
 export class Http2LinkStats {
@@ -98,7 +98,7 @@ export class ReceiveWindow {
     const { roundTripMs } = this.#link;
     if (elapsedMs < roundTripMs * GROW_BELOW_ROUND_TRIPS) return this.size * 2;
     if (elapsedMs <= roundTripMs * SHRINK_ABOVE_ROUND_TRIPS) return this.size;
-    // Credit cannot be taken back, only withheld.
+    // Shrink by at most half, because a window shrinks only by withholding the credit for the half just used.
     return Math.max(DEFAULT_WINDOW, this.size - (this.size >> 1));
   }
 

@@ -201,7 +201,7 @@ test("a route may strip a prefix, which the service gets in a header", () => {
   );
 });
 
-test("indexed fields are forwarded as self-contained ones", () => {
+test("fields from the dynamic table are forwarded as literal fields", () => {
   const reader = new HeaderReader();
   const remembered = HEAD.map(([name, value]) => {
     const field = literalField(name, value);
@@ -226,7 +226,7 @@ test.each<{ what: string; fields: readonly Field[]; own: string }>([
     own: "old",
   },
   { what: "is added where there is none", fields: [["tracestate", "a=b"]], own: "" },
-])("the agent's traceparent $what", ({ fields, own }) => {
+])("when a request is forwarded, the agent's traceparent header $what", ({ fields, own }) => {
   const block = read([...HEAD, ...fields]);
   expect(block.traceparent).toBe(own);
   for (const format of ["", "TEXT"]) {

@@ -18,7 +18,7 @@ const NOTHING = Buffer.alloc(0);
 /** Visible characters and bytes above 0x7f, without a fragment. */
 const PATH = /^(?:\/[!"$-~\x80-\xff]*|\*)$/;
 
-/** Reads single fields of blocks that are self-contained. */
+/** Decodes single fields of blocks that do not use the dynamic table. */
 const fieldReader = new HeaderReader();
 
 const METHOD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
@@ -33,7 +33,6 @@ export class RequestBlock implements AdmittedHead {
   method = "";
   /** The requested host in the client's spelling; `""` without one. */
   host = "";
-  /** The path with its query. */
   target = "";
   isGrpc = false;
   hasExpectation = false;
@@ -59,11 +58,11 @@ export class RequestBlock implements AdmittedHead {
   /** Position of the path's field in `bytes`. */
   #pathStart = 0;
   #pathEnd = 0;
-  /** Position of `traceparent` in `bytes`; where it would be added if there is none. */
+  /** The position of `traceparent` in `bytes`, or the position for inserting it if it is absent. */
   #traceStart = 0;
   #traceEnd = 0;
   #traceCount = 0;
-  /** Caches the latest block with a load report request, because a client's requests mostly use the same format. */
+  /** Caches this block with the header that asks for a load report. A client rarely changes the report format. */
   #asking: { readonly format: string; readonly bytes: Buffer } | undefined;
 
   /**
@@ -132,9 +131,9 @@ export class RequestBlock implements AdmittedHead {
   }
 
   /**
-   * @returns the block for an endpoint, with the path of a route.
-   * @param format see `reportFormat`.
-   * @param traceparent takes the place of the client's.
+   * Returns the block to send to an endpoint, with the route's path and header changes.
+   * @param format the load report format to request; see `reportFormat`.
+   * @param traceparent replaces the client's traceparent header.
    */
   forRoute(route: RoutedPath, format = "", traceparent?: string): Buffer {
     let bytes = this.#withPath(route, format, traceparent);
@@ -302,7 +301,7 @@ export class RequestBlock implements AdmittedHead {
   }
 }
 
-/** Bytes that the reader's current field takes in the new block. */
+/** Returns the size in bytes of the reader's current field in the forwarded block. */
 function lengthOf(reader: HeaderReader): number {
   if (reader.isPortable) return reader.fieldEnd - reader.fieldStart;
   return literalField(reader.name.text, reader.value).length;

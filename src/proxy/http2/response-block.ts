@@ -12,15 +12,15 @@ const STATUS = /^(?!101)[1-9][0-9]{2}$/;
 export class ResponseBlock {
   /** 0 in trailers. */
   status = 0;
-  /** `undefined` if the block has none. */
+  /** The gRPC status; `undefined` if the block has none. */
   grpcStatus: number | undefined;
   contentLength = UNKNOWN_LENGTH;
-  /** The endpoint's load report, as text here and in gRPC's binary form in `grpcReport`; `""` if absent. Not in `bytes`. */
+  /** The endpoint's text load report; `""` if absent. `grpcReport` is the binary form. `bytes` contains neither. */
   loadReport = "";
   grpcReport = "";
   /** Why the endpoint's agent rejected the request; `""` if it did not. Not in `bytes`. */
   refusedBy = "";
-  /** The self-contained block for the client. */
+  /** The block to send to the client. It does not use the HPACK dynamic table. */
   bytes: Buffer = NOTHING;
   /** Why the block cannot be forwarded; `""` if it can. */
   fault = "";
@@ -82,7 +82,7 @@ export class ResponseBlock {
       case "x-weir-reason":
       case "proxy":
       case "hop":
-        // Set by the agent only, or not valid in HTTP/2.
+        // Drop headers that only the agent may set, and headers that HTTP/2 forbids.
         return false;
       default:
         return true;

@@ -56,7 +56,7 @@ export class ShedOutlines {
     return undefined;
   }
 
-  /** Caches the outline of a shed request. The block must be valid, and just read by the connection. */
+  /** Caches the key headers of a shed request. The block must be valid, and the last one that the connection read. */
   remember(bytes: Buffer, from: number, to: number): void {
     if (this.#known.length >= MAX_OUTLINES || this.#reader.hasTable) return;
     if (this.#known.some(({ all }) => startsWithBytes(bytes, from, to, all))) return;

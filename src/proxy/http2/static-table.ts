@@ -75,5 +75,5 @@ function staticField(line: string): StaticField {
   return { name: fieldName(name), value: value.join(" ") };
 }
 
-/** By index, starting at 1. */
+/** The HPACK static table. Its indexes start at 1. */
 export const STATIC_FIELDS: readonly StaticField[] = TEXT.split("\n").slice(0, -1).map(staticField);

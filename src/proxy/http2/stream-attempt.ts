@@ -40,9 +40,9 @@ export interface StreamExchange {
   readonly hasBody: boolean;
   /** Sends the received part of the body to the current attempt. Later parts follow as they arrive. */
   replay(): void;
-  /** An endpoint has accepted this many bytes of the body. */
+  /** Called when an endpoint has accepted `byteCount` more bytes of the request body. */
   uploaded(byteCount: number): void;
-  /** Drops the kept bytes, because there will be no retry. */
+  /** Drops the buffered body, because there will be no retry. */
   forgetBody(): void;
   /**
    * Ends a partial response with an error, so that the client does not mistake it for a complete response.

@@ -36,7 +36,7 @@ test("a long message is truncated and stays valid", () => {
   expect(() => decodeURIComponent(text)).not.toThrow();
 });
 
-/** @returns the content of a stream: header blocks as fields, and data unchanged. */
+/** Refuses a stream with `status`. @returns the header fields and the body that were sent */
 function refuse(asked: { readonly method: string; readonly isGrpc: boolean }, status: number) {
   const carrier = new FakeCarrier(1_000, true);
   const stream = new Http2Stream(1, carrier, 1_000, new WindowBudget(0));
@@ -49,7 +49,7 @@ function refuse(asked: { readonly method: string; readonly isGrpc: boolean }, st
   return { fields: fieldsOf(Buffer.concat(blocks)), body: carrier.text };
 }
 
-test("an HTTP client gets a status and a message, and only the status for HEAD", () => {
+test("a refused HTTP request gets a status and a message, and a refused HEAD request only the status", () => {
   const { fields, body } = refuse({ method: "GET", isGrpc: false }, 503);
   expect(fields).toMatchObject({
     ":status": "503",

@@ -2,9 +2,9 @@
 const FIRST_SLOTS = 8;
 
 /**
- * The open streams of a connection, by id. Avoids Map, which replaces its table every few insertions and links each old
- * table to the next. Once one table is in V8's old generation, all streams survive until a full collection: hundreds of
- * MB under load.
+ * The open streams of a connection, by id. A Map would retain hundreds of MB under load: it replaces its table every
+ * few insertions, and links each old table to the next. Once a table reaches V8's old generation, all streams survive
+ * until a full garbage collection.
  */
 export class StreamTable<Value> {
   size = 0;

@@ -2,7 +2,7 @@ import { DEFAULT_WINDOW } from "./frames.ts";
 
 const MIB = 1024 * 1024;
 
-/** Fills a link of 1 Gbit/s at a round trip of 100 ms. Source: the largest window of grpc-go, and Envoy's default. */
+/** Saturates a 1 Gbit/s link with a 100 ms round trip. Source: the largest window of grpc-go, and Envoy's default. */
 export const MAX_STREAM_WINDOW = 16 * MIB;
 
 /** The window budget for all streams of one client connection, in both directions. */

@@ -58,7 +58,7 @@ test.each([
   ["/x/../%6Cogin", false],
   ["/x/..;/login", false],
   ["/logins", true],
-])("after the rate limit of /login is exhausted, %s passes: %s", (path, is) => {
+])("when the rate limit of /login is exhausted, a request to %s is allowed: %s", (path, is) => {
   const matches = [{ path: { prefix: "/login" } }];
   const limits = limitsOf({ rates: [{ name: "login", perSecond: 1, matches }] });
   passes(limits, { path: "/login" });

@@ -184,7 +184,7 @@ function keyOf(per: string, exchange: Exchange, target: string, origins: Request
   return origins.callerOf(exchange) || addressKey(exchange, origins);
 }
 
-/** Within the mesh, many machines share one /64, so only the clients of a gateway are counted by network. */
+/** Keys a gateway's IPv6 clients by network. Mesh clients are keyed by address, because many of them share one /64. */
 function addressKey(exchange: Exchange, origins: RequestOrigins): string {
   const address = origins.addressOf(exchange);
   const isSubscriber =

@@ -21,7 +21,7 @@ export class SharedLimits {
 
   /**
    * Returns the demand since the last call. Call this only while connected, so that shares stay fixed during an outage.
-   * @param isOfAllRates also report unshared caller-side limits, which the processes of one agent divide among them
+   * @param isOfAllRates includes unshared caller-side limits, so that an agent can divide them among its processes
    */
   takeDemand(isOfAllRates = false): (LimitDemand & { rate: number; isShared: boolean })[] {
     const nowMs = this.#clock.nowMs();

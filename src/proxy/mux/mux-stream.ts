@@ -100,7 +100,7 @@ export class MuxStream extends Duplex {
   override resume(): this {
     super.resume();
     if (this.#held.length > 0) process.nextTick(() => this.#deliverHeld());
-    // After `onBytes` has paused the stream, the buffer is empty and Node would not call `_read`.
+    // Grant credit here, because Node does not call `_read` when `onBytes` paused the stream with an empty buffer.
     else if (this.readableLength === 0) this.#credit();
     return this;
   }

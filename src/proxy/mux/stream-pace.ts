@@ -5,8 +5,8 @@ const UNPACED_STREAMS = 256;
 const MAX_LAG_MS = 20;
 
 /**
- * Throttles new streams when the peer agent is slow to confirm them. A slow application still gets all the streams it
- * needs. An overloaded agent's backlog stays in the caller's pool, where a cancelled request costs that agent nothing.
+ * Throttles new streams when the peer agent, not its application, is slow to confirm them. Requests for an overloaded
+ * agent then wait in the caller's pool, where cancelling them costs that agent nothing.
  */
 export class StreamOpenThrottle {
   #window = 1;

@@ -11,7 +11,7 @@ export class BlockPool {
   readonly blockBytes: number;
   readonly #free: Buffer[] = [];
   #returned: Buffer[] = [];
-  /** The minimum number of free blocks since the last trim. */
+  /** The lowest number of free blocks since the pool last dropped its unused blocks. */
   #unusedCount = 0;
   #timer: NodeJS.Timeout | undefined;
 

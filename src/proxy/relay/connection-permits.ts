@@ -13,8 +13,8 @@ export interface ConnectionPermits {
    */
   take(key: string, limit: number, holder: PermitHolder): (() => void) | undefined;
   /**
-   * Whether to close a connection to free its permit for another process. @param isNeeded whether this process has
-   * requests for the connection
+   * Whether to close a connection so that another process gets its permit.
+   * @param isNeeded whether this process has requests waiting for the connection
    */
   mustYield(key: string, isNeeded: boolean): boolean;
 }

@@ -34,8 +34,8 @@ export class EndpointPools {
   }
 
   /**
-   * The pool for an HTTP/1.1 request, which is translated if the endpoint expects HTTP/2.
-   * @param upgrade the protocol that the request asks for. HTTP/2 has a form for WebSockets only.
+   * Returns the pool for an HTTP/1.1 request. The request is translated if the endpoint expects HTTP/2.
+   * @param upgrade the protocol that the request asks for. Only WebSocket upgrades can be translated to HTTP/2.
    */
   forRequest(target: AttemptTarget, upgrade = ""): RequestPool {
     const isTranslatable = upgrade === "" || upgrade.toLowerCase() === "websocket";

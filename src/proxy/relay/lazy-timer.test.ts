@@ -61,7 +61,7 @@ test("a short delay replaces a long delay that was restarted", () => {
   expect(task).toHaveBeenCalledOnce();
 });
 
-test("an ended timer can be started again, as for a retry", () => {
+test("a LazyTimer can be started again after end()", () => {
   const task = vi.fn();
   const timer = new LazyTimer(task);
   timer.start(50);

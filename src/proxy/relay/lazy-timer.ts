@@ -23,7 +23,7 @@ export class LazyTimer {
     this.#task = task;
   }
 
-  /** The total length of the delay's steps that have started. Excludes pauses of this process. */
+  /** The delay that has elapsed by the end of the current timer step, excluding pauses of this process. */
   get begunMs(): number {
     let totalMs = 0;
     for (let step = 0; step < this.#step; step++)

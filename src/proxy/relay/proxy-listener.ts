@@ -156,8 +156,7 @@ export class ProxyListener {
     this.#context.isStopping = true;
     for (const relay of this.#relays.values()) relay.drain();
     const idle = setTimeout(() => {
-      // The shorter timeout also covers connections that become idle later, whose clients may be about to send a
-      // request.
+      // Connections that become idle later also get this grace period, because their clients may still send a request.
       this.#context.maxIdleMs = idleGraceMs;
       setImmediate(() => this.#sweep(0));
     }, idleGraceMs);

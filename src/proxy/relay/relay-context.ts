@@ -14,7 +14,7 @@ export interface RelayContext {
   readonly scheme: "http" | "https";
   /** Tokens that clients must present; `undefined` accepts all clients. */
   readonly tokens: ClientTokens | undefined;
-  /** Set at public ports: whether to trust a peer's forwarding headers. Other ports pass all of them on. */
+  /** On a public port, decides whether to trust a peer's forwarding headers. Other ports trust every peer. */
   readonly trusts?: ((address: string) => boolean) | undefined;
   /** Once true, each response asks its client to close the connection. */
   isStopping: boolean;

@@ -6,7 +6,7 @@ const MIN_BYTES_PER_SECOND = 500;
 
 /** Detects stalled uploads by their data rate, regardless of their total duration. */
 export class UploadRateMonitor {
-  /** Received from the client so far. */
+  /** The number of body bytes received from the client so far. */
   bytes = 0;
   #bytesSeen = 0;
 

@@ -12,7 +12,7 @@ interface KeySources {
   readonly trustedProxies: TrustedProxies;
 }
 
-/** The keys by which hashing policies and sticky splits recognise a client. */
+/** Computes the keys by which hashing policies and sticky splits recognise a client. */
 export class AffinityKeys {
   /** Replaces the loopback address of local callers, which is the same on every machine. */
   machineAddress = "127.0.0.1";

@@ -8,7 +8,7 @@ import type { RequestPath } from "./request-path.ts";
 
 const MESH_HOST = new RegExp(`\\.${MESH_DOMAIN}\\.?$`, "i");
 
-/** Each public port sends its requests only to the rules of one Route. */
+/** Creates a gateway's request handlers. Each public port applies only the rules of one Route. */
 export function createEdge(path: RequestPath): Edge {
   return {
     trusts: (address) => address !== "" && path.trustedProxies.trusts(address),

@@ -4,8 +4,8 @@ import type { ReasonFlag } from "../exchange.ts";
 import { upstreamAdvice } from "./refusals.ts";
 
 /**
- * The most failed connect attempts per request. Each failure ejects an endpoint, which later requests skip. Backups and
- * fallbacks are tried after all other endpoints, so the limit only bounds the work of one request.
+ * Limits the failed connect attempts of one request. The limit only bounds the work, because each failure ejects an
+ * endpoint, and backups and fallbacks are tried only after all other endpoints.
  */
 export const MAX_CONNECT_ATTEMPTS = 100;
 

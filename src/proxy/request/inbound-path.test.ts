@@ -18,7 +18,7 @@ function anInboundPath() {
   const local = { key: "default/orders/o-1", instance, defaults: undefined, probe: undefined };
   const log = { debug() {}, info() {}, warn: keep, error() {} };
   const path = new InboundPath(local, { clock, log, accessLog, connectTimeoutMs: 1_000 });
-  /** Sends a request that the program has not answered yet. */
+  /** Starts a request, which stays in flight until the test ends it. */
   const send = (isShed = false) => {
     const asked: { listener?: AttemptListener; timeoutMs?: number } = {};
     const rejections: unknown[][] = [];
@@ -85,7 +85,7 @@ test("the inbound path sets no timeout, and counts each request as in flight unt
   ]);
 });
 
-test("inbound requests above the in-flight limit are rejected as not sent until a slot is free", () => {
+test("inbound requests above the in-flight limit get a 503 marked \"not-sent\" until a slot is free", () => {
   const { send } = anInboundPath();
   const requests = Array.from({ length: DEFAULT_MAX_IN_FLIGHT }, () => send());
   expect(send().rejections).toEqual([[503, "UO", "not-sent"]]);

@@ -43,7 +43,7 @@ export interface InboundPathOptions {
   readonly connectTimeoutMs: number;
   /** Default: no limits. */
   readonly limitsOf?: (service: ServiceKey) => ServiceLimits | undefined;
-  /** Default: none. */
+  /** Default: no proxy is trusted. */
   readonly trustedProxies?: () => TrustedProxies;
   /** Logs the causes of invalid responses. Default: no logging. */
   readonly log?: Log | undefined;
@@ -88,8 +88,8 @@ interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
 }
 
 /**
- * Forwards requests from other machines to one local instance's program, and reports the instance's total load, which
- * no single client knows. The callers' agents handle timeouts, retries and failover.
+ * Forwards requests from other machines to one local instance, and reports the instance's total load, which no single
+ * client knows. The callers' agents handle timeouts, retries and failover.
  */
 export class InboundPath implements ExchangeHandler {
   readonly program: InboundInstance;

@@ -4,12 +4,12 @@ import { NO_LOCALITY, NO_METADATA } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
 
-/** The cache size; programs use few hosts. Evicting the oldest entry loses only its statistics. */
+/** The cache size. Programs call few hosts, and evicting the oldest host loses only its statistics. */
 const MAX_HOSTS = 200;
 
 const HTTP_PORT = 80;
 
-/** Cannot collide with a service's key, because names are never empty. */
+/** The service key of hosts outside the mesh. It cannot collide with a real key, as service names are never empty. */
 const OUTSIDE = "outside/" as ServiceKey;
 
 /** Timeouts and retries are left to the program that sends the request. */

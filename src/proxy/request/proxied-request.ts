@@ -85,7 +85,7 @@ export class ProxiedRequest implements AttemptListener {
   #droppedStatus = 0;
   #deadlineAtMs = 0;
   #attemptEndsAtMs = 0;
-  /** The endpoint of the client's session. */
+  /** The endpoint to which the client's sticky session is bound. */
   #home: EndpointLoad | undefined;
   #load: EndpointLoad | undefined;
   #attemptAtMs = 0;
@@ -95,7 +95,7 @@ export class ProxiedRequest implements AttemptListener {
   /** Set if the endpoint's agent refused the current attempt. */
   #refusal: RequestResult | undefined;
   #connection: MeteredConnection | undefined;
-  /** The attempt has been counted as a failure of its endpoint, although it has not ended. */
+  /** Whether the still open attempt was already counted as an endpoint failure, because the endpoint was silent. */
   #wasSilent = false;
   #attempts = 0;
   #tried: EndpointLoad[] | undefined;
@@ -116,7 +116,7 @@ export class ProxiedRequest implements AttemptListener {
     if (this.#trace && route) this.#trace.service = serviceKey(route.namespace, route.service);
   }
 
-  /** The service's rules may end the request before `start`. */
+  /** Records the routing result early, because a route rule may end the request before `start` is called. */
   routed(routing: RequestRouting<Exchange>): void {
     this.#routing = routing;
     this.#service = routing.service;
@@ -479,7 +479,7 @@ export class ProxiedRequest implements AttemptListener {
     };
   }
 
-  /** Ejects or checks an endpoint after a failure that suggests its machine is down. */
+  /** Ejects or probes an endpoint after a failure that suggests its machine is down. */
   #judge(
     suspect: SuspectEndpoint,
     end: FailedEnd,
