@@ -52,7 +52,7 @@ export interface AcmeSettings {
 
 /** The ACME certificates and challenge responses that every process of a gateway serves. */
 export interface AcmeIssuedState {
-  /** In PEM. */
+  /** The certificates and keys in PEM format. */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
   readonly challenges: readonly { readonly token: string; readonly answer: string }[];
 }

@@ -45,7 +45,7 @@ export async function withInboundAddress(
   context: InboundAddressContext,
 ): Promise<InboundInstance> {
   const { inbound, isDirect, instance } = local;
-  // An application whose own metadata has the mesh TLS mark terminates mutual TLS itself.
+  // An application that sets the mesh TLS label in its own metadata terminates mutual TLS itself.
   const staysDirect = isDirect || instance.address.kind === "unix" || speaksMeshTls(instance);
   let placed = local;
   if (inbound === AUTO) placed = await atOwnAddress(local, context);
@@ -58,7 +58,7 @@ export async function withInboundAddress(
   return { ...placed, instance: { ...placed.instance, metadata } };
 }
 
-/** Returns labels for the facts that an inbound listener hides: the application's ports, and the source address it sees. */
+/** Returns labels for what an inbound listener hides: the application's ports, and the source address that it sees. */
 export function inboundLabels({
   inbound,
   instance: { ports },

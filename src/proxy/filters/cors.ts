@@ -13,8 +13,8 @@ const EXPOSE_HEADERS = "access-control-expose-headers";
 const REMOVED: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CREDENTIALS, EXPOSE_HEADERS]);
 
 /**
- * The headers to remove if `exposeHeaders` is `*` with credentials. Browsers then read `*` literally, so the service's
- * own list is kept.
+ * The headers to remove if `exposeHeaders` is `*` and credentials are allowed. Browsers then read `*` literally, so the
+ * service's own list of exposed headers is kept.
  */
 const REMOVED_WITH_STAR: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CREDENTIALS]);
 

@@ -4,7 +4,7 @@ import type { Exchange } from "../exchange.ts";
 /** A GET request that a filter sends. */
 export interface FilterHttpRequest {
   readonly host: string;
-  /** Includes the query string. */
+  /** The path, including the query string. */
   readonly path: string;
   readonly headers: HeaderList;
   /** The timeout for the whole call, including the response body. */

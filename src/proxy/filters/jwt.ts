@@ -102,7 +102,7 @@ function invalid(use: FilterUse, why: string): Verdict {
 }
 
 function insufficient(use: FilterUse, claim: string): Verdict {
-  // The description allows only printable ASCII without quotes and backslashes.
+  // `error_description` allows only printable ASCII without quotes and backslashes.
   const name = claim.replace(/[^ !#-[\]-~]/g, "?");
   return refusal(use, 403, "insufficient_scope", `lacks a required value of the claim ${name}`);
 }

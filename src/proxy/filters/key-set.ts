@@ -21,8 +21,8 @@ const DOWNLOAD_BURST = 3;
 const LIMITS = { timeoutMs: 3_000, maxBodyBytes: 1_024 * 1_024 };
 
 /**
- * The most requests that may wait for a download: half of the process's in-flight limit, as for one service. Further
- * requests use the cached keys.
+ * The most requests that may wait for a key download; further requests use the cached keys. Like the limit per service,
+ * it is half of the process's in-flight limit.
  */
 const MAX_WAITING = 5_000;
 
@@ -32,7 +32,7 @@ const MAX_CACHED_CHARACTERS = 4 * 1_024 * 1_024;
 /** The tolerated clock offset. The Date header has one-second resolution, and a response may take seconds to arrive. */
 const MAX_CLOCK_OFFSET_MS = 30_000;
 
-/** The length of the token suffix that is the cache key. Hashing a whole token is slow; a hit is compared in full. */
+/** The cache key is a token's suffix of this length, because hashing a whole token is slow. Hits are compared in full. */
 const INDEXED_CHARACTERS = 32;
 
 interface VerifiedToken {
@@ -220,7 +220,7 @@ export class KeySet {
     if (Number.isNaN(serverMs)) return;
     this.#serverOffsetMs = serverMs - clock.nowMs();
     const aheadMs = clock.wallMs() - serverMs;
-    // A cache may repeat an old Date.
+    // A cached response (with Age) may have an old Date, so it can only show that the local clock is behind.
     const isWrong = (header("age") === "" ? Math.abs(aheadMs) : -aheadMs) > MAX_CLOCK_OFFSET_MS;
     if (isWrong && !this.#isClockWrong)
       log.warn(

@@ -4,7 +4,7 @@ import type { FilterFactory } from "./filter.ts";
 const HEADER = "x-request-id";
 const REMOVED: ReadonlySet<string> = new Set([HEADER]);
 
-/** Covers the ids of the common load balancers, and nothing that would need escaping in a log. */
+/** Matches the request ids of common load balancers, but no characters that would need escaping in a log. */
 const PLAIN_ID = /^[\w.:/+=@-]{1,128}$/;
 
 /** Adds an id to request and response. Only a trusted proxy's id is kept, to prevent spoofing. */

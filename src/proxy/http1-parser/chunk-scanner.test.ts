@@ -64,7 +64,7 @@ test.each([
   expect(isDone).toBe(false);
 });
 
-test("responses allow more trailers than requests, but not Content-Length", () => {
+test("responses may have trailers that requests may not, but never a Content-Length trailer", () => {
   const cookie = bytesOf("0\r\nSet-Cookie: a=b\r\nCookie: a\r\n\r\n");
   expect(read(cookie, [], false)).toMatchObject({ isDone: true, fault: "" });
   expect(read(cookie).fault).toContain("Cookie cannot be a trailer");

@@ -7,7 +7,7 @@ function isValid(line: string): boolean {
   return reader.next();
 }
 
-test("the reader accepts exactly the characters that names and values allow", () => {
+test("the head parser accepts exactly the characters that are valid in header names and values", () => {
   for (let code = 0; code <= 256; code++) {
     const character = String.fromCharCode(code);
     expect(isValid(`${character}a: b\r\n`), `${code} in a name`).toBe(isNameCode(code));

@@ -32,7 +32,7 @@ const NAMES = [
 
 export type KnownName = (typeof NAMES)[number];
 
-/** Index by first letter and length, which excludes nearly all other names without copying their text. */
+/** Known names by first letter and length. This lookup rejects nearly all other names without copying their text. */
 const CANDIDATES = Array.from({ length: 32 * 32 }, (): KnownName[] | undefined => undefined);
 for (const name of NAMES) {
   const slot = slotOf(name.charCodeAt(0), name.length);

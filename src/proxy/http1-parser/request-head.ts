@@ -32,7 +32,7 @@ export const NO_LENGTH = -1;
 /** Visible characters and bytes above 0x7f. Fragments are not part of a request target. Source: RFC 9112, 3.2. */
 const TARGET = /^[!"$-~\x80-\xff]+$/;
 
-/** Upgrades that are ignored, because the relay could no longer balance requests on the connection. */
+/** Upgrade protocols that are ignored, because the relay could not balance the requests on such a connection. */
 const NOT_RELAYED = /^(?:h2c|http\/.*|tls\/.*)$/i;
 
 const SPACE = 32;
@@ -47,7 +47,7 @@ export function skipLeadingEmptyLines(bytes: Uint8Array, from: number): number {
 }
 
 /**
- * @param previous the peer's previous head. Consecutive heads often have equal length, which avoids a search.
+ * @param previous the peer's previous head. Trying its length first often avoids the search for the end.
  * @returns the head that starts at `start`; `undefined` while it is incomplete.
  */
 export function headAt(
@@ -57,7 +57,7 @@ export function headAt(
 ): string | HeadFault | undefined {
   if (previous !== "" && followsEmptyLine(bytes, start + previous.length)) {
     const text = readLatin1(bytes, start, start + previous.length);
-    // A shorter head may be followed by other bytes that also end in an empty line.
+    // The new head may be shorter than the previous one, so cut it at its first empty line.
     return text === previous ? previous : text.slice(0, text.indexOf(HEAD_END) + HEAD_END.length);
   }
   const end = bytes.indexOf(HEAD_END_BYTES, start);
@@ -174,7 +174,7 @@ export class RequestHead {
   #readFields(start: number): HeadFault | undefined {
     const { text } = this;
     const end = text.length - 2;
-    // Copies forwarded lines in runs; most heads are a single run.
+    // Copies consecutive forwarded lines together; most heads need a single copy.
     let runStart = start;
     reader.begin(text, start, end);
     while (reader.next()) {
@@ -272,7 +272,7 @@ export class RequestHead {
 
   #keepsCoding(value: string): boolean {
     if (this.isChunked) this.#refuse(400, "there is more than one Transfer-Encoding");
-    // Some recipients would not recognise the coding, and find another end of the body.
+    // Some recipients would not recognise `chunked` with extra spaces, and would misjudge where the body ends.
     else if (!reader.isPlain) this.#refuse(400, "there are spaces around Transfer-Encoding");
     else if (value.toLowerCase() !== "chunked") {
       this.#refuse(

@@ -21,12 +21,12 @@ import { ResponseRelay } from "./response-relay.ts";
 const HOLD_MS = 20;
 
 /**
- * An attempt's phases, which wait in turn for: a connection, the response's head, the rest of a short response, the
- * rest of a long response, and the rest of an upload after an early response.
+ * The phases of an attempt. In order, they wait for a connection, the response head, the rest of a short response, the
+ * rest of a long response, and the rest of an upload that outlasts the response.
  */
 type Phase = "connecting" | "asked" | "held" | "relaying" | "uploading" | "over";
 
-/** Shared by all attempts of one exchange. */
+/** The state that all attempts of one exchange share. */
 export interface AttemptContext {
   readonly client: ExchangeClient;
   readonly head: RequestHead;
@@ -246,7 +246,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
         this.#enter("relaying", this.#limits.idleTimeoutMs);
         return;
       case "complete":
-        // The rest of the body is useless to an HTTP/2 stream whose response is complete.
+        // Finish unless more of the body will come. An HTTP/2 stream needs no more body once its response is complete.
         if (upload.isComplete || client.isGone || (head.expectsContinue && !upload.isBegun)) {
           this.#finish();
         } else this.#enter("uploading", this.#timeoutMs);

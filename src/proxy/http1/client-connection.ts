@@ -69,14 +69,14 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   #phase: Phase = "idle";
   /** Duration of the current phase, as counted by `waited`. */
   #waitedMs = 0;
-  /** How long no bytes have been transferred between requests. `#moved` is the byte count at the last check. */
+  /** How long an idle connection has transferred nothing. `#moved` is its byte count at the last check. */
   #silentMs = 0;
   #moved = 0;
   #answeredCount = 0;
-  /** Cached, because many clients repeat the same request. Heads are immutable once parsed. */
+  /** The previous head, cached because many clients repeat the same request. Parsed heads are immutable. */
   #lastHead: RequestHead | undefined;
   #exchange: Http1Exchange | undefined;
-  /** An incomplete head, or pipelined requests. */
+  /** Received bytes that are not yet parsed: an incomplete head, or pipelined requests. */
   #unread: Buffer | undefined;
   #isReading = false;
   #hasEnded = false;
@@ -234,7 +234,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     if (at < bytes.length && this.#phase !== "closing")
       this.#keep(isBorrowed ? Buffer.from(bytes.subarray(at)) : bytes.subarray(at));
     if (this.#exchange?.isFull === true) this.pause();
-    // The client has closed its sending side, so the rest cannot become a request.
+    // The client has closed its sending side, so any buffered bytes can never become a complete request.
     if (this.#hasEnded && this.#exchange === undefined && this.#phase !== "closing") this.close();
   }
 

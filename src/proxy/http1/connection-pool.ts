@@ -40,7 +40,7 @@ const MAX_IDLE_SWEEPS = 4;
 /** Upper limit for the timeout in an endpoint's Keep-Alive header. */
 const MAX_KEEP_ALIVE_SECONDS = 60;
 
-/** For how many sweeps reuse is disabled after an endpoint closed a connection right after its first response. */
+/** The number of sweeps without connection reuse, after an endpoint closed a connection right after one response. */
 const DISTRUST_SWEEPS = 60;
 
 /**
@@ -90,10 +90,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     this.target = target;
   }
 
-  /**
-   * Whether the limit was hit recently. The current count would not show that, because connections close and are
-   * replaced.
-   */
+  /** Whether the connection limit was reached recently. The current count is unreliable, as connections come and go. */
   isFull({ connectTimeoutMs }: AttemptLimits): boolean {
     return this.#streamCheck !== undefined || performance.now() - this.#fullAtMs < connectTimeoutMs;
   }
@@ -210,7 +207,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     this.#connecting--;
     // The endpoint is only busy, so waiting requests may still get an open connection before they time out.
     if (connection.timedOutWhileBusy) return;
-    // Fail only one waiter, because each has its own pending connection, unless all were to share this connection.
+    // Fail one waiter, as each has its own pending connection. If this connection was to be multiplexed, fail all.
     const isForAll = this.#mayShare && "encrypted" in connection.socket;
     const failed = isForAll ? this.#waiting.takeAll() : [this.#waiting.takeNext()];
     const why = error ?? new Error("the connection was closed before it was open");

@@ -9,7 +9,7 @@ import type { RequestHead } from "../http1-parser/request-head.ts";
 
 /** Where a request came from, as the proxy reports it to the endpoint. */
 export interface RequestOrigin {
-  /** Value of Host if the client sent a URL or no Host; `""` without one. */
+  /** The Host header to add if the client sent an absolute URL or no Host; `""` if the host is unknown. */
   readonly host: string;
   /** The client's IP address; `""` on a unix socket. */
   readonly address: string;
@@ -19,10 +19,10 @@ export interface RequestOrigin {
 }
 
 /**
- * Builds the request's head for an endpoint. It is the same for all endpoints of a route, so the latest text is
- * cached with the head.
+ * Builds the request head to send to an endpoint. The text is the same for all endpoints of a route, so the latest
+ * result is cached in `head`.
  *
- * @param format see `reportFormat`.
+ * @param format the load report format to request; see `reportFormat`.
  */
 export function endpointHead(
   head: RequestHead,

@@ -165,8 +165,8 @@ export class Http1Exchange implements Exchange, AttemptContext {
     clearTimeout(this.#halfClose);
     const { client } = this;
     if (client.isGone || this.#attempt?.response.isRelayed === true) return;
-    // The endpoint closed a reused connection just when the request arrived. Without the agent the client would
-    // have seen the same, and most clients repeat the request then. Source: HAProxy.
+    // If the endpoint closed a reused connection just as the request arrived, close the client's connection too. Most
+    // clients then repeat the request, as they would without the agent. Source: HAProxy.
     const isStale = reason === "UR" && this.#attempt?.isStale === true && client.isReused;
     if (seenAs === "broken" || isStale) {
       client.close(false);

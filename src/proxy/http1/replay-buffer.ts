@@ -1,6 +1,6 @@
 /**
- * Longest body that is kept for a retry. Most POST bodies between services are smaller, and 10,000 of them still
- * fit in memory.
+ * The longest body that is kept for a retry. Most POST bodies between services are smaller, and 10,000 bodies of this
+ * size fit in memory.
  */
 export const MAX_REPLAYED_BYTES = 64 * 1024;
 

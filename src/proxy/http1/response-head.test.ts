@@ -68,7 +68,7 @@ test("an endpoint's Keep-Alive timeout is read", () => {
   expect(read(lines).keepAliveSeconds).toBe(7);
 });
 
-test("a repeated head is parsed once, unless the request differs", () => {
+test("identical response heads are parsed once, but again after a different request method", () => {
   const heads = new ResponseHeads();
   const text = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n";
   const first = heads.read(text, GET);

@@ -73,7 +73,7 @@ const UNSEEN: ReadonlySet<RelayState> = new Set([
 /** Forwards one response from an endpoint to the client as it arrives. */
 export class ResponseRelay {
   state: RelayState = "awaited";
-  /** 0 before the response's head has arrived. */
+  /** The response status; 0 until the head has arrived. */
   status = 0;
   bytesRelayed = 0;
   fault = "";
@@ -82,7 +82,7 @@ export class ResponseRelay {
   grpcStatus: number | undefined;
   /** Whether the endpoint has sent anything. */
   isHeard = false;
-  /** Whether the endpoint accepts another request on the connection, and how long it keeps it open. */
+  /** Whether the endpoint accepts another request on the connection. `keepAliveSeconds` says for how long. */
   keepsConnection = false;
   keepAliveSeconds: number | undefined;
   /** Whether the client is still sending its body. Set it before each `received`. */
@@ -92,7 +92,7 @@ export class ResponseRelay {
   changes: HeaderChanges | undefined;
   /** The attempt's listener, which may decide to drop the response. */
   listener: AttemptListener | undefined;
-  /** Measures the new protocol after a switch, starting with the bytes that followed the head. */
+  /** Measures the traffic after a protocol upgrade, starting with the bytes that followed the head. */
   meter: ConnectionMeter | undefined;
   readonly #request: RelayedRequest;
   readonly #sink: AnswerSink;
@@ -100,7 +100,7 @@ export class ResponseRelay {
   readonly #addedLines: (status: number) => string;
   #head: ResponseHead | undefined;
   #body: BodyFraming = NO_BODY;
-  /** An incomplete head, or the held part of a short body. */
+  /** The buffered start of a response: an incomplete head, or a short body that is kept back to allow a retry. */
   #pending: Buffer | undefined;
 
   /**
@@ -237,7 +237,7 @@ export class ResponseRelay {
     const { lines, bodyKind, keepsConnection, status, upgrade } = head;
     const { isOld, expectsContinue } = this.#request;
     this.isUndelimited = isOld && (bodyKind === "chunked" || bodyKind === "until-close");
-    // The rest of the request will not be read, so the client must not send it.
+    // If the rest of the request body will not be read, the response tells the client to close the connection.
     const isUnread = this.isRequestOpen && (expectsContinue || !keepsConnection);
     const coding = !isOld && bodyKind === "until-close" ? "transfer-encoding: chunked\r\n" : "";
     const upgradeHeaders =

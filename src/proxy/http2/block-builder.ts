@@ -35,8 +35,8 @@ export const HEADERS_TOO_LARGE_MESSAGE = `its headers are too large: the limit i
 const room = Buffer.allocUnsafeSlow(MAX_HEADER_BYTES);
 
 /**
- * Rewrites a header block from one connection for another one. Forwarded fields are copied in runs; most blocks are
- * a single run. One builder is shared, because blocks are built synchronously.
+ * Rewrites a header block for another connection. Consecutive forwarded fields are copied together, so most blocks need
+ * a single copy. One builder is shared, because blocks are built synchronously.
  */
 export class BlockBuilder {
   length = 0;
@@ -51,7 +51,7 @@ export class BlockBuilder {
     this.#runStart = -1;
   }
 
-  /** Position of the reader's current field in the new block, if it is kept. */
+  /** Returns the position that the reader's current field would have in the new block. */
   positionOf(reader: HeaderReader): number {
     return this.length + (this.#runStart === -1 ? 0 : reader.fieldStart - this.#runStart);
   }
@@ -67,7 +67,7 @@ export class BlockBuilder {
     this.#endRun(reader.fieldStart);
   }
 
-  /** Copies the last run, after the reader has reached the end of the block. */
+  /** Copies the last pending range of kept fields. Call it when the reader has reached the end of the block. */
   finishCopy(reader: HeaderReader): void {
     this.#endRun(reader.fieldEnd);
   }

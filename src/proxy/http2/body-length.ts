@@ -1,6 +1,6 @@
 import { CONTENT_LENGTH_PATTERN } from "../http1-parser/body-framing.ts";
 
-/** Length of a body without Content-Length. */
+/** The length of a body that has no Content-Length. */
 export const UNKNOWN_LENGTH = Number.POSITIVE_INFINITY;
 
 export const WRONG_LENGTH = "Content-Length is repeated, or not a whole number";
@@ -13,10 +13,10 @@ export function contentLength(value: string, known: number): number {
 }
 
 /**
- * Whether the length of a body differs from its Content-Length. Such messages are not forwarded, because peers may
- * close the connection because of them, with the streams of other clients. Source: RFC 9113, 8.1.1.
+ * Whether a body's length differs from its Content-Length. Such a message is not forwarded, because the peer might
+ * close the connection, which other clients share. Source: RFC 9113, 8.1.1.
  *
- * @param left number of missing bytes.
+ * @param left the number of bytes still expected.
  */
 export function isBodyLengthMismatch(left: number, isEnd: boolean): boolean {
   return left < 0 || (isEnd && left > 0 && left !== UNKNOWN_LENGTH);

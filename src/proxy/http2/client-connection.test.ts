@@ -75,7 +75,7 @@ const FAULT: Frame = { type: PUSH_PROMISE, flags: 0, id: 1, payload: Buffer.allo
 test("the responses queued for a client that does not read are limited", async () => {
   const { client } = connect();
   for (let id = 1; id < 400_000 && client.writable; id += 200) {
-    // The agent itself responds, with a head and no body.
+    // The path is invalid, so the agent itself responds, with headers only.
     client.say(Array.from({ length: 100 }, (_, at) => request(id + 2 * at, "HEAD", "no path")));
     await turn();
   }
@@ -115,7 +115,7 @@ test.each([
   { what: "receives messages", sent: 0, received: 1, isOpen: true },
   { what: "carries nothing", sent: 0, received: 0, isOpen: false },
 ])(
-  "a connection with many pings and a stream that $what stays open: $isOpen",
+  "a connection with many pings, whose stream $what, stays open: $isOpen",
   ({ sent, received, isOpen }) => {
     const { client, connection } = connect();
     client.say([{ ...request(1, "POST"), flags: END_HEADERS }]);

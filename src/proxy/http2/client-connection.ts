@@ -44,10 +44,10 @@ import { agentBudget, MAX_CLIENT_BUDGET, WindowBudget } from "./window-budget.ts
  */
 const MAX_STREAMS = 10_000;
 
-/** Limits the response bytes buffered for a client that does not read. A thousand blocked streams reach it. */
+/** Limits the response bytes buffered for a client that does not read. About 1,000 blocked streams reach the limit. */
 const MAX_HELD_BYTES = 64 * 1024 * 1024;
 
-/** Long, because gRPC clients keep channels for days, and would have to reconnect. Source: Envoy's default. */
+/** The idle timeout is long, because gRPC clients keep channels open for days. Source: Envoy's default. */
 const MAX_IDLE_MS = 3_600_000;
 
 /** How long a client may take to read its last responses before the connection closes. */
@@ -74,7 +74,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   readonly #outlines: ShedOutlines;
   #prefaceLeft = PREFACE.length;
   #guard = new FloodGuard();
-  /** The highest stream ids that were accepted, opened by the client, and reset or ignored by this side. */
+  /** The highest stream ids: accepted (`#lastId`), opened by the client (`#openedId`), reset or ignored (`#resetId`). */
   #lastId = 0;
   #openedId = 0;
   #resetId = 0;

@@ -25,7 +25,7 @@ class Asker extends FakeStreamUser implements Http2ResponseReceiver {
   }
 }
 
-/** A server with a limit of concurrent streams per connection; `undefined` for one that sends nothing. */
+/** Starts a server and returns a pool for it. @param maxStreams its stream limit; `undefined` sends no settings */
 async function poolTo(maxStreams: number | undefined) {
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
@@ -104,7 +104,7 @@ test("no stream is opened before the endpoint's settings have arrived", async ()
   expect(sockets).toHaveLength(1);
 });
 
-test("no more connections are opened to an endpoint that accepts no streams for now", async () => {
+test("the pool opens no further connections while an endpoint allows zero streams", async () => {
   const { pool, sockets } = await poolTo(0);
   const request = new Request(pool);
   await waitUntil("it is connected", () => sockets.length > 0);
@@ -164,7 +164,7 @@ test("a retired pool serves its waiting requests, and closes after the last stre
   await waitUntil("nothing is left", () => pool.isUnused);
 });
 
-test("a connection whose writes fail gets no stream", async () => {
+test("the pool opens no stream on a connection whose writes fail", async () => {
   const { pool, sockets } = await poolTo(10);
   const first = new Request(pool);
   await waitUntil("it is asked", () => isAsked(first));

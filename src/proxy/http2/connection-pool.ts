@@ -151,7 +151,7 @@ export class Http2Pool
     if (this.#limit.isActive && this.#waiting.size + this.#streamCount() === 0) this.#limit.end();
     this.#fill(connection);
     if (this.#limit.isActive) {
-      // The limit may have left room on other connections, which would make a new one unnecessary.
+      // Fill the other connections first: the overload limit may have left room there, which avoids a new connection.
       for (const other of this.#open.values()) this.#fill(other);
       for (const waiter of this.#waiting.takeLate()) waiter.foundNoRoom();
     }

@@ -57,7 +57,7 @@ const REST_SWEEPS = 30;
 /** A connection with more unsent bytes gets no new streams, because they would only queue behind those bytes. */
 const MAX_QUEUED_BYTES = 1024 * 1024;
 
-/** Real header lists are smaller than this multiple of their encoded size, so that most need not be measured. */
+/** Real headers expand by less than this factor when decoded, so most blocks need no exact size check. */
 const MAX_EXPANSION = 4;
 
 const NOTHING = Buffer.alloc(0);
@@ -75,7 +75,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #maxHeaderBytes = Number.POSITIVE_INFINITY;
   readonly #liveness = new Liveness();
   #resetCount = 0;
-  /** Remaining sweeps in which new streams use other connections. */
+  /** For this many more sweeps, new streams use other connections. */
   #restSweeps = 0;
   #sentBytesAtSweep = 0;
   readonly #owner: Http2ConnectionOwner;
@@ -83,7 +83,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #isReady = false;
   readonly #users = new StreamTable<Http2ResponseReceiver>();
   #nextId = 1;
-  /** Value of `#nextId` when the endpoint last sent something. */
+  /** The id of the next new stream at the time when the endpoint last sent something. */
   #lastHeardId = 1;
   /** Whether the connection accepts no more streams, because either side is closing it. */
   #isLeaving = false;

@@ -7,7 +7,7 @@ export type FieldKind =
   | ":path"
   | ":scheme"
   | ":status"
-  /** An undefined pseudo-header. */
+  /** A pseudo-header that HTTP/2 does not define. */
   | ":unknown"
   | "content-length"
   | "content-type"

@@ -18,7 +18,7 @@ test("time and finished requests refill the flood allowance, up to the burst lim
   guard.secondPassed();
   guard.earn();
   expect(spendAll(guard)).toBe(10_000);
-  // The rejected frame counts as well.
+  // The rejected `spend` also used one unit, so 999 remain after the refill.
   guard.secondPassed();
   expect(spendAll(guard)).toBe(999);
   for (let count = 0; count < 100; count++) guard.earn();

@@ -5,12 +5,12 @@ const EACH_SECOND = 1_000;
 /** The flood allowance that a finished request earns, to cover the pings and window updates that accompany it. */
 const EARNED_BY_REQUEST = 20;
 
-/** The allowance earned per body piece in either direction. grpc-go responds to each with a ping and two window updates. */
+/** The flood allowance earned per data chunk, sent or received. grpc-go answers each with a ping and two window updates. */
 const EARNED_BY_DATA = 4;
 
 /**
- * Cost of a stream that is reset before its response, which is cheap for the sender only. Clients with short
- * deadlines reset many streams, but not nearly all.
+ * The flood cost of a stream that is reset before its response: cheap for the client, but expensive for the agent.
+ * Clients with short deadlines stay within the limit, because many of their streams still finish.
  */
 export const COST_OF_RESET = 30;
 
@@ -31,7 +31,7 @@ export class FloodGuard {
     this.#left = Math.min(BURST, this.#left + EARNED_BY_REQUEST);
   }
 
-  /** Counts a piece of a body, because a stream may last for days without finishing a request. */
+  /** Adds allowance for a data chunk, because a stream may last for days without finishing a request. */
   earnByData(): void {
     this.#left = Math.min(BURST, this.#left + EARNED_BY_DATA);
   }

@@ -13,7 +13,7 @@ import {
   PING,
 } from "./frames.ts";
 
-/** Records each write as one piece. */
+/** A socket that records each write separately. */
 class WrittenSocket extends Socket {
   readonly pieces: Buffer[] = [];
 

@@ -7,8 +7,8 @@ import { CONTINUATION, END_HEADERS, FRAME_HEAD_BYTES, HEADERS, MAX_FRAME_BYTES }
 const BUFFER_BYTES = 64 * 1024;
 
 /**
- * Sets the size of the dynamic table to 0, because no block refers to earlier ones. Required if the peer allows less
- * than the default. Source: RFC 7541, 4.2.
+ * A size update that sets the dynamic table to 0, because no block uses the table. The update is required if the peer
+ * allows less than the default size. Source: RFC 7541, 4.2.
  */
 const NO_TABLE = Buffer.from([0x20]);
 

@@ -157,7 +157,7 @@ test.each([
     ],
     code: ENHANCE_YOUR_CALM,
   },
-])("reading $what gives the error code $code", ({ frames, code }) => {
+])("the frame reader fails on $what with the error code $code", ({ frames, code }) => {
   // Try several piece sizes, from single bytes to the whole input.
   for (const pieceBytes of [1, 9, 10, 1_000, 100_000])
     expect(read(frames, pieceBytes).code).toBe(code);

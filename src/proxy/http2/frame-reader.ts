@@ -16,8 +16,8 @@ import {
 } from "./frames.ts";
 
 /**
- * Twice the limit of a head. Heads between the two limits fail only their own request, while a block that is not
- * read completely ends the connection, which clients may share.
+ * Twice the header size limit. Headers between the two limits fail only their own request. A larger block cannot be
+ * read completely, so it ends the connection, which several clients may share.
  */
 const MAX_BLOCK_BYTES = 128 * 1024;
 
@@ -37,7 +37,7 @@ export interface FrameUser {
   /** @param padding number of bytes that count only for flow control. */
   data(id: number, bytes: Buffer, from: number, to: number, padding: number, isEnd: boolean): void;
   headers(id: number, bytes: Buffer, from: number, to: number, isEnd: boolean): void;
-  /** Any other frame. */
+  /** Receives every frame other than DATA and headers. */
   control(type: number, flags: number, id: number, bytes: Buffer, from: number, to: number): void;
 }
 
@@ -86,7 +86,7 @@ export class FrameReader {
       if (this.#partialLength < partial.length) return at;
       const length = payloadLength(partial, 0);
       if (partial.length === FRAME_HEAD_BYTES && length > 0) {
-        // The head is complete now, and contains the length of the payload.
+        // The frame header is now complete, and gives the length of the payload.
         this.#partial = this.#roomFor(length);
         partial.copy(this.#partial);
         continue;

@@ -151,7 +151,7 @@ test.each([
   { what: "plain", hex: "04 03 610a62" },
   { what: "Huffman-coded", hex: "04 84 ffff fff3" },
   { what: "indexed", hex: "44 01 0a be" },
-])("a control character is found in a value: $what", ({ hex }) => {
+])("the header reader checks values for control characters: $what", ({ hex }) => {
   const reader = new HeaderReader();
   read(reader, hex);
   expect(reader.hasControls).toBe(true);
@@ -159,7 +159,7 @@ test.each([
   expect(reader.hasControls).toBe(false);
 });
 
-test("a field is portable to other connections unless it refers to the dynamic table", () => {
+test("a header field can be copied to another connection unless it refers to the dynamic table", () => {
   const reader = new HeaderReader();
   const isPortable = (hex: string) => {
     read(reader, hex);
@@ -185,7 +185,7 @@ test("the header reader decodes a field marked for indexing even if the dynamic 
 test.each([
   { what: "fields", reference: "be" },
   { what: "names", reference: "7e 00" },
-])("the length of repeated $what in a block is limited", ({ reference }) => {
+])("a block that refers to long earlier $what too often is rejected", ({ reference }) => {
   const reader = new HeaderReader();
   // Name and value have 1,000 bytes each.
   const long = `7f e906 ${"61".repeat(1_000)}`;

@@ -33,7 +33,7 @@ const codedNames = new Map<string, FieldName>();
  */
 export class HeaderReader {
   name: FieldName = NO_NAME;
-  /** Position of the current field in the block, after a change of the table's size. */
+  /** The current field's position in the block, excluding any preceding table size update. */
   fieldStart = 0;
   fieldEnd = 0;
   /** Whether the field can be copied to another connection, because it does not refer to the dynamic table. */
@@ -57,7 +57,7 @@ export class HeaderReader {
     return this.#table.changeCount;
   }
 
-  /** Whether later blocks may refer to earlier ones. */
+  /** Whether the dynamic table is enabled, so that later blocks may refer to earlier ones. */
   get hasTable(): boolean {
     return this.#table.isKept;
   }
@@ -86,7 +86,7 @@ export class HeaderReader {
     return false;
   }
 
-  /** One character per byte. */
+  /** The current field's value, with one character per byte. */
   get value(): string {
     this.#value ??= this.#text(this.#valueStart, this.fieldEnd, this.#isCoded);
     return this.#value;
@@ -155,7 +155,10 @@ export class HeaderReader {
     return true;
   }
 
-  /** Validates every value, even if it is only copied: an invalid value would close the endpoint's shared connection. */
+  /**
+   * Validates every value, even a copied one, because an invalid value would make the endpoint close a shared
+   * connection.
+   */
   #checkValue(): boolean {
     const bytes = this.#bytes;
     if (this.#isCoded) {

@@ -32,7 +32,7 @@ test("a field that is larger than the dynamic table empties the table", () => {
   expect(names(table)).toBe("c");
 });
 
-test("a smaller table evicts entries, which do not return when it grows", () => {
+test("shrinking the dynamic table evicts entries, and growing it does not restore them", () => {
   const table = new HeaderTable();
   for (const name of ["a", "b", "c"]) add(table, name, 100);
   expect(table.resize(299)).toBe(true);

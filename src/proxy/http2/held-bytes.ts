@@ -3,7 +3,7 @@ import type { WindowBudget } from "./window-budget.ts";
 
 const NOTHING = Buffer.alloc(0);
 
-/** The queue length from which blocks come from the pool. Shorter queues use small blocks to limit waste. */
+/** Queues of at least this size use pooled blocks. Shorter queues use small blocks to limit waste. */
 const MIN_POOLED_BYTES = 12 * 1024;
 
 interface Block {
@@ -15,8 +15,8 @@ interface Block {
 }
 
 /**
- * A queue of bytes, copied into blocks. Keeping the received pieces would cost hundreds of bytes each, and would retain
- * whole read buffers. Returned pieces are only valid temporarily.
+ * A queue of bytes, copied into blocks. Keeping each received buffer instead would cost hundreds of bytes of overhead,
+ * and would retain whole read buffers. The buffers that it returns are valid only temporarily.
  */
 export class HeldBytes {
   length = 0;

@@ -33,8 +33,8 @@ import { ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
 /**
- * A call that has waited this fraction of its deadline yields to newer calls. The endpoint's agent may queue it for
- * another quarter.
+ * A call that has waited this fraction of its deadline lets newer calls go first. The endpoint's agent may queue the
+ * call for another quarter of its deadline.
  */
 const MAX_WAIT_SHARE = 1 / 8;
 
@@ -195,7 +195,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     if (isEnd) this.#finish();
   }
 
-  /** A gRPC status is in the head only if the call fails before any message. */
+  /** Whether a retry rule discards the response. The head has a gRPC status only if the call failed before any message. */
   #isDropped({ status, grpcStatus, refusedBy }: ResponseBlock): boolean {
     if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
     const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
@@ -219,7 +219,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   }
 
   reset(code: number): void {
-    // The endpoint buffers too much for slow clients on this connection, so new streams use another one.
+    // The endpoint buffers too much for this connection's slow clients, so open new streams on another connection.
     if (code === ENHANCE_YOUR_CALM) this.#connection?.leave();
     const detail = `it reset the stream with ${errorName(code)}`;
     if (code === REFUSED_STREAM) this.#fail("refused", "it refused the stream");
@@ -228,7 +228,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     else this.#fail("reset", detail, code === NO_ERROR ? INTERNAL_ERROR : code);
   }
 
-  /** Ends a gRPC call with the status that its client would have derived from the reset. */
+  /** Ends a gRPC call that the endpoint reset, with the status that gRPC assigns to the reset code. */
   #endCall(code: number, detail: string): void {
     const { stream, request, elapsedMs } = this.#exchange;
     const isLate = code === CANCEL && isDeadlineOver(request.timeoutMs, elapsedMs);
@@ -362,8 +362,8 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   }
 
   /**
-   * Lowers the pool's stream limit after a missed deadline, because an overloaded agent cannot shed calls that wait in
-   * its sockets.
+   * Lowers the pool's stream limit after a missed deadline. An overloaded agent cannot shed calls that it has not yet
+   * read from its sockets.
    */
   #lowerLimitIfLate(): void {
     const { request, elapsedMs } = this.#exchange;

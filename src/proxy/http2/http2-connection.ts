@@ -37,7 +37,7 @@ import { StreamTable } from "./stream-table.ts";
 /** Practically unlimited, because streams have their own windows, and a blocked one must not block others. */
 const CONNECTION_WINDOW = 2 ** 30;
 
-/** Limits unread frames other than DATA, which have no flow control: heads of responses, and answers to pings. */
+/** Limits the queued bytes of frames without flow control, such as response headers and ping replies. */
 const MAX_UNREAD_BYTES = 4 * 1024 * 1024;
 
 /** Updating this many streams costs as much as one useless frame. */
@@ -85,7 +85,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   /** Called when the peer causes work that serves no request. @param cost the equivalent number of useless frames */
   protected wasted(_cost: number): void {}
 
-  /** Called when the peer resets a stream before the response, or resets it with an error. */
+  /** Called when the peer resets an unanswered stream, or causes a stream error. */
   protected aborted(): void {}
 
   /** Called for a frame on a stream that is not open, or for data after the end of its stream. */
@@ -268,7 +268,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   #changeWindows(size: number): void {
     this.wasted(Math.ceil(this.streams.size / STREAMS_A_COST));
     const change = size - this.streamWindow;
-    // A stream that ends in the loop may make room for a new one, which starts with the new size.
+    // Copy the list: streams that open during the loop already start with the new window size.
     const streams = [...this.streams.values()];
     this.streamWindow = size;
     for (const stream of streams) {

@@ -30,7 +30,7 @@ import type { RequestBlock } from "./request-block.ts";
 import type { StreamAttempt, StreamClient, StreamExchange } from "./stream-attempt.ts";
 import { grpcCodeOf, grpcStatusTrailers, refuseStream } from "./stream-refusal.ts";
 
-/** The longest body that is kept for a retry. Most messages are smaller, and 10,000 of them still fit in memory. */
+/** The longest body that is kept for a retry. Most messages are smaller, and 10,000 such bodies fit in memory. */
 const MAX_REPLAYED_BYTES = 64 * 1024;
 
 const NOTHING = Buffer.alloc(0);
@@ -56,14 +56,14 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   readonly request: RequestBlock;
   readonly #pools: EndpointPools;
   #attempt: StreamAttempt | undefined;
-  /** Missing bytes of a body whose length is known. */
+  /** The number of bytes still expected in a body whose length is known. */
   #bodyLeft: number;
   #bodyBytes = 0;
   #maxBodyBytes = Number.POSITIVE_INFINITY;
   readonly pace = new UploadRateMonitor();
   /** The received part of the body, while it may be needed for a retry. */
   readonly #kept = new HeldBytes();
-  /** A `copy` callback that waits for the body to complete. */
+  /** The callback passed to `copy`, which is called once the body is complete. */
   #useCopy: ((copy: RequestCopy) => void) | undefined;
   #trailers: Buffer | undefined;
   /** False for gRPC endpoints, which treat request trailers as a protocol error and may close the connection. */
@@ -171,13 +171,13 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   reject(status: number, reason: ReasonFlag, message: string, seenAs?: ForwardedFailureKind): void {
     this.grpcStatus = grpcCodeOf(status);
     if (seenAs === "not-sent") this.stream.reset(REFUSED_STREAM);
-    // A reset would make a call INTERNAL, while a broken connection makes it UNAVAILABLE.
+    // Do not reset a gRPC call: its client would report INTERNAL, but a broken connection should be UNAVAILABLE.
     else if (seenAs === "broken" && !this.request.isGrpc) this.stream.reset(INTERNAL_ERROR);
     else this.#refuse({ status, reason, message });
   }
 
   revoke(message: string): void {
-    // Trailers need a head before them.
+    // An error can be sent in trailers only if the response has already begun.
     if (this.bytesRelayed > 0) this.breakOff(403, message, CANCEL);
     this.stream.reset(CANCEL);
     this.#attempt?.clientLeft(message);
@@ -244,7 +244,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.#forgetLong();
   }
 
-  /** Drops the kept bytes, because there will be no retry. */
+  /** Drops the buffered body, because there will be no retry. */
   forgetBody(): void {
     this.canReplay = false;
     this.#kept.clear();
@@ -315,7 +315,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     else this.#attempt?.uploadTrailers(trailers);
   }
 
-  /** Drops an oversized retry buffer once the body is being sent. Until then, the client's window bounds it. */
+  /** Drops an oversized retry buffer once the body is being sent. Until then, the client's window limits its size. */
   #forgetLong(): void {
     if (this.#kept.length > MAX_REPLAYED_BYTES && this.#attempt?.isSending === true)
       this.forgetBody();

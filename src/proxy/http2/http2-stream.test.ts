@@ -37,7 +37,7 @@ test("a stream sends data that fits the window at once, and reports it as sent",
 test.each([
   { name: "the stream's window", limits: { window: 3 } },
   { name: "the connection's window", limits: { connectionWindow: 3 } },
-])("$name holds back the rest of the data, and the end of the stream", ({ limits }) => {
+])("data and the end of the stream wait while $name is exhausted", ({ limits }) => {
   const { carrier, stream, user, say } = streamOf(limits);
   say("hello");
   say(" world", true);
@@ -70,7 +70,7 @@ test("an empty write that does not end the stream sends no frame", () => {
   expect(carrier.said).toEqual([]);
 });
 
-test("trailers wait for the data before them, and end the stream once", () => {
+test("trailers are sent after the queued data, and end the stream exactly once", () => {
   const { carrier, stream, say, widen } = streamOf({ window: 3 });
   say("hello");
   stream.headers(TRAILERS, true);
@@ -82,7 +82,7 @@ test("trailers wait for the data before them, and end the stream once", () => {
   expect(carrier.endCount).toBe(1);
 });
 
-test("a blocked output gets no data until the peer reads", () => {
+test("a stream writes no data while the connection's output is blocked", () => {
   const { carrier, stream, say } = streamOf();
   carrier.output.isBlocked = true;
   say("hello", true);
@@ -123,7 +123,7 @@ test("a stream is removed when both sides have ended it", () => {
   expect(carrier.forgotten).toHaveLength(1);
 });
 
-test("an unread response waits for its client for a limited time", () => {
+test("a stream is reset if its client does not read the response in time", () => {
   const { carrier, stream, say } = streamOf({ window: 1, answers: true });
   say("hello");
   expect(stream.dueTick).toBe(Number.POSITIVE_INFINITY);
@@ -156,7 +156,7 @@ test("a stream whose request body is short closes without a reset after an early
   expect([carrier.said, stream.isClosed]).toEqual([["DATA hello END"], true]);
 });
 
-test("a reset stream drops its waiting data", () => {
+test("a reset stream drops its queued data", () => {
   const { carrier, stream, say } = streamOf({ window: 1 });
   say("hello");
   stream.reset(8);
@@ -169,7 +169,7 @@ test("a reset stream drops its waiting data", () => {
   expect(carrier.heldBytes).toBe(0);
 });
 
-test("the peer's window is reopened for forwarded data, half a window at a time", () => {
+test("a stream sends a window update each time half a window of data has been forwarded", () => {
   const { carrier, stream } = streamOf();
   expect(stream.countReceivedData(65_535)).toBe(true);
   stream.credit(32_766);

@@ -22,7 +22,7 @@ export interface StreamUser {
   lost(detail: string, isRefused: boolean): void;
   /** Called after data was sent, so that the sender of that data can be granted the same amount of credit. */
   sent(byteCount: number): void;
-  /** The stream's `dueTick` is reached. */
+  /** Called when the stream times out at its `dueTick`. */
   overdue(): void;
 }
 
@@ -31,7 +31,7 @@ export interface StreamCarrier {
   readonly link: Http2LinkStats;
   /** The peer's flow-control window for all streams together. */
   sendWindow: number;
-  /** Streams whose data waits only for the connection, and not for their own windows. */
+  /** Streams that wait only for the connection's flow-control window, not for their own. */
   readonly blocked: Set<Http2Stream>;
   /** Waiting bytes of all streams together. */
   heldBytes: number;
@@ -71,9 +71,9 @@ export class Http2Stream {
   hasShortBody = false;
   readonly #carrier: StreamCarrier;
   readonly #window: ReceiveWindow;
-  /** Waiting data. Limited by the window of the stream that it came from. */
+  /** Data that waits to be sent. The receive window of its source stream limits the amount. */
   readonly #held: HeldBytes;
-  /** Ends the stream after all data: trailers, or an empty buffer. `undefined` until the end is known. */
+  /** What ends the stream after the queued data: trailers or an empty buffer. `undefined` until the end is known. */
   #last: Buffer | undefined;
   #hasEnded = false;
 
@@ -161,7 +161,7 @@ export class Http2Stream {
 
   overdue(): void {
     if (this.#last === undefined) this.user?.overdue();
-    // All data is queued, so only the peer's reading is overdue.
+    // The whole message is already queued, so the timeout means that the peer is not reading it.
     else this.reset(CANCEL);
   }
 
@@ -170,12 +170,12 @@ export class Http2Stream {
     return this.#window.take(byteCount);
   }
 
-  /** Offers the peer the window that earlier streams needed. Called after the request's head. */
+  /** Grants the peer the window size that earlier streams needed. Called after the request's head. */
   openWindow(): void {
     this.#grant(this.#window.open());
   }
 
-  /** Received data was forwarded, so the peer may send as much again. */
+  /** Called after received data was forwarded. Lets the peer send the same amount again. */
   credit(byteCount: number): void {
     if (!this.hasPeerEnded && !this.isClosed) this.#grant(this.#window.credit(byteCount));
   }

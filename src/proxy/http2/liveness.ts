@@ -16,7 +16,7 @@ export class Liveness {
     this.#probedAtMs = undefined;
   }
 
-  /** Returns the next action, when the silence has exceeded a stream's limit. */
+  /** Decides whether to probe, wait or give up after the endpoint was silent for longer than a stream allows. */
   check(): "probe" | "wait" | "give-up" {
     if (this.#probedAtMs === undefined) {
       this.#probedAtMs = this.silentMs;
@@ -47,7 +47,7 @@ export class ClientKeepalive {
     this.#sentBytes = sentBytes;
   }
 
-  /** The client is another agent, which probes on behalf of its own clients. */
+  /** Called when the client sends a probe. Such a client is an agent that probes on behalf of its own clients. */
   probed(): void {
     this.#leftMs = Math.max(this.#leftMs, PROBED_FOR_MS);
   }

@@ -19,9 +19,9 @@ export function loadReportInBlock({
 }
 
 /**
- * Returns the block for the client, with the endpoint's load report or this agent's own report where one is due.
+ * Returns the block for the client, adding the endpoint's or this agent's load report if needed.
  * @param isEnd gRPC trailers always carry the report, because gRPC clients never request it but some read it.
- * @param status the response's status so far, as for `attemptEnded`
+ * @param status the response's status so far, as passed to `attemptEnded`
  */
 export function blockWithLoadReport(
   block: ResponseBlock,

@@ -32,7 +32,7 @@ function transfer(link: FakeLink, budget: WindowBudget, bytes: number, bytesPerT
   return { window, roundTrips };
 }
 
-test("the first large response takes a few round trips, and later ones take one", () => {
+test("on one connection, the first large response takes several round trips, and later responses take one", () => {
   const link = new FakeLink();
   const budget = new WindowBudget(MAX_CLIENT_BUDGET);
   const counts = Array.from({ length: 4 }, () => {

@@ -10,7 +10,7 @@ const SHRINK_ABOVE_ROUND_TRIPS = 16;
 /** The minimum assumed round trip time. On loopback, an event loop turn takes longer than the network. */
 const MIN_ROUND_TRIP_MS = 1;
 
-/** Shrinks the initial window after each stream that needed less. About thirty small streams restore the default. */
+/** The factor that shrinks the initial window after a stream needed less. About 30 small streams restore the default. */
 const INITIAL_WINDOW_DECAY = 7 / 8;
 
 /** A stream's speed is measured only after this many bytes, so that small messages need no clock read. */
@@ -19,7 +19,7 @@ const SMALL_BYTES = 8 * 1024;
 export class Http2LinkStats {
   /** The round trip time; 0 until it is measured. */
   roundTripMs = 0;
-  /** The window that recent streams needed. New ones start with it, which saves the round trips of growing. */
+  /** The window size that recent streams needed. New streams start with it, which saves the round trips to grow it. */
   initialWindow = DEFAULT_WINDOW;
   readonly #createdAtMs = this.nowMs();
 
@@ -34,8 +34,8 @@ export class Http2LinkStats {
 }
 
 /**
- * How much a peer may send on one stream. The window follows the bandwidth-delay product of the data that was
- * forwarded, so it grows only while the other side reads.
+ * How much a peer may send on one stream. The window tracks the bandwidth-delay product of the forwarded data, so it
+ * grows only while the data's recipient keeps reading.
  */
 export class ReceiveWindow {
   size = DEFAULT_WINDOW;
@@ -102,7 +102,7 @@ export class ReceiveWindow {
     return Math.max(DEFAULT_WINDOW, this.size - (this.size >> 1));
   }
 
-  /** Takes at most half of the free budget, so that later streams get a share. @returns the change. */
+  /** Resizes the window. It takes at most half of the free budget, to leave some for later streams. @returns the change */
   #resize(wanted: number): number {
     const size = Math.min(wanted, MAX_STREAM_WINDOW, this.size + (this.#budget.freeBytes >> 1));
     const change = size - this.size;

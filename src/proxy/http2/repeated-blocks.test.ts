@@ -58,7 +58,7 @@ test("a block that adds to the dynamic table is decoded each time", () => {
   expect(read(Buffer.from([0xbe + 2]))?.target).toBe("/2");
 });
 
-test("an undecodable block does not return the cached previous block", () => {
+test("an undecodable block is not answered from the cache of the previous block", () => {
   const read = newBlocks();
   expect(read(literalField(":path", "/a"))).toBeDefined();
   expect(read(NEWEST)).toBeUndefined();

@@ -64,7 +64,7 @@ test.each<{ what: string; fields: readonly Field[]; gone: readonly string[] }>([
     fields: [["te", "gzip"]],
     gone: ["gzip"],
   },
-])("the block for the endpoint omits $what", ({ fields, gone }) => {
+])("the header block forwarded to the endpoint omits $what", ({ fields, gone }) => {
   const block = read([...HEAD, ...fields]);
   expect(block.fault).toBeUndefined();
   const values = [...block.fields()].map(([, value]) => value);
@@ -188,7 +188,7 @@ test.each([
   expect(block).toMatchObject({ isGrpc, timeoutMs: 2_000 });
 });
 
-test("a route may strip a prefix, which the service gets in a header", () => {
+test("a prefix that a route strips from the path is sent to the service in a header", () => {
   const block = read([...HEAD, ["a", "b"]]);
   const route = { path: "/a?b", strippedPrefix: "" };
   expect(block.forRoute(route)).toBe(block.bytes);

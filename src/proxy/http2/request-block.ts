@@ -37,14 +37,14 @@ export class RequestBlock implements AdmittedHead {
   isGrpc = false;
   hasExpectation = false;
   contentLength = UNKNOWN_LENGTH;
-  /** Infinity without a gRPC deadline. */
+  /** The gRPC deadline as a timeout; Infinity without one. */
   timeoutMs = Number.POSITIVE_INFINITY;
   /** The format in which the client requests a load report; `""` if it requests none. */
   reportFormat = "";
   forwardedFor = "";
   proxyAuthorization = "";
   admitted: RequestTarget | Refusal | undefined;
-  /** The self-contained block for endpoints. */
+  /** The block to send to endpoints. It does not use the HPACK dynamic table. */
   bytes: Buffer = NOTHING;
   /** Why the request is refused; `undefined` if it is valid. */
   fault: HeadFault | undefined;
@@ -66,8 +66,8 @@ export class RequestBlock implements AdmittedHead {
   #asking: { readonly format: string; readonly bytes: Buffer } | undefined;
 
   /**
-   * @param reader of the connection. Reads the block to its end even if it is invalid.
-   * @returns `undefined` if it cannot be decoded. Then the connection must end, and `reader.fault` says why.
+   * @param reader the connection's reader. It reads the block to its end, even if the block is invalid.
+   * @returns `undefined` for an undecodable block. The connection must then end; `reader.fault` says why.
    */
   static read(
     reader: HeaderReader,

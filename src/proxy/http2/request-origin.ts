@@ -33,7 +33,7 @@ export class RequestOrigin {
     this.#scheme = scheme;
   }
 
-  /** Headers for requests that came through no other proxy. */
+  /** Returns the encoded headers for a request that passed through no other proxy. */
   fieldsFor(host: string): Buffer {
     if (host !== this.#host) {
       this.#fields = this.fieldsBehind({ for: "", proto: "", host: "" }, host);
@@ -42,7 +42,7 @@ export class RequestOrigin {
     return this.#fields;
   }
 
-  /** Headers that extend those of earlier proxies. */
+  /** Returns the encoded headers for a request from another proxy, extending that proxy's values. */
   fieldsBehind(last: Forwarded, host: string): Buffer {
     const clients = [last.for, this.#address].filter((text) => text !== "").join(", ");
     const outerHost = last.host || host;

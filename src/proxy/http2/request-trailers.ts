@@ -3,10 +3,10 @@ import { sharedBlockBuilder } from "./block-builder.ts";
 import type { HeaderReader } from "./header-reader.ts";
 
 /**
- * Reads the trailers of a request, to their end even if they are invalid. Fields that could change the length or the
- * target of the request are dropped.
+ * Reads the trailers of a request to their end, even if they are invalid. Drops fields that could change the length or
+ * the target of the request.
  *
- * @returns the self-contained block for endpoints; `undefined` if it is invalid, or if `reader.fault` is set.
+ * @returns the block to send to endpoints; `undefined` if the trailers are invalid, or if `reader.fault` is set.
  */
 export function readTrailers(
   reader: HeaderReader,

@@ -21,7 +21,7 @@ function fieldsOf({ bytes }: ResponseBlock): Field[] {
 
 const OK: Field = [":status", "200"];
 
-test("a client gets the fields in order, without those that only the agent may set", () => {
+test("a client gets the response headers in order, except those that only the agent may set", () => {
   const block = read([
     OK,
     ["set-cookie", "a"],

@@ -10,7 +10,7 @@ const STATUS = /^(?!101)[1-9][0-9]{2}$/;
 
 /** The header block of a response or its trailers: the fields that the relay uses, and the block for the client. */
 export class ResponseBlock {
-  /** 0 in trailers. */
+  /** The HTTP status; 0 in trailers. */
   status = 0;
   /** The gRPC status; `undefined` if the block has none. */
   grpcStatus: number | undefined;
@@ -27,8 +27,8 @@ export class ResponseBlock {
   #hasFields = false;
 
   /**
-   * @param reader of the connection. Reads the block to its end even if it is invalid.
-   * @returns `undefined` if it cannot be decoded. Then the connection must end, and `reader.fault` says why.
+   * @param reader the connection's reader. It reads the block to its end, even if the block is invalid.
+   * @returns `undefined` for an undecodable block. The connection must then end; `reader.fault` says why.
    */
   static read(
     reader: HeaderReader,

@@ -25,9 +25,9 @@ interface Pattern {
 }
 
 /**
- * Recognises requests that have the same pseudo-headers as one that was just shed. Parsing their other headers would be a large
- * part of rejecting them. An outline is a request block without those headers, so it must only be rejected and never be forwarded.
- * The path may differ, except for gRPC calls, whose deadlines depend on their method.
+ * Saves header parsing under overload, by recognising requests with the same pseudo-headers as a recently shed one.
+ * Such a request gets a cached outline: a partial request block that may only be rejected, never forwarded. The path
+ * may differ, except for gRPC calls, whose deadlines depend on their method.
  */
 export class ShedOutlines {
   readonly #reader: HeaderReader;
@@ -35,14 +35,14 @@ export class ShedOutlines {
   readonly #streams: AdmissionQueue;
   readonly #known: Pattern[] = [];
 
-  /** @param reader of the connection. A block can be skipped only while no later block can refer to it. */
+  /** @param reader the connection's reader. Blocks are skipped only while its dynamic table is disabled. */
   constructor(reader: HeaderReader, origin: RequestOrigin, streams: AdmissionQueue) {
     this.#reader = reader;
     this.#origin = origin;
     this.#streams = streams;
   }
 
-  /** Returns the outline of a request that must be shed, or `undefined` if the block needs parsing. */
+  /** Returns a cached partial block if the request must be shed, or `undefined` if the block needs parsing. */
   find(bytes: Buffer, from: number, to: number): RequestBlock | undefined {
     if (this.#known.length === 0 || this.#reader.hasTable) return undefined;
     for (const { all, beforePath, afterPath, outline } of this.#known) {
@@ -84,9 +84,9 @@ export class ShedOutlines {
   }
 }
 
-/** Reads a `:path` field from unchecked bytes, and leaves the scanner at its end. */
+/** Reads a `:path` field from unvalidated bytes, and leaves the scanner at the end of the field. */
 function pathAt(bytes: Buffer, from: number, to: number): string | undefined {
-  // Other representations could read or resize the scanner's table, which all connections share.
+  // Other encodings of the field could read or resize the scanner's dynamic table, which all connections share.
   if (!LITERAL_PATH.has(bytes[from] ?? 0)) return undefined;
   scanner.begin(bytes, from, to);
   return scanner.next() ? scanner.value : undefined;

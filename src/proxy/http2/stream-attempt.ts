@@ -18,7 +18,7 @@ export interface StreamClient {
   readonly keepalive: ClientKeepalive;
 }
 
-/** Shared by all attempts of one client's stream. */
+/** The state that all attempts for one client stream share. */
 export interface StreamExchange {
   readonly traffic: Traffic;
   readonly method: string;
@@ -58,7 +58,7 @@ export interface StreamAttempt {
   /** The client has sent more of its body. @param bytes are borrowed: copy what you keep. */
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
   uploadTrailers(block: Buffer): void;
-  /** The client has read this many bytes of the response. */
+  /** Called when the client has read `byteCount` more bytes of the response. */
   credit(byteCount: number): void;
   clientLeft(detail: string): void;
   bodyTooLarge(): void;

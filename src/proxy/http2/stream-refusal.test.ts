@@ -28,7 +28,7 @@ test.each([
   expect(decodeURIComponent(text)).toBe(message);
 });
 
-test("a long message is truncated and stays valid", () => {
+test("a long gRPC status message is truncated without breaking its percent-encoding", () => {
   const { "grpc-message": text = "" } = fieldsOf(
     grpcStatusTrailers(14, `${"✗".repeat(999)}😀 and more`),
   );

@@ -12,8 +12,8 @@ export const MAX_CLIENT_BUDGET = 32 * MIB;
 export const MAX_AGENT_BUDGET = 128 * MIB;
 
 /**
- * Limits the memory that enlarged flow-control windows can commit. It counts each window and each queue of unsent
- * data as far as it exceeds the default window. Queues count because they may outlive the stream that filled them.
+ * Limits the memory that enlarged flow-control windows can use. For each window and each queue of unsent data, it
+ * counts the bytes above the default window size. Queues count because they may outlive the stream that filled them.
  */
 export class WindowBudget {
   usedBytes = 0;

@@ -84,7 +84,7 @@ export class ServiceLimits {
     }
     const refusing = asked.filter(({ waitMs }) => waitMs > 0).sort((a, b) => b.waitMs - a.waitMs);
     const [worst] = refusing;
-    // A request that another limit rejects does not count as demand, because its share would go unused.
+    // A rejected request counts as demand only at the limits that rejected it. Shares of other limits would go unused.
     for (const { allowance } of worst ? refusing : asked) allowance.count++;
     if (worst === undefined) {
       for (const { limiter, allowance } of asked) limiter.take(allowance, nowMs);
@@ -157,7 +157,7 @@ function keyFor(
   const { at = "callers", per } = limiter.spec;
   if (at !== origins.place || (claim === undefined) !== (claims === undefined)) return undefined;
   if (index && !isMatched(index, exchange, target, origins)) return undefined;
-  // Two issuers may give different users the same name.
+  // Include the issuer in the key, because two issuers may give different users the same name.
   if (claim && claims) return `${claimText(claims, claim)} ${claims["iss"]}`;
   return per ? keyOf(per, exchange, target, origins) : "";
 }

@@ -6,7 +6,7 @@ import type { MuxStream, MuxStreamParent } from "./mux-stream.ts";
 /** Streams stop writing while the connection has more unsent bytes than this. */
 const MAX_QUEUED_BYTES = 6 * 1024 * 1024;
 
-/** Closes the connection above this backlog, which only a peer that sends frames but never reads can cause. */
+/** The connection closes above this many unsent bytes. Only a peer that sends but never reads can reach the limit. */
 const MAX_UNREAD_BYTES = 2 * MAX_QUEUED_BYTES;
 
 /** The total number of bytes by which all stream windows may grow beyond their initial size. */

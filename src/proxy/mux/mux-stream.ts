@@ -47,7 +47,7 @@ export class MuxStream extends Duplex {
   readonly #home: MuxStreamParent;
   #sendable = FIRST_WINDOW_BYTES;
   #window = FIRST_WINDOW_BYTES;
-  /** Bytes received since the last credit, and since the last write. A long run indicates one large body. */
+  /** `#uncredited`: bytes received since the last credit. `#runBytes`: since the last write; many mean a large body. */
   #uncredited = 0;
   #runBytes = 0;
   #waiting: { readonly bytes: Buffer; readonly done: () => void } | undefined;

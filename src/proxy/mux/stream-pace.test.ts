@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { StreamOpenThrottle } from "./stream-pace.ts";
 
 test.each([1, 150])(
-  "with a round trip of %d ms, stream opening is throttled only after a late confirmation and with many streams",
+  "at a round trip of %d ms, a late confirmation throttles new streams only if many streams are open",
   (ms) => {
     const pace = new StreamOpenThrottle();
     for (let i = 0; i < 99; i++) pace.confirmed(ms);

@@ -1,7 +1,7 @@
 /** Up to this many streams to one agent open without pacing. */
 const UNPACED_STREAMS = 256;
 
-/** A confirmation delay beyond the network latency by more than this indicates that the peer's event loop is busy. */
+/** A confirmation that takes this much longer than the network latency shows that the peer's event loop is busy. */
 const MAX_LAG_MS = 20;
 
 /**

@@ -3,7 +3,7 @@ import { PUBLIC_HEADER } from "../core/public-request.ts";
 /** Matches forwarding headers, in every spelling that servers accept, and the header that requests a load report. */
 const NAMES = "x[-_]forwarded[-_][\\w-]*|forwarded|x[-_]real[-_]ip|endpoint-load-metrics-format";
 
-/** The mesh's own headers. A trusted load balancer passes them on from any visitor, so they are removed for every peer. */
+/** Matches the mesh's own headers. They are removed even for trusted proxies, which pass them on from any client. */
 const INTERNAL = "x[-_]weir[-_][^:\\r]*";
 
 function patternsOf(names: string): { readonly name: RegExp; readonly lines: RegExp } {

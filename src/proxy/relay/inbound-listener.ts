@@ -85,7 +85,7 @@ function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {
   return {
     socket,
     address: socket.remoteAddress ?? "",
-    // A tunnel cannot be drained and replaced, so its caller renews the certificate instead.
+    // The callback does nothing, because a tunnel cannot move to a new connection. Its caller renews the certificate.
     caller: mesh?.identifyCaller(socket, () => undefined),
     preamble: NOTHING,
     status: 0,

@@ -51,7 +51,7 @@ test.each([
   },
 );
 
-test("a short delay replaces a long delay that was restarted", () => {
+test("start() with a short delay overrides a long delay, even after restart()", () => {
   const task = vi.fn();
   const timer = new LazyTimer(task);
   timer.start(1_000);

@@ -16,7 +16,7 @@ export class LazyTimer {
   #isRunning = false;
   /** Whether Node's timer has yet to fire. */
   #isPending = false;
-  /** The end time of the delay's first step, if Node's timer was set by an earlier `start`. Otherwise 0. */
+  /** When the first step ends, if `start` reused Node's running timer instead of resetting it. Otherwise 0. */
   #postponedToMs = 0;
 
   constructor(task: () => void) {

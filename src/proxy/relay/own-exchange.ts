@@ -40,7 +40,7 @@ class OwnExchange extends Http1Exchange {
   timeoutMs = 0;
 }
 
-/** Acts as the relay's client for a request of the proxy itself, and collects the response. */
+/** Stands in for the client connection when the proxy sends its own request, and collects the response. */
 class OwnClient implements ExchangeClient, TranslatedResponseSink {
   readonly exchange: OwnExchange;
   readonly address = "";

@@ -124,9 +124,9 @@ export class ProxyListener {
   }
 
   /**
-   * Opens a port whose connections are all for one host, in place of `listen`.
+   * An alternative to `listen` that opens a port whose connections all go to one host.
    * @returns the address with the port that was bound.
-   * @throws MeshError when it cannot be bound.
+   * @throws MeshError when the port cannot be bound.
    */
   async listenFor(
     { listen: address, host }: UpstreamPort,

@@ -9,7 +9,7 @@ test.each([
   [{ seemsAbandoned: true }, 1_000, { isShed: true }],
   [{ timeoutMs: 1_000 }, 400, { isDelayed: true }],
   [{ timeoutMs: 1_000 }, 600, { isShed: true }],
-])("a request %o that has waited for %d ms is marked %o", (request, waitedMs, marks) => {
+])("a queued request %o that has waited for %d ms gets the flags %o", (request, waitedMs, marks) => {
   const { requests } = new Admission();
   vi.spyOn(requests, "tryStart").mockReturnValue(false);
   const enqueue = vi.spyOn(requests, "enqueue").mockReturnValue();

@@ -14,8 +14,8 @@ export function startRequest(
 }
 
 /**
- * Whether to reject a new stream because the queue is full or too long for its deadline. Queueing would not slow down a
- * multiplexing client.
+ * Whether to reject a new stream because the queue is full, or too long for the stream's deadline. Queueing is no
+ * backpressure for an HTTP/2 client, which keeps opening streams.
  */
 export function isShedOnArrival(
   streams: AdmissionQueue,

@@ -32,7 +32,7 @@ const MAX_CALLERS = 1_000;
 /** The most requests that may wait for the access rules. Each holds a caller's connection or stream. */
 const MAX_WAITING = 10_000;
 
-/** The minimum time between logged refusals. TCP callers get no reason, and audited callers notice nothing. */
+/** The minimum time between logged refusals. The log is needed because TCP callers and audited callers see no reason. */
 const WARNING_INTERVAL_MS = 10_000;
 
 export interface AccessGateDependencies {
@@ -47,7 +47,7 @@ export interface AdmittedRequest {
   readonly target: string;
   /** The position in the gate's array of open requests. */
   index: number;
-  /** When a review first found that the request is not allowed. */
+  /** When `review` first found that the request is no longer allowed. */
   refusedAtMs: number | undefined;
 }
 
@@ -90,7 +90,7 @@ export class AccessGate {
     return (this.#spec?.mode ?? this.#deps.identity.trust().mode) === "strict";
   }
 
-  /** Keeps the previous rules if the service has no instances. */
+  /** Applies the service's latest access rules. Keeps the previous rules if the service has no instances. */
   update({ resources, set }: ServiceEntry): void {
     if (set.endpoints().length === 0) return;
     const json = resources?.find(({ kind }) => kind === ACCESS_KIND)?.spec ?? "{}";

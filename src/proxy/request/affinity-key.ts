@@ -14,7 +14,7 @@ interface KeySources {
 
 /** Computes the keys by which hashing policies and sticky splits recognise a client. */
 export class AffinityKeys {
-  /** Replaces the loopback address of local callers, which is the same on every machine. */
+  /** The key for local callers. It replaces their loopback address, which is the same on every machine. */
   machineAddress = "127.0.0.1";
   readonly #sources: KeySources;
 

@@ -24,7 +24,7 @@ test.each([
   { peer: "::1", forwardedFor: "192.0.2.7:4711", client: "192.0.2.7", because: "port" },
   { peer: "::1", forwardedFor: "unknown", client: "unknown", because: "a proxy may not say it" },
 ])(
-  "the client behind peer $peer with X-Forwarded-For $forwardedFor is $client ($because)",
+  "for the peer $peer and X-Forwarded-For $forwardedFor, the client address is $client ($because)",
   ({ peer, forwardedFor, client }) => {
     const trusted = new TrustedProxies(["127.0.0.0/8", "::1", "10.0.0.0/8"]);
     expect(trusted.clientOf(peer, forwardedFor)).toBe(client);

@@ -42,7 +42,7 @@ export class TrustedProxies {
   }
 }
 
-/** Returns `""` for a Unix socket. */
+/** Returns the client's address, looking behind trusted proxies; `""` for a Unix socket. */
 export function clientAddressOf(exchange: Exchange, trusted: TrustedProxies): string {
   return trusted.clientOf(exchange.clientAddress, exchange.header("x-forwarded-for"));
 }

@@ -42,7 +42,7 @@ function decideAtEdge(
   const normal = normalPathWithSlashes(sent);
   if (normal === undefined) return refusal(400, "Bad request: the path is ambiguous.");
   const path = normal + target.slice(sent.length);
-  // The headers of a shed request may not have been parsed, and a wrong redirect would be permanent.
+  // Never redirect a shed request: its headers may be unparsed, and clients cache a wrong permanent redirect.
   const isRedirected =
     httpsPort !== undefined &&
     exchange.isShed !== true &&

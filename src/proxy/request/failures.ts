@@ -12,8 +12,8 @@ export const MAX_CONNECT_ATTEMPTS = 100;
 export const MAX_DESCRIBED_ATTEMPTS = 11;
 
 /**
- * An endpoint that answers none of its pending requests for this long may be down. On open connections there is no
- * other sign of failure until the first request times out.
+ * An endpoint that answers none of its pending requests for this long may be down. Open connections give no other sign
+ * of failure until a request times out.
  */
 export const MAX_SILENCE_MS = 2_000;
 

@@ -102,7 +102,7 @@ test("the cause of repeated invalid responses is logged once", () => {
   ]);
 });
 
-test("a shed request is rejected without a connection failure, which would eject the instance", () => {
+test("a shed inbound request is not reported as a connection failure, so callers do not eject the instance", () => {
   const { asked, rejections } = anInboundPath().send(true);
   expect([asked, rejections]).toEqual([{}, [[503, "UO", undefined]]]);
 });

@@ -49,7 +49,7 @@ import type { RequestRouting } from "./request-routing.ts";
 import { type RetrySituation, staysInQueue, tryAcquireRetry } from "./retry-decision.ts";
 import type { Sessions } from "./sessions.ts";
 
-/** Shared by all requests of an agent. */
+/** The dependencies that all requests of an agent share. */
 export interface ProxiedRequestContext extends SentContext {
   readonly clock: Clock;
   readonly random: Random;
@@ -303,7 +303,7 @@ export class ProxiedRequest implements AttemptListener {
 
   #countClose({ stats }: UpstreamService, load: EndpointLoad, nowMs: number): void {
     if (this.#connection === undefined) return;
-    // The relay cannot distinguish a connection that this process closed from a reset by the instance.
+    // Check `#wasCut` first, because the relay cannot tell a close by this process from a reset by the instance.
     const reason = this.#wasCut
       ? "mesh"
       : closeReasonOf(this.#connection, nowMs - (this.#firstByteAtMs ?? nowMs));
@@ -436,7 +436,7 @@ export class ProxiedRequest implements AttemptListener {
       : target;
   }
 
-  /** Runs for every attempt, because health and load change. */
+  /** Picks the endpoint. Runs for every attempt, because health and load change. */
   #choose(service: UpstreamService, nowMs: number): EndpointLoad | undefined {
     const instance = this.#route?.destination?.instance;
     if (instance !== undefined) {
