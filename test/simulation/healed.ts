@@ -64,7 +64,7 @@ function whyClientsAreMissing(world: World, { plane, name }: SimReplica): string
   return undefined;
 }
 
-/** Whether a replica that lost its disk lists an older process for this id, which the agent saw replaced. */
+/** Whether a replica lists an older process for this id, although the agent saw it replaced. Disk loss causes this. */
 function isOldListedFor(world: World, agent: SimAgent, key: ServiceKey, held: Endpoint): boolean {
   return world.replicas.some(({ plane }) => {
     const listed = plane?.replica.registry.services.get(key)?.records.get(held.id);
@@ -82,7 +82,7 @@ function whyDeregisteredIsListed(world: World): string | undefined {
       }
     }
     for (const agent of world.agents) {
-      // An old agent may keep a stale endpoint when it cannot parse the newer process that replaced it.
+      // An agent of an old version may keep a stale endpoint, because it cannot parse the replacement.
       if (agent.isOld) continue;
       const endpoints = agent.plane?.table.entry(key)?.set.endpoints() ?? [];
       const held = endpoints.find((endpoint) => endpoint.registrationId === registrationId);

@@ -76,12 +76,12 @@ function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
     if (entry === undefined || its.length === 0) continue;
     if (isJustBack(world, asked, agent, lease.service)) continue;
     const { upstream } = entry;
-    // A known limit: a restarted agent's file may lack updates that it acknowledged, until it reconnects.
+    // Known limitation: until a restarted agent reconnects, it may lack updates that it acknowledged but did not save.
     if (entry.origin !== "live") continue;
     if (!its.every((replica) => canUseOthers(replica, agent, lease))) continue;
-    // Each replica responded at a different time, and the other instances may have left since.
+    // Skip if the other instances have left. They may have existed when each replica responded to the drain.
     if (world.replicas.length > 1 && !its.every((replica) => hasOthers(replica, lease))) continue;
-    // The other instances may also have left before the agent received their replacements.
+    // Likewise, the agent may have lost the other instances before it received their replacements.
     const isAlone = !entry.set.endpoints().some(isEligibleForRequests);
     if (isAlone && !its.includes(asked)) continue;
     const isPicked = upstream.candidates.some(({ endpoint }) => isOf(endpoint, lease));
@@ -97,7 +97,7 @@ function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
   }
 }
 
-/** Whether any replica has a later undrain than `record`, which the queried replica has not received yet. */
+/** Whether some replica knows of an undrain that is newer than `record`, the queried replica's view. */
 function isUndrained(world: World, { operatorRevision }: InstanceRecord, lease: LeaseKey): boolean {
   return world.replicas.some(({ plane }) => {
     const known = plane?.replica.registry.find(lease);
@@ -105,7 +105,7 @@ function isUndrained(world: World, { operatorRevision }: InstanceRecord, lease: 
   });
 }
 
-/** Whether the agent had stopped counting for drains, and just reconnected to a replica that already responded. */
+/** Whether drains had given up on the agent, and it reconnected only after its replica had answered the drain. */
 function isJustBack(world: World, asked: SimReplica, agent: SimAgent, key: ServiceKey): boolean {
   if (asked.countedAgents(key).has(agent.name)) return false;
   return world.replicas.every((replica) => {
@@ -114,7 +114,7 @@ function isJustBack(world: World, asked: SimReplica, agent: SimAgent, key: Servi
   });
 }
 
-/** Whether a drain at `asked` waits for a replica and its agents. Not after `LOST_AGENT_MS` of silence. */
+/** Whether a drain at `asked` waits for the other replica and its agents. It stops after `LOST_AGENT_MS` of silence. */
 function isCounted(asked: SimReplica, { name, plane }: SimReplica): boolean {
   if (plane === undefined) return false;
   if (name === asked.name) return true;
@@ -123,9 +123,9 @@ function isCounted(asked: SimReplica, { name, plane }: SimReplica): boolean {
 }
 
 /**
- * Whether the agent can use all other instances that the replica lists. It cannot if an endpoint is unreadable, or if
- * it saw the removal of an endpoint that a replica readmitted after disk loss. Such an agent keeps using the instance
- * that it has, even if drained.
+ * Whether the agent can use all other instances that the replica lists. An agent cannot use an endpoint that it cannot
+ * parse, or one that it saw removed before a replica with a lost disk listed it again. Such an agent keeps using its
+ * current instance, even if that instance is drained.
  */
 function canUseOthers({ plane }: SimReplica, agent: SimAgent, lease: LeaseKey): boolean {
   const records = plane?.replica.registry.services.get(lease.service)?.records.values() ?? [];

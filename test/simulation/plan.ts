@@ -61,7 +61,7 @@ export interface Plan {
   readonly steps: readonly Step[];
 }
 
-/** The number of steps in a run without long silences, and the minimum that makes a seed worthwhile. */
+/** The number of steps in a run without long silences. Fewer steps would test too little per seed. */
 export const STEPS = 520;
 
 /** The fraction of steps that are operations rather than faults. */

@@ -87,7 +87,7 @@ export class RegistryCheck implements Follower {
     }
     if (reason !== "expired") this.#world.ledger.ended(registrationId, this.#name);
     if (isDecision) entry.hasExpired = true;
-    // The budget only protects instances that are still running, but whose client or network is silent.
+    // The expiry budget covers only instances that still run while their client or network is silent.
     const isCounted = isDecision && entry.isRunning() && !entry.isEvicted;
     if (isCounted) this.#expiries.push({ atMs: this.#world.timeline.nowMs, key });
     return isCounted;
@@ -102,7 +102,7 @@ export class RegistryCheck implements Follower {
       case "superseded":
         return this.#world.ledger.hasRival(entry);
       case "expired":
-        // The expiry may reach other replicas much later, or the replica that decided it may have lost its disk.
+        // Any earlier valid expiry counts: it may reach this replica much later, or its replica may have lost its disk.
         return entry.hasExpired || !entry.isRunning();
     }
   }
@@ -118,7 +118,7 @@ export class RegistryCheck implements Follower {
     return this.#world.timeline.nowMs - sinceMs >= entry.leaseMs;
   }
 
-  /** Whether no replica has had contact with the client for a lease plus an adopting replica's probing period. */
+  /** Whether the client has been silent at all replicas for a lease plus the time that an adopting replica probes it. */
   #isUnreachable({ sessions, leaseMs }: LedgerEntry): boolean {
     const heardAtMs = [...sessions.values()].map((session) => session.heardAtMs);
     const sinceMs = Math.max(this.#startedAtMs, ...heardAtMs);

@@ -14,7 +14,8 @@ test.each(KINDS)("rollouts of kind %s get the expected verdict", (kind) => {
 test.each(KINDS)("none of 50 rollouts of kind %s gets the wrong verdict [full]", (kind) => {
   const { wrong, stalled } = simulateRollouts(50, kind);
   expect(wrong).toBe(0);
-  // With a baseline error rate of up to a third, a low-traffic service needs over an hour to rule out a 3-point rise.
+  // Some `other_mix` rollouts stall: with up to 33 % errors and low traffic, ruling out a 3-point rise takes over an
+  // hour.
   expect(stalled).toBeLessThanOrEqual(kind === "other_mix" ? 8 : 0);
 });
 
@@ -30,7 +31,7 @@ test.each(["stopped_traffic", "open_connections"] as const)(
 );
 
 test.each(["one_fails", "one_slow"] as const)(
-  "the verdict on a rollout of kind %s names the affected operation",
+  "the verdict on a rollout of kind %s names the operation that got worse",
   (kind) => {
     for (let seed = 1; seed <= 5; seed++)
       expect(simulateRollout(seed, kind).reason).toMatch(

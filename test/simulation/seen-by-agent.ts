@@ -51,7 +51,7 @@ export class SeenByAgent {
     return this.#replaced.has(registrationId);
   }
 
-  /** Why an endpoint that an agent holds may not be picked; `undefined` when it may. */
+  /** Returns why the agent must not pick one of its endpoints, or `undefined` if it may. */
   whyNotSelectable({ registrationId, state }: Endpoint): string | undefined {
     if (this.#gone.has(registrationId)) return "whose end it has seen";
     if (state !== "draining" && this.#draining.has(registrationId))

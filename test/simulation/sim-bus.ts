@@ -31,7 +31,7 @@ export class SimBus implements Bus {
 
   get state(): BusState {
     const { state } = this.#bus;
-    // A process's clock counts from the boot of its machine.
+    // Convert the time to the process's clock, which counts from the boot of its machine.
     const agoMs = this.#timeline.nowMs - state.sinceMs;
     return { ...state, sinceMs: this.#process.clock.nowMs() - agoMs };
   }

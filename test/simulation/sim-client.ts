@@ -171,7 +171,7 @@ export class SimClient {
     const view = plane.instances().find((one) => one.key === key);
     if (view !== undefined) this.#world.ledger.leaves(view.registrationId);
     this.#world.say(`${this.name} deregisters ${view?.registrationId}`);
-    // The ledger records the confirmation at the replica, because this promise also resolves without a response.
+    // Do not await this promise, which also resolves without a response. The replica records the confirmation.
     void plane.remove(key);
   }
 }

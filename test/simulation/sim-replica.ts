@@ -149,7 +149,7 @@ export class SimReplica {
     return this.#watchers;
   }
 
-  /** Returns the agents that a drain of the service must wait for (connected or recently lost), with connect times. */
+  /** Returns the agents that a drain must wait for (connected or recently lost), with the times when they connected. */
   countedAgents(key: ServiceKey): ReadonlyMap<string, number> {
     const { nowMs } = this.#world.timeline;
     const counted = new Map<string, number>();

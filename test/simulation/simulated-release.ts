@@ -12,7 +12,7 @@ import { aReport } from "../support/telemetry/traffic-reports.ts";
 
 /** The faults of one version, on top of the service's baseline failures. */
 interface Behaviour {
-  /** A result, and the range from which the share of requests with that result is drawn. */
+  /** A request outcome, and the range from which the share of requests with that outcome is drawn. */
   readonly ends?: readonly [how: keyof ReturnType<typeof resultsOf>, least: number, most: number];
   /** The range from which the latency multiplier is drawn. */
   readonly slowness?: readonly [least: number, most: number];
@@ -30,7 +30,7 @@ interface Release {
   readonly perSecond?: number;
   /** Early in the rollout, every request fails at one version, and its retry fails at the other. */
   readonly hasOutage?: boolean;
-  /** The callers stop after this many seconds at 100 %. */
+  /** The traffic stops this many seconds after the rollout has reached 100 %. */
   readonly secondsAtFull?: number;
   /** The number of connections that stay open at each instance. */
   readonly open?: number;
@@ -91,7 +91,7 @@ export class SimulatedService {
   readonly #versions;
   readonly #failedShare: number;
   readonly #release: Release;
-  /** The outage's start and end, as report numbers. A fraction is a point within a report. */
+  /** The outage's start and end, counted in traffic reports. A fractional value falls within a report's period. */
   readonly #outage: readonly [from: number, to: number];
   #reports = 0;
   #secondsAtFull = 0;
@@ -107,7 +107,7 @@ export class SimulatedService {
     this.#failedShare = 0.01 * random();
     this.#release = release;
     this.#outage = release.hasOutage ? [between(2, 5), between(7, 20)] : [0, 0];
-    // Log-normal latencies: a median of 5 to 200 ms, from narrow to a p99 that is ten times the median.
+    // Latencies are log-normal, with a median of 5 to 200 ms and a p99 of up to ten times the median.
     this.#operations = Array.from({ length: hasTen ? 10 : 1 }, (_, i) => {
       const [medianMs, sigma] = [between(5, 200), 0.2 + 0.8 * random()];
       const name = isGrpc ? `shop.v1.Orders/Call${i}` : `GET /path-${i}`;

@@ -17,7 +17,7 @@ const MAX_STEP_MS = 3_600_000;
 /** Each simulated report covers at least this many seconds and requests, to speed up the run. */
 const [MIN_TICK_S, MIN_TICK_REQUESTS] = [3, 100];
 
-/** Returns the default steps, minus those too small for the request rate, as a team would choose them. */
+/** Returns the default rollout steps, without those that would get too few requests at this request rate. */
 function stepsFor(perSecond: number): number[] {
   return DEFAULT_PLAN.steps.filter((percent) => percent >= 50 || percent * perSecond >= 30);
 }

@@ -39,7 +39,7 @@ process.once("message", (order: WorkerTask) => {
 
 async function work({ first, count, every, place, planted, replicas }: WorkerTask): Promise<void> {
   for (let seed = first; seed < first + count; seed++) {
-    // Seeds are assigned in pairs, because every other seed takes twice as long.
+    // Workers take seeds in pairs to balance the load, because every second seed takes twice as long.
     if (Math.floor((seed - first) / 2) % every !== place) continue;
     const result = await run(wholePlanOf(seed, replicas), { planted: ALL_BREAKS[planted] });
     const { violation, stepCount, fired, convergedMs, wronglyAllowed } = result;

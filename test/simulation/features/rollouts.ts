@@ -35,7 +35,7 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
   isIn: (seed) => seed % 12 === 1 || seed % 12 === 4,
   steps: { start_rollout: 20, change_rollout: 12 },
   breaks: {
-    /** A step's time counts from the start of the rollout. */
+    /** Injected bug: a step's duration counts from the start of the rollout. */
     "rollout-step-time": { plant: plantOneClock },
   },
   open(world) {
@@ -88,7 +88,7 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
           return undefined;
         if (spec.to["version"] === ABSENT && !laws.lackedOld(spec))
           return "the rollout of a version without instances goes on";
-        // A rollout waits for any agent that rejects an update, and reports that agent.
+        // An old agent may reject an update. A rollout then waits for that agent and reports it, so it need not finish.
         if (world.agents.some(({ isOld }) => isOld)) return undefined;
         const hasTraffic = world.agents.some((agent) =>
           ROLES.every((role) => loadOf(agent, spec, role) !== undefined),

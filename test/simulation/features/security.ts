@@ -33,7 +33,7 @@ const STEPS = {
 
 type Kind = keyof typeof STEPS;
 
-/** Simulates the replicas' CA and its members. Runs only in `restores` seeds that allow disk loss. */
+/** Simulates the replicas' CA and its members. Runs only in seeds that have the `restores` feature and allow disk loss. */
 export const SECURITY: Feature<Kind> = {
   name: "security",
   isIn: (seed) => (seed % 24 === 19 || seed % 24 === 22) && !PROCESS_ORDER.isIn(seed),
@@ -42,15 +42,15 @@ export const SECURITY: Feature<Kind> = {
   // Only one clock may be wrong at a time.
   excludes: ["clock_step"],
   breaks: {
-    /** In a strict cluster, a replica that has lost its CA serves all callers. */
+    /** Injected bug: in a strict cluster, a replica that has lost its CA serves all callers. */
     "unjoined-serves": {
       plant: () => patchMember(UnjoinedReplicaGate.prototype, "follow", () => undefined),
     },
-    /** A restored replica does not recover revocations or the trust version from members. */
+    /** Injected bug: a restored replica does not recover revocations or the trust version from members. */
     "restore-forgets": {
       plant: () => patchMember(SharedAuthority.prototype, "recall", () => undefined),
     },
-    /** Tokens and revocations expire by the wall clock instead of by running time. */
+    /** Injected bug: tokens and revocations expire by the wall clock instead of by running time. */
     "clock-forgets": {
       plant: () =>
         patchMember(RunningTime.prototype, "passedMs", (_state, _nowMs, wallMs) => wallMs),
@@ -100,7 +100,7 @@ function open(world: World): FeatureRun<Kind> {
     // A rejected member waits a minute before it retries, and replicas may have to rejoin first.
     moreTimeMs: 120_000,
     heal() {
-      // A backup may bring back a flood of resources, and leave no room for the CA.
+      // Add capacity, because a restored backup may contain so many resources that the CA state no longer fits.
       jetStreamOf(world).capacityBytes *= 4;
       mishaps.setClockRight();
       for (const member of mesh.members.keys()) if (!member.process.isAlive) member.start();

@@ -21,7 +21,7 @@ const LARGE_SHARE = 0.03;
 
 const FLOOD = Array.from({ length: 1.2 / LARGE_SHARE }, (_, n) => `flood-${n}`);
 
-/** The time to recover from a JetStream fault: a replica retries freeing storage at its next check. */
+/** The time that a replica needs to recover from a JetStream fault, as it retries freeing storage at its next check. */
 const CALM_AFTER_MS = 20_000;
 
 export const OPERATOR = { name: "operator", peer: "" };
@@ -42,11 +42,11 @@ export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release"
   },
   faults: FAULTS,
   breaks: {
-    /** Only replicas forget old revisions; NATS keeps 20 of each resource. */
+    /** Injected bug: NATS keeps 20 revisions of each resource, and only the replicas drop older ones. */
     "old-revisions": {
       plant: () => patchMember(StreamUsage.prototype, "revisionsBeyondDepth", () => []),
     },
-    /** No storage is reserved for deletions in a full store. */
+    /** Injected bug: no storage is reserved for deletions in a full store. */
     "store-reserve": {
       plant: () => patchMember(NatsBucket.prototype, "reserve", async () => undefined),
     },

@@ -14,7 +14,7 @@ export const WEIGHTS: Feature<"set_weight"> = {
   isIn: (seed) => seed % 3 === 0,
   steps: { set_weight: 30 },
   breaks: {
-    /** A starting replica applies later resource changes, but ignores the resources already stored. */
+    /** Injected bug: a starting replica ignores the stored resources, and applies only later changes. */
     "weights-at-start": { plant: plantNoStoredResources },
   },
   open(world) {

@@ -165,7 +165,7 @@ export class JetStreamLink {
         }, session),
       peek: () => use((stream) => factsOf(stream, jetStream.allowsRemoval)),
       after: (revision) => use(({ messages }) => messages.find((one) => one.revision > revision)),
-      // NATS takes only a whole configuration, so the client reads it first.
+      // NATS can only replace the whole stream configuration, so the client reads it first.
       update: async (wanted) => {
         const config = await use(({ description, depth, maxBytes }) => ({
           description,

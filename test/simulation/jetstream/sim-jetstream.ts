@@ -13,16 +13,16 @@ export function jetStreamOf(world: World): SimJetStream {
 
 /** Simulated NATS storage: the resource stream and the leader lease. Replicas access it via `JetStreamLink`. */
 export class SimJetStream {
-  /** In most seeds the capacity is too small for replicas to measure, because large specs slow the run. */
+  /** The storage capacity. In most seeds it is below the size that replicas can measure, as filling more slows the run. */
   capacityBytes: number;
-  /** Varies by seed, like `miscountsTrimming`, to cover streams of older releases and servers before 2.10.4. */
+  /** This flag and `miscountsTrimming` vary by seed, to cover streams of older releases and NATS before 2.10.4. */
   readonly allowsRemoval: boolean;
   readonly miscountsTrimming: boolean;
   stream: StreamContent | undefined;
   cell: { readonly revision: number; readonly value: string } | undefined;
   /** When each fault ends: no JetStream leader, lost responses, and storage used up by other streams. */
   readonly faultsUntilMs = { election: 0, answers: 0, storage: 0 };
-  /** When a request last failed for another reason than the size of Weir's own data. */
+  /** When a request last failed for any reason other than Weir's own data filling the store. */
   disturbedAtMs = Number.NEGATIVE_INFINITY;
   /** Counts the times that an operator replaced the stream, which ends its watches without notice. */
   replacedCount = 0;

@@ -58,7 +58,7 @@ export function withJetStream(
   });
   if (cluster === undefined) return { ...options, resourceStore: store };
   const leadership = new LeaderLease({ replicaId, clock, log, cell: way.cell });
-  // A second janitor runs with an advanced clock, because no run is long enough for the replica's own janitor.
+  // Run a second janitor with a clock a month ahead, because no run lasts long enough for history to expire.
   const monthLater = { ...clock, wallMs: () => clock.wallMs() + KEEP_HISTORY_MS };
   new Janitor({ leadership, store, log, clock: monthLater, intervalMs: 20_000 });
   return { ...options, resourceStore: store, cluster: { ...cluster, leadership } };

@@ -22,9 +22,12 @@ export class StoreInvariants {
   /** Set by the first repair. After a repair, a replica may adopt resources from a diverged history. */
   hasRepair = false;
   readonly #world: World;
-  /** Each change's position, keyed by change id and revision, because a restored stream reuses revisions. */
+  /**
+   * Each change's position in the store's history. The key includes the change id, as a restored stream reuses
+   * revisions.
+   */
   readonly #orders = new Map<string, number>();
-  /** Each change's first position, because a repair may store a change again under the same revision. */
+  /** Each change's first position in the store's history. A repair may store a change again under the same revision. */
   readonly #firstOrders = new Map<string, number>();
   /** The specs that must be in effect at the end of the run, unless a later change was stored. */
   readonly #promised = new Map<ResourceKey, { order: number; spec: string | undefined }>();
@@ -94,7 +97,7 @@ export class StoreInvariants {
       const now = first.store.history.newest(key);
       if (now?.spec !== spec && this.#orderOf(now) <= order) return `a change of ${key} is lost`;
     }
-    // A service that does not exist has no record to carry resources.
+    // Skip services that do not exist, because agents receive resources only together with a service.
     const existing = SERVICE_KEYS.filter((key) => first.plane.discovery.find(key)?.exists);
     return this.#whyAgentDiffers(first.store, existing);
   }

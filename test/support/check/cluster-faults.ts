@@ -1,7 +1,7 @@
 import { type FactsChange, type Fault, withAgents, withCluster, withMember } from "./changes.ts";
 import { aCluster, aMember } from "./cluster.ts";
 
-/** A replica on this machine, and an agent on another machine. */
+/** Makes the only live replica advertise a loopback address, while an agent runs on another machine. */
 const onLoopback: FactsChange = (well) => ({
   ...withAgents({ id: "far", peer: "10.0.0.7:40000" })(well),
   cluster: aCluster({

@@ -49,7 +49,7 @@ export function aBus(of: Partial<BusSummary> = {}): BusSummary {
   };
 }
 
-/** Two replicas that agree, as the first one reports them. */
+/** Builds the summary of a cluster of two replicas that agree, as the first replica reports it. */
 export function aCluster(of: Partial<ClusterSummary> = {}): ClusterSummary {
   return {
     name: "weir",

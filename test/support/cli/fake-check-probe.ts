@@ -7,7 +7,7 @@ import type {
 /** A fake probe that returns the ports, pages and certificates set by the test. Other ports are closed. */
 export class FakeCheckProbe implements CheckProbe {
   readonly ports = new Map<string, PortAnswer["kind"]>();
-  /** By `ADDRESS/PATH`. */
+  /** The pages by `ADDRESS/PATH`. */
   readonly pages = new Map<string, { status: number; body: string }>();
   readonly certificates = new Map<string, CertificateFacts>();
   agents: readonly string[] = [];

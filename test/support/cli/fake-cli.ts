@@ -23,7 +23,7 @@ import { FakeClock } from "../determinism/fake-clock.ts";
 import { FakeCheckProbe } from "./fake-check-probe.ts";
 import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";
 
-// Loaded in advance, so that a command waits only for promises during a test.
+// Load all commands in advance, so that a command waits only for promises during a test.
 await Promise.all(VERBS.map(({ load }) => load()));
 
 /** A fake terminal, keyboard and control plane for CLI tests. */
@@ -39,7 +39,7 @@ export class FakeCli {
   readonly clock = new FakeClock();
   /** Existing text files by path. */
   readonly files = new Map<string, string>();
-  /** The contents of the server's policy file. */
+  /** The policies in the server's policy file. */
   kept: ServicePolicy[] = [];
   /** The send results of test alarms, by channel. */
   alarmResults = new Map<string, SendResult>();

@@ -5,7 +5,7 @@ import type { NameResolver } from "../../../src/shared/network/name-resolver.ts"
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { FakeLog } from "./fake-streams.ts";
 
-/** Makes full jitter choose its longest wait, so that tests see every bound. */
+/** A random source that makes every backoff take its longest wait, so that tests can check the upper bounds. */
 export const maxJitter: Random = () => 0.999_999;
 
 class Opened {

@@ -20,7 +20,7 @@ export interface EndpointOverrides {
   readonly revision?: number;
   readonly port?: number;
   readonly weight?: number;
-  /** When the process first registered anywhere. */
+  /** The time when the process first registered at any replica. */
   readonly since?: number;
 }
 

@@ -8,7 +8,7 @@ const ROUTES: Readonly<Record<string, Route>> = {
   "cp6:7400": { source: "fd00::7", isLocal: false },
 };
 
-/** A machine at 10.0.0.7, with control planes on it and on the hosts `cp` and `cp6`. */
+/** A fake machine at 10.0.0.7. Control planes run on it and on the hosts `cp` and `cp6`. */
 export const fakeNetwork: LocalNetwork = {
   machine: "a1",
   has: (ip) => ["10.0.0.7", "10.1.0.7", "fd00::7"].includes(ip),

@@ -20,13 +20,13 @@ interface View {
   /** Registrations that were removed from this watcher's lists, other than by expiry. */
   readonly removed: Set<string>;
   readonly draining: Set<string>;
-  /** Latest changes by key, to explain a failure. */
+  /** The latest changes of each instance, to explain a failure. */
   readonly history: Map<string, string[]>;
 }
 
 /** Checks each change in each watcher's endpoint list against the ground truth at that moment. */
 export class WatcherCheck {
-  /** The number of wrong removals: of registrations that had neither ended nor been superseded. */
+  /** The number of wrong removals: registrations that were removed although they had neither ended nor been superseded. */
   shrinks = 0;
   /**
    * The number of leaving registrations that reappeared after removal, or stopped draining. Expired registrations may

@@ -1,4 +1,4 @@
-/** Loads the dashboard and all that its page names, and the modules that they import. @returns the status of each */
+/** Fetches the dashboard page, the files that it references, and their imports. @returns the HTTP status by path */
 export async function fetchDashboardFiles(
   origin: string,
 ): Promise<Readonly<Record<string, number>>> {

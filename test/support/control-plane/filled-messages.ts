@@ -2,9 +2,9 @@ import { type DescField, type DescMessage, type DescOneof, ScalarType } from "@b
 
 /** One message in the forms of two protobuf implementations. */
 export interface FilledMessage {
-  /** For the code in src/gen. */
+  /** The message as the generated code in src/gen represents it. */
   readonly ours: Record<string, unknown>;
-  /** For proto-loader, with 64-bit numbers and enums as text. */
+  /** The message as proto-loader represents it, with 64-bit numbers and enums as text. */
   readonly theirs: Record<string, unknown>;
 }
 
@@ -17,8 +17,8 @@ interface Value {
 const LARGE = 2n ** 53n + 1n;
 
 /**
- * A message with a distinct value in every field, including nested messages. In each oneof the member
- * `choice` is set; `choicesOf` is the number of choices that covers all members.
+ * Builds a message with a distinct value in every field, including nested messages. `choice` selects the member of each
+ * oneof; `choicesOf` returns how many choices cover all members.
  */
 export function filledMessage(type: DescMessage, choice: number): FilledMessage {
   const ours: Record<string, unknown> = {};
@@ -38,7 +38,7 @@ export function filledMessage(type: DescMessage, choice: number): FilledMessage 
   return { ours, theirs };
 }
 
-/** Number of messages that covers every member of every oneof, including nested ones. */
+/** Returns how many messages are needed to cover every member of every oneof, including nested ones. */
 export function choicesOf(type: DescMessage): number {
   const own = type.oneofs.map(({ fields }) => fields.length);
   const inner = type.fields.flatMap(({ message }) => (message ? [choicesOf(message)] : []));
@@ -69,7 +69,7 @@ function sample(field: DescField, choice: number): Value {
       return { ours: items.map(({ ours }) => ours), theirs: items.map(({ theirs }) => theirs) };
     }
     case "map": {
-      // A key that also exists on every JavaScript object.
+      // `toString` checks that a map key may collide with a property of every JavaScript object.
       const keys = ["toString", `key-${field.number}`];
       if (field.mapKind !== "scalar") throw new Error(`${field.name} needs a sample of its values`);
       const { ours, theirs } = scalar(field.scalar, field.number);

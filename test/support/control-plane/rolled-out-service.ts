@@ -78,7 +78,7 @@ export function aRolloutService(...versions: string[]) {
       };
       return plane.access.resources.apply(ANN, [wanted], { isValidateOnly: false, requestId: "" });
     },
-    /** Makes exactly these versions have an instance. */
+    /** Runs one instance of each of these versions, and deregisters all other versions. */
     async runs(...ids: string[]) {
       for (const id of service.versions.filter((one) => !ids.includes(one))) {
         const registrationId = `${id}-${starts.get(id) ?? 0}`;

@@ -37,7 +37,7 @@ interface XdsClientOptions {
   readonly id?: string;
   readonly peer?: string;
   readonly variant?: "state" | "delta";
-  /** Default: `anonymous`. */
+  /** The caller's name. Default: `anonymous`. */
   readonly name?: string;
   readonly hasIdentity?: boolean;
 }

@@ -14,7 +14,7 @@ export class FakeClock implements Clock {
     return 1_700_000_000_000 + this.#nowMs + this.wallStepMs;
   }
 
-  /** A step of the wall clock that does not affect monotonic time. */
+  /** An offset that is added to the wall clock, but not to monotonic time. */
   wallStepMs = 0;
 
   after(delayMs: number, task: () => void): () => void {

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../src/shared/timing/clock.ts";
 
 /**
- * A clock that runs `factor` times as fast, for programs that would wait minutes beside real processes.
+ * Returns a clock that runs `factor` times as fast. It shortens waits of minutes in tests with real processes.
  *
  * @param aheadMs how far the wall clock is ahead.
  */

@@ -1,6 +1,6 @@
 import type { Random } from "../../../src/shared/core/random.ts";
 
-/** Draws an exponentially distributed interval, as between independent events. */
+/** Draws an exponentially distributed interval, such as the time between independent events. */
 export function exponential(random: Random, mean: number): number {
   return -Math.log(1 - random()) * mean;
 }

@@ -61,7 +61,7 @@ test("test/faults.md lists a test for every fault", () => {
   expect(tested.map(({ id }) => id)).toEqual(WANTED);
 });
 
-test.each(sections)("all tests listed for fault $id exist", ({ references }) => {
+test.each(sections)("all tests that test/faults.md lists for the fault $id exist", ({ references }) => {
   expect(references.filter((reference) => !exists(reference))).toEqual([]);
 });
 

@@ -31,12 +31,12 @@ function found(pattern: RegExp): string[] {
 }
 
 test("every metric in the operations docs is served by a replica", () => {
-  // Recording rules have names of their own, with colons.
+  // Skip the names of recording rules, which contain colons.
   const names = found(/(?<!:)\b((?:weir|nodejs)_[a-z_]+?)(?:_bucket)?\b/g).filter(
     (name) => name !== "weir_",
   );
   expect(names.length).toBeGreaterThan(15);
-  // Some names are composed of a prefix and a suffix.
+  // Also use the parsed declarations, because the source builds some names from a prefix and a suffix.
   const declared = new Set(declaredMetrics("src/apps/control-plane").map(({ name }) => name));
   expect(names.filter((name) => !declared.has(name) && !sources.includes(`"${name}"`))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { aroundAll, aroundEach, vi } from "vitest";
 import { Fixture } from "./fixture.ts";
 import { LeakCheck } from "./leak-check.ts";
 
-// Compilation takes a fifth of the startup time of `weir`, and most of that of a TypeScript program.
+// Cache compiled code. Compilation takes a fifth of the startup time of `weir`, and most of a TypeScript program's.
 process.env["NODE_COMPILE_CACHE"] ??= join(
   import.meta.dirname,
   "../../../node_modules/.cache/compiled",
@@ -22,7 +22,7 @@ async function withFixture(run: () => Promise<void>): Promise<void> {
 
 aroundAll(async (run) => {
   await withFixture(run);
-  // The next file runs in the same process.
+  // Reset the mocks, because the next test file runs in the same process.
   vi.unstubAllEnvs().unstubAllGlobals().restoreAllMocks().useRealTimers();
 });
 aroundEach(withFixture);

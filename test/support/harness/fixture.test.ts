@@ -37,7 +37,7 @@ test("a fixture reports a clean-up that hangs, and still stops its processes", a
 });
 
 test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)(
-  "%s also stops a fixture's detached process",
+  "a test process that receives %s also stops its fixture's detached processes",
   async (signal) => {
     const program = `
     import { Fixture } from "${new URL("fixture.ts", import.meta.url)}";
@@ -57,7 +57,7 @@ test.runIf(IS_LINUX)("closing a fixture kills a daemon whose parent has exited",
     once(parent.stdout ?? parent, "data"),
     once(parent, "exit"),
   ]);
-  // A zombie has no command line. Without an init process, nothing may reap it.
+  // Check the command line, which is empty for a zombie. Without an init process, a zombie may never be reaped.
   const path = `/proc/${Number(String(output))}/cmdline`;
   const command = () => (existsSync(path) ? readFileSync(path, "utf8") : "");
   await waitUntil(() => expect(command()).toMatch(/^sleep/));

@@ -61,7 +61,7 @@ export class Fixture {
   }
 
   spawn(command: string, args: readonly string[], options: OwnedSpawnOptions): ChildProcess {
-    // A test that has timed out keeps running.
+    // A test that has timed out keeps running, and may still try to start processes.
     if (this.#isClosed) throw new Error(`cannot start ${command}, because its test has ended`);
     if (!this.#hasSpawned) {
       process.on("exit", this.#killAll);
@@ -112,7 +112,7 @@ export class Fixture {
     if (this.#hasSpawned) this.#killAll();
     process.off("exit", this.#killAll);
     for (const signal of SIGNALS) process.off(signal, this.#onSignal);
-    // The retries wait for a killed descendant that is still completing a write.
+    // Retry, because a killed descendant process may still be completing a write.
     for (const folder of this.#folders)
       rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   }

@@ -21,8 +21,8 @@ const LONGEST = [
 ];
 
 /**
- * In a fresh clone, vitest knows no durations and starts the largest files first. A long file that starts last leaves the other
- * workers idle for minutes.
+ * Starts the slowest test files first. In a fresh clone, vitest knows no durations and sorts by size, and a slow file
+ * that starts last leaves the other workers idle for minutes.
  */
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

@@ -29,7 +29,7 @@ test.each([
   { skips: ["c.test.ts"], total: "1 failed, 0 skipped", isGood: false },
   { skips: ["b.test.ts", "b.test.ts"], total: "2 failed, 0 skipped", isGood: false },
 ])(
-  "in CI with one allowed skip in b.test.ts, skips in $skips give $total",
+  "in CI, when b.test.ts may skip one test, skipped tests in $skips are summarised as $total",
   ({ skips, total, isGood }) => {
     const allowed = [{ file: "b.test.ts", count: 1, reason: "an example" }];
     const summary = summaryOf([PASSED, ...skips.map((file) => skipped(file))], allowed);
@@ -42,7 +42,7 @@ test("the summary of a passing run stays short however many tests are skipped", 
   expect(summaryOf([PASSED, ...skips]).text.split("\n").length).toBeLessThan(25);
 });
 
-test("the summary shows a failure with its cause, and a run without tests fails", () => {
+test("the test summary shows a failure with its cause, and fails a run without tests", () => {
   const failure: TestEvent = {
     type: "failed",
     file: "a.test.ts",
@@ -54,6 +54,6 @@ test("the summary shows a failure with its cause, and a run without tests fails"
   expect([isGood, summaryOf([]).isGood]).toEqual([false, false]);
 });
 
-test("every allowed skip names an existing file", () => {
+test("every entry in the list of allowed skips names an existing test file", () => {
   expect(ALLOWED_SKIPS.filter(({ file }) => !existsSync(file))).toEqual([]);
 });

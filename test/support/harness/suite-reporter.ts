@@ -7,9 +7,9 @@ import type { TestEvent } from "../../../scripts/test/results.ts";
 const SHOWN_FRAMES = 4;
 
 /**
- * Writes the results for `scripts/test.mjs` to the file in WEIR_TEST_EVENTS, one JSON line per event. A file that fails without a
- * failed test, because it cannot be loaded or its set-up fails, counts as one failure, and so does an error outside of any test.
- * Tests that `--testNamePattern` leaves out do not count.
+ * Writes test results for `scripts/test.mjs` to the file in WEIR_TEST_EVENTS, one JSON line per event. A file that
+ * fails to load or set up counts as one failure, as does an error outside any test. Tests that `--testNamePattern`
+ * excludes are not counted.
  */
 export class SuiteReporter implements Reporter {
   #chosen: RegExp | undefined;

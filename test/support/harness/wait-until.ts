@@ -3,11 +3,11 @@ import { setTimeout as delay } from "node:timers/promises";
 /** The default timeout. It only catches hangs, and is generous because a busy machine can be ten times slower. */
 const DEADLINE_MS = 60_000;
 
-/** Short enough not to distort measurements, long enough not to load the machine. */
+/** The polling interval: short enough not to distort measurements, long enough not to load the machine. */
 const POLL_MS = 20;
 
 export interface WaitOptions {
-  /** Set this only to wait for a real timer that exceeds the default, or to enforce a limit that a run reports. */
+  /** Set this only to wait for a real timer that exceeds the default, or to enforce a time limit that is under test. */
   readonly timeoutMs?: number;
   /** The polling interval. Increase it for an expensive check. */
   readonly intervalMs?: number;
@@ -44,7 +44,7 @@ async function poll<T>(
   check: Check<T>,
   { timeoutMs = DEADLINE_MS, intervalMs = POLL_MS }: WaitOptions = {},
 ): Promise<T> {
-  // Created here, so that its stack names the test instead of a timer.
+  // Create the error here, so that its stack names the test instead of a timer.
   const failure = new Error(`not within ${timeoutMs} ms: ${what}`);
   const deadline = Promise.withResolvers<never>();
   const timer = setTimeout(() => deadline.reject(failure), timeoutMs);

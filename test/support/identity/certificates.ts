@@ -13,9 +13,9 @@ export interface PairFiles {
 
 export interface LeafOptions {
   readonly commonName?: string;
-  /** As OpenSSL writes it: `IP:127.0.0.1,DNS:localhost`. */
+  /** The subject alternative names in OpenSSL's format: `IP:127.0.0.1,DNS:localhost`. */
   readonly names?: string;
-  /** Validity; a negative number makes an expired certificate. */
+  /** The validity in days; a negative number makes an expired certificate. */
   readonly days?: number;
   /** Whether to use an RSA key instead of P-256. */
   readonly isRsa?: boolean;

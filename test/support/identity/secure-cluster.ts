@@ -46,7 +46,7 @@ export async function startReplicaIn(stateDir: string, flags: Record<string, unk
   return { address: server.grpcAddress, stateDir, server: () => server, stop, start };
 }
 
-/** An initialised cluster of one replica with its first operator, until the test ends. */
+/** Starts an initialised one-replica cluster with its first operator. It stops when the test ends. */
 export async function secureCluster(
   params: Partial<Initialisation> = {},
   flags: Record<string, unknown> = {},

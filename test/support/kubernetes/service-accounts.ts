@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { aFakeApiServer } from "./fake-api-server.ts";
 
-/** A fake API server that reviews the tokens of its pods, until the test ends. */
+/** Starts a fake Kubernetes API server that validates its pods' tokens. It stops when the test ends. */
 export async function aClusterWithAccounts() {
   const server = await aFakeApiServer();
   const users = new Map<string, { readonly user: object; readonly audience: string }>();
@@ -16,7 +16,7 @@ export async function aClusterWithAccounts() {
     const status = isValid ? { authenticated: true, audiences, user } : { error: "invalid token" };
     return [201, { status }];
   };
-  /** @param account `NAMESPACE/NAME` */
+  /** Creates a pod with a service account token. @param account `NAMESPACE/NAME` */
   const pod = (account: string, name = "pod-1", audience = "weir") => {
     const folder = scratchFolder();
     const tokenFile = join(folder, "token");

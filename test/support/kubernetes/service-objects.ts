@@ -34,7 +34,7 @@ export function aSliceEndpoint(text: string): SliceEndpoint {
   };
 }
 
-/** @param name `SERVICE-SUFFIX` @param pods as `p1 p2?`; see `aSliceEndpoint` */
+/** Builds an EndpointSlice. @param name `SERVICE-SUFFIX` @param pods such as `p1 p2?`; see `aSliceEndpoint` */
 export function aSlice(
   name: string,
   pods: string,

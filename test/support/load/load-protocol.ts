@@ -3,7 +3,7 @@
 /** An agent that receives a share of the load. */
 export interface LoadTarget {
   readonly name: string;
-  /** `http://127.0.0.1:PORT`. */
+  /** The agent's origin: `http://127.0.0.1:PORT`. */
   readonly origin: string;
 }
 
@@ -65,7 +65,7 @@ export interface LoadReport {
   readonly seconds: number;
   /** Excludes the requests for `/slow`. */
   readonly latencyMs: { readonly p50: number; readonly p99: number; readonly max: number };
-  /** The first failures only. */
+  /** The details of the first failures; later failures are only counted. */
   readonly failures: readonly LoadFailure[];
   readonly served: readonly InstanceResponses[];
 }

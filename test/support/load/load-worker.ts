@@ -1,4 +1,4 @@
-/** The load generator's process, an open loop over keep-alive connections. */
+/** The load generator's process. It sends requests at a fixed rate over keep-alive connections. */
 import { setTimeout as delay } from "node:timers/promises";
 import { Pool } from "undici";
 import type {
@@ -124,7 +124,7 @@ class Generator {
     this.#inFlight++;
     const outcome = await this.#exchange(target, method, path);
     this.#inFlight--;
-    // Use the mode at response time, because a restart may refuse a request that was sent before the restart.
+    // Check the target's mode when the result arrives, because a restart may refuse a request that was sent earlier.
     if (outcome.error === "ECONNREFUSED" && target.mode !== "on") {
       this.#refused++;
       return;
@@ -190,7 +190,7 @@ class Generator {
   }
 }
 
-/** A function that returns true for this share of its calls, evenly spread. */
+/** Returns a function that returns true for the given share of its calls, evenly spread. */
 function every(share: number): () => boolean {
   let debt = 0;
   return () => {
@@ -201,7 +201,7 @@ function every(share: number): () => boolean {
   };
 }
 
-/** The error's code, or its name, with the message. */
+/** Returns the error's code or name, followed by its message. */
 function errorText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = (error as NodeJS.ErrnoException).code;

@@ -4,8 +4,8 @@ import { ECHO_METHODS } from "../proxy/echo-server.ts";
 import { ChannelMesh, endpointOf } from "./channel-mesh.ts";
 
 /**
- * Calls an echo server once, at the port given as argument, closes its mesh, and leaves its client open. The
- * program should end by itself.
+ * Calls an echo server at the port given as argument, and closes the mesh but not the gRPC client. The program should
+ * then exit by itself.
  */
 const mesh = new ChannelMesh();
 mesh.setEndpoints([endpointOf({ name: "a", port: Number(process.argv[2]) })]);

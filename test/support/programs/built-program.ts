@@ -1,4 +1,4 @@
-/** Bundles `weir` as it ships, once per state of the sources. The bundle starts four times faster than the sources. */
+/** Bundles `weir` as it ships, and rebuilds only when the sources change. The bundle starts four times faster. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
@@ -30,9 +30,9 @@ const INPUTS = [
 const KEEP_UNUSED_MS = 6 * 3_600_000;
 
 /**
- * Returns the path of the bundle of the current sources, and builds it first if there is none. A build's folder is
- * named by the hash of its inputs and never changes, so it cannot be stale, and concurrent runs do not disturb each
- * other. `dist` would not do: `npm pack` replaces it.
+ * Returns the path of the bundle of the current sources, and builds it if needed. Each build has an immutable folder
+ * named by the hash of its inputs, so it cannot be stale, and concurrent runs do not conflict. `dist` is unsuitable,
+ * because `npm pack` replaces it.
  */
 export function builtProgram(root = ROOT): string {
   const builds = join(root, "node_modules", ".cache", "weir-programs");

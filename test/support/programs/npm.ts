@@ -8,14 +8,14 @@ const run = promisify(execFile);
 const OF_THE_OUTER_NPM =
   /^(npm_(package|lifecycle|command|execpath|node_execpath|config_local_prefix)|INIT_CWD)/;
 
-/** The environment of a terminal, with the Node that runs this test. */
+/** Returns the environment of a user's terminal, with this test's Node on PATH. */
 export function terminalEnvironment(more: Record<string, string> = {}): Record<string, string> {
   const inherited = Object.entries(process.env).filter(
     (entry): entry is [string, string] =>
       entry[1] !== undefined && !OF_THE_OUTER_NPM.test(entry[0]),
   );
   const PATH = `${dirname(process.execPath)}:${process.env["PATH"] ?? ""}`;
-  // The tests' compile cache would keep an entry for every file of every temporary installation.
+  // Omit the compile cache, which would keep an entry for every file of every temporary installation.
   const { NODE_COMPILE_CACHE: _, ...kept } = Object.fromEntries(inherited);
   return { ...kept, PATH, ...more };
 }

@@ -35,12 +35,12 @@ export async function startAgentUnderLoad(flags: readonly string[], program: rea
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer(() => undefined);
   const joins = ["--control-plane", address, "--service", "orders", "--port", `${port}`];
-  // Detached, so that it has no terminal, even where the test has one.
+  // The agent is detached, so that it has no terminal even if the test has one.
   const command = ["--", python.stdout.trim(), "-IS", "-c", PROGRAM, ...program];
   const agent = new RunningProcess(
     process.execPath,
     [MAIN, "agent", ...PORTS, ...joins, ...flags, ...command],
-    // The control plane above has set WEIR_LOG_LEVEL=silent in this process.
+    // Do not inherit the environment, where the control plane above has set WEIR_LOG_LEVEL=silent.
     { cwd: scratchFolder(), detached: true, env: { PATH: process.env["PATH"] } },
   );
   await agent.line(/^up$/m);

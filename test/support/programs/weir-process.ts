@@ -10,7 +10,7 @@ export const COMPILE_CACHE = join(MAIN, "../../../../compile-cache");
 
 /** A `weir` process of a test. */
 export class WeirProcess extends RunningProcess {
-  /** @param script another way to start it, for example `scripts/weir.mjs`. */
+  /** @param script an alternative entry script, for example `scripts/weir.mjs`. */
   constructor(
     args: readonly string[],
     {

@@ -18,7 +18,7 @@ export interface CallOptions {
   readonly deadlineMs?: number;
   readonly waitForReady?: boolean;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Credentials that are fetched for each call. */
+  /** Credentials that are fetched for each call, which can delay the call. */
   readonly slow?: CallCredentials;
 }
 
@@ -43,7 +43,7 @@ export class EchoClient {
     });
   }
 
-  /** Like `say`, for calls that the test cancels. */
+  /** Like `say`, but returns the call so that the test can cancel it. */
   start(request: string, done: (answer: string) => void, options: CallOptions = {}) {
     const metadata = new Metadata({ waitForReady: options.waitForReady ?? false });
     for (const [name, value] of Object.entries(options.headers ?? {})) metadata.set(name, value);

@@ -50,7 +50,7 @@ export class EchoServer {
   readonly #held: (() => void)[] = [];
   /** The total number of accepted connections. */
   connectionCount = 0;
-  /** Calls that reached a handler. */
+  /** The number of calls that reached a handler. */
   callCount = 0;
   /** `:authority` of the last call. */
   authority = "";

@@ -98,7 +98,7 @@ export async function recordAnswer(
   return frames;
 }
 
-/** Number of streams that ended. */
+/** Counts the frames that end a stream. */
 function endsOf(frames: readonly Frame[]): number {
   return frames.filter(({ type, flags }) => (type === DATA || type === HEADERS) && flags % 2 === 1)
     .length;

@@ -18,7 +18,7 @@ import type { TestRequestOptions, TestResponse } from "./http-client.ts";
 /** The session memory limit. High, because Node refuses streams on a connection that buffers long responses. */
 const SESSION_MEGABYTES = 1_000;
 
-/** Above the agent's header size limit. */
+/** Lets test programs send headers above the agent's size limit. */
 const maxSendHeaderBlockLength = 200_000;
 
 /** Runs a real HTTP/2 server without TLS until the test ends. @returns its port. */

@@ -3,8 +3,8 @@ import { setImmediate as turn } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 
 /**
- * How many bytes at each end of a read are relayed singly. Relaying all bytes singly reaches only about 2 KiB/s on a
- * busy machine, too slow for replicas' digests, so replicas would never catch up.
+ * The number of bytes at each end of a read that are relayed one by one. Relaying every byte that way reaches only
+ * about 2 KiB/s on a busy machine, and replicas would never catch up on their digests.
  */
 const SINGLE_BYTES = { first: 256, last: 16 };
 

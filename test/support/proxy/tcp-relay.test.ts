@@ -36,7 +36,7 @@ test("TcpRelay forwards in both directions, holds data while cut, and delivers i
   before.socket.write("b");
   const during = await dial(relay.port);
   during.socket.write("c");
-  // Use an uncut relay as a control: once it has responded, the cut relay has had enough time to respond.
+  // Use a second, uncut relay as a control: once it responds, the cut relay has had enough time to respond too.
   const beside = await TcpRelay.start(await startEcho());
   onTestFinished(() => beside.stop());
   const other = await dial(beside.port);

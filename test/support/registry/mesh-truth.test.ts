@@ -20,7 +20,7 @@ function live(truth: MeshTruth, registrationId: string): void {
 }
 
 describe("a registration in MeshTruth", () => {
-  test("a registration may be listed while it starts, and must be listed once it is confirmed", () => {
+  test("a watcher may list a starting registration, and must list it once it is confirmed", () => {
     const { truth } = aTruth();
     truth.starting(one("r1"));
     expect([truth.judge(KEY, undefined), truth.judge(KEY, "r1")]).toEqual(["right", "right"]);
@@ -29,7 +29,7 @@ describe("a registration in MeshTruth", () => {
     expect(truth.judge(KEY, "r0")).toBe("zombie");
   });
 
-  test("a registration may be listed while it leaves, but not after its removal is confirmed", () => {
+  test("a watcher may list a leaving registration, but not after its removal is confirmed", () => {
     const { truth } = aTruth();
     live(truth, "r1");
     truth.leaving("r1");
@@ -56,7 +56,7 @@ describe("a registration in MeshTruth", () => {
     expect(truth.liveOf("orders")).toMatchObject([{ registrationId: "r2" }]);
   });
 
-  test("a leaving registration stays leaving when its confirmation arrives late", () => {
+  test("a leaving registration stays in the leaving phase when its confirmation arrives late", () => {
     const { truth } = aTruth();
     truth.starting(one("r1"));
     truth.leaving("r1");
@@ -121,7 +121,7 @@ describe("WatcherCheck", () => {
     expect(counts()).toEqual([0, 1]);
   });
 
-  test("WatcherCheck counts a returning predecessor as resurrected, and its successor as wrongly removed", () => {
+  test("WatcherCheck counts a resurrection and a wrong removal when an old registration replaces its successor", () => {
     const { truth, check, counts, see } = watching();
     live(truth, "r2");
     const swap = (from: string, to: string): void => {

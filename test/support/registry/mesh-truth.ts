@@ -7,7 +7,7 @@
  */
 export type Phase = "starting" | "live" | "leaving" | "gone";
 
-/** One process of an instance. */
+/** One process of an instance, as the test knows it. */
 export interface TrueRegistration {
   readonly service: string;
   readonly id: string;
@@ -20,7 +20,7 @@ interface TrackedRegistration extends TrueRegistration {
 
 /** One id of a service, with the registrations that claim it. */
 interface Claim {
-  /** Registrations that are not gone, the newest last. */
+  /** The registrations of this id that have not ended, oldest first. */
   holders: TrackedRegistration[];
   changedAtMs: number;
 }
@@ -125,7 +125,7 @@ export class MeshTruth {
     );
   }
 
-  /** @param seen the registration that is listed under the id, if any. */
+  /** Compares a watcher's entry with the truth. @param seen the registration id that the watcher lists, if any */
   judge(key: string, seen: string | undefined): Verdict {
     const holders = this.#claims.get(key)?.holders ?? [];
     if (seen !== undefined) {
@@ -135,7 +135,7 @@ export class MeshTruth {
   }
 }
 
-/** `SERVICE/ID` */
+/** Returns an instance's key: `SERVICE/ID`. */
 export function keyOf({ service, id }: Pick<TrueRegistration, "service" | "id">): string {
   return `${service}/${id}`;
 }

@@ -11,7 +11,7 @@ interface Stage {
   readonly b: FakeBus;
   /** Messages that `b` received. */
   readonly got: number[];
-  /** `a` publishes this many numbers, one each millisecond. */
+  /** Makes `a` publish `count` numbers, one each millisecond. */
   say(count: number): number[];
 }
 

@@ -34,7 +34,7 @@ const CUT_OFF_AFTER_MS = 10_000;
 interface Link extends LinkFaults {
   /** Arrival time of the last ordered message. */
   lastDueMs: number;
-  /** Ordered messages in flight. Each timer delivers the oldest, so that rounded times cannot swap two messages. */
+  /** The ordered messages in flight. Each timer delivers the oldest one, so that rounded times cannot reorder them. */
   readonly inOrder: (() => void)[];
 }
 
@@ -51,7 +51,7 @@ export interface FiredFaults {
 export interface FakeBusNetworkOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** The default is that of a NATS server. */
+  /** Defaults to the limit of a NATS server. */
   readonly maxPayloadBytes?: number;
   /** The range of a node's uniformly distributed connect delay, like the NATS adapter's first retry delays. */
   readonly reconnectMs?: readonly [number, number];

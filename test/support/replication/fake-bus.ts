@@ -29,7 +29,7 @@ export interface FakeNetwork {
   broadcast(from: FakeBus, packet: Packet): number;
   /** Calls `arrive` when the message reaches `to`, unless a fault loses it. */
   send(from: FakeBus, to: FakeBus, arrive: () => void): void;
-  /** The delay of one message. */
+  /** Draws the delay of one message. */
   latencyMs(): number;
   /** Removes a closed node. */
   leave(node: FakeBus): void;

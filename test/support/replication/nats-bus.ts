@@ -9,7 +9,7 @@ import { type NatsServerOptions, NatsServerProcess } from "./nats-server.ts";
 /** Prefix of the subjects for replies. */
 export const INBOX_PREFIX = "weir.test.inbox";
 
-/** A nats-server that stops when the test ends. */
+/** Starts a nats-server that stops when the test ends. */
 export async function natsServer(options: NatsServerOptions = {}): Promise<NatsServerProcess> {
   const server = await NatsServerProcess.start(options);
   onTestFinished(() => server.stop());

@@ -6,9 +6,9 @@ type Key = ReturnType<typeof nkeys.createUser>;
 const NO_LIMIT = -1;
 
 /**
- * An operator, an account with JetStream and a user in it, as `nsc` creates them.
+ * Creates a NATS operator, an account with JetStream, and a user in that account, as `nsc` does.
  *
- * @returns `config` for a NATS server, and `creds`, the content of the user's file
+ * @returns `config` for a NATS server, and `creds`, the content of the user's credentials file
  */
 export function natsCredentials(may: {
   readonly publish: readonly string[];

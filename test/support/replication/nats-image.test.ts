@@ -8,7 +8,7 @@ test.each([
   "packaging/compose/nats/Dockerfile",
   "packaging/helm/weir/values.yaml",
   "test/conformance/kubernetes/node/images.sh",
-])("%s uses the NATS version of packaging/versions.json", (path) => {
+])("%s uses the NATS version pinned in packaging/versions.json", (path) => {
   const images = readFileSync(repositoryFile(path), "utf8").match(/\bnats:\d[\w.-]*/g);
   expect(images).toEqual([`nats:${versions.nats.version.slice(1)}-alpine`]);
 });

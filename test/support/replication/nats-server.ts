@@ -20,9 +20,9 @@ const START_ATTEMPTS = 3;
 const MONITOR_TIMEOUT_MS = 10_000;
 
 export interface NatsServerOptions {
-  /** The shipped version by default. */
+  /** The nats-server to run. Defaults to the version that Weir ships. */
   readonly program?: PinnedProgram;
-  /** A free port by default. */
+  /** The port to listen on; a free port by default. */
   readonly port?: number;
   /** The address to listen on; loopback by default. */
   readonly host?: string;

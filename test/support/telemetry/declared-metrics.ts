@@ -1,4 +1,4 @@
-/** A metric parsed from the source code, because a running mesh exposes some metrics only in rare states. */
+/** Parses metric declarations from the source code, because a running mesh exposes some metrics only in rare states. */
 import { globSync, readFileSync } from "node:fs";
 import ts from "typescript";
 import { repositoryFile } from "../docs/text-fences.ts";
@@ -35,7 +35,7 @@ function declarationOf(use: ts.Identifier): ts.Node | undefined {
   return undefined;
 }
 
-/** Returns the `start` nodes, the declarations in their file that they use transitively, and `push` calls on those. */
+/** Returns the `start` nodes, the declarations that they use directly or indirectly, and `push` calls on those. */
 function reachedFrom(start: readonly ts.Node[]): Set<ts.Node> {
   const nodes = new Set(start.flatMap(below));
   for (const node of nodes) {
@@ -59,7 +59,7 @@ function labelsIn(start: readonly ts.Node[]): string[] {
   return [...new Set(names)].sort();
 }
 
-/** A declaration is a call `gauge(name, help, samples)`, or a row `[name, help]` of a table that a loop writes. */
+/** Finds the metrics that a node declares, as a call `gauge(name, help, samples)` or as a table row `[name, help]`. */
 function metricsAt(node: ts.Node, prefix: string): DeclaredMetric[] {
   const isRow = ts.isArrayLiteralExpression(node);
   if (!isRow && !ts.isCallExpression(node)) return [];
@@ -77,7 +77,7 @@ function metricsAt(node: ts.Node, prefix: string): DeclaredMetric[] {
   return [{ name, type, labels: labelsIn([writer]), help }];
 }
 
-/** The files that several programs share, by the function that writes their metrics. */
+/** The metric files that several programs share, keyed by the function that writes their metrics. */
 const SHARED: Readonly<Record<string, string>> = {
   routeMetrics: "src/telemetry/core/route-metrics.ts",
   connectionMetrics: "src/telemetry/core/connection-metrics.ts",

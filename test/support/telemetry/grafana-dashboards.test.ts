@@ -44,12 +44,12 @@ describe.each(dashboardsIn())(
     const variable = (name: string): Variable | undefined =>
       templating.list.find((one) => one.name === name);
 
-    test("the dashboard can be imported, and is not editable", () => {
+    test("the Grafana dashboard can be imported, and is not editable", () => {
       expect({ id, editable }).toEqual({ id: null, editable: false });
       expect(uid).toMatch(/^[a-z-]{8,40}$/);
     });
 
-    test("the dashboard lets the user choose the data source, the jobs and the instances", () => {
+    test("the Grafana dashboard lets the user choose the data source, the jobs and the instances", () => {
       const sources = templating.list.filter(({ type }) => type === "datasource");
       expect(sources).toMatchObject([
         { name: "datasource", label: "Data source", query: "prometheus" },
@@ -78,7 +78,7 @@ describe.each(dashboardsIn())(
     );
 
     test.each(panels.flatMap(({ title, targets }) => targets.map(({ expr }) => ({ title, expr }))))(
-      "the panel $title filters every metric and applies rate() to counters in $expr",
+      "in the panel $title, the query $expr filters every metric and applies rate() to counters",
       ({ expr }) => {
         const metrics = expr.match(METRIC) ?? [];
         const filtered = expr.match(
@@ -99,7 +99,7 @@ describe.each(dashboardsIn())(
       }
     });
 
-    test("the dashboard's panels do not overlap", () => {
+    test("the Grafana dashboard's panels do not overlap", () => {
       const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
         Array.from({ length: w * h }, (_, i) => `${x + (i % w)} ${y + Math.floor(i / w)}`),
       );

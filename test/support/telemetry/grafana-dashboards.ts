@@ -66,7 +66,7 @@ export function substituteGrafanaVariables(expression: string, interval = "6s"):
     .replaceAll("$__rate_interval", interval);
 }
 
-/** The titles of the panels for which none of the queries gives a value. */
+/** Returns the titles of the panels whose queries return no value. */
 export async function emptyPanels(prometheus: Prometheus): Promise<string[]> {
   const empty: string[] = [];
   for (const { title, targets } of dashboardsIn().flatMap(({ panels }) => panels)) {

@@ -29,7 +29,7 @@ export interface CaProcessOptions {
   readonly process: SimProcess;
   readonly clock: Clock;
   readonly tls: SimTls;
-  /** `undefined` on an empty disk. */
+  /** The CA files; `undefined` on an empty disk. */
   readonly files: ReplicaFiles | undefined;
   readonly restoreMark: RestoreMark | undefined;
   readonly save: (state: SignedAuthority) => Promise<void>;

@@ -16,12 +16,12 @@ const STORED = "whose end JetStream held when it started";
 interface RequiredRejections {
   /** Credentials that must always be rejected, with the reason. */
   readonly always: Map<Credential, string>;
-  /** Invalidations held by JetStream since process start. Enforced after a restore, or once JetStream is read. */
+  /** Credentials that were invalid in JetStream at process start. Enforced after a restore, or once JetStream is read. */
   readonly stored: Set<Credential>;
   readonly replacedCount: number;
 }
 
-/** Checks that no replica or member accepts an invalidated credential once it has, or could have, been notified. */
+/** Checks that no replica or member accepts an invalidated credential after it could have learned of the invalidation. */
 export class RevocationInvariants {
   readonly #world: World;
   /** Credentials whose invalidation was requested. */
@@ -91,7 +91,7 @@ export class RevocationInvariants {
     look();
   }
 
-  /** See `TransportOptions.greets`. */
+  /** Called when a member connects. After the returned callback, the replica must reject what that member rejects. */
   greets(member: SimMember, replica: CaProcess): () => void {
     const { heard = [], pins = [] } = this.#members.get(member) ?? {};
     const [shown, pin] = [[...heard], pins.at(-1)];
@@ -109,7 +109,7 @@ export class RevocationInvariants {
     const { receipt = "", pin = "" } = member.identity?.trust() ?? {};
     const { heard, pins } = this.#members.get(member) ?? { heard: new Set(), pins: [pin] };
     const ended = this.#endedFor(member, receipt);
-    // A replica restored from before a root rotation cannot verify a later receipt.
+    // Allow a member to forget if it returns to an earlier root: a replica with that root cannot verify newer receipts.
     const isBack = pins.includes(pin) && pin !== pins.at(-1);
     const forgotten = isBack ? undefined : [...heard].find((one) => !ended.has(one));
     if (forgotten)
@@ -135,8 +135,8 @@ export class RevocationInvariants {
   }
 
   /**
-   * Checks that every confirmed or still known invalidation has reached all nodes. @param members the members that are
-   * not locked out
+   * Checks that all nodes know every invalidation that was confirmed or that some node still knows.
+   * @param members the members that are not locked out
    */
   whyNotConverged(members: readonly SimMember[]): string | undefined {
     const replicas = [...this.#duties].filter(([{ process }]) => process.isAlive);

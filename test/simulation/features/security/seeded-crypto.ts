@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from "node:module";
 import type { Random } from "../../../../src/shared/core/random.ts";
 import { patchMember } from "../../breaks.ts";
 
-/** The length of half of all DER-encoded ECDSA P-256 signatures. */
+/** The most common length of a DER-encoded ECDSA P-256 signature. Half of all signatures have it. */
 const SIGNATURE_BYTES = 71;
 
 const { createPrivateKey, createPublicKey, sign, verify } = crypto;
@@ -12,7 +12,7 @@ const { createPrivateKey, createPublicKey, sign, verify } = crypto;
 const KEYS: KeyObject[] = [];
 
 /**
- * Makes keys and ids follow the seed, and fixes the signature length, since sizes decide when JetStream is full. The
+ * Derives keys and ids from the seed. Also fixes the signature length, because sizes decide when JetStream is full. The
  * cryptography stays real. Parsed keys are cached, because parsing costs more than signing.
  * @returns a function that undoes the patches
  */

@@ -5,7 +5,7 @@ import type {
 } from "../../../../src/apps/control-plane/identity/signer.ts";
 
 interface Content {
-  /** In the format of `X509Certificate.subject`. */
+  /** The subject, in the format of `X509Certificate.subject`. */
   readonly subject: string;
   readonly publicKey: Buffer;
   readonly timesMs: readonly number[];

@@ -11,7 +11,7 @@ import { ANONYMOUS_CREDENTIAL, type Credential, type SimToken, tokenOf } from ".
 import type { SecureMesh } from "./secure-mesh.ts";
 import type { SimMember } from "./sim-member.ts";
 
-/** Limited because each member slows the run. */
+/** The member limit is low, because each member slows the run. */
 const MAX_MEMBERS = 7;
 
 /** A restored backup can only catch up with as many root rotations as the CA state retains. */
@@ -32,7 +32,7 @@ interface CreatedToken {
   joinCount: number;
 }
 
-/** Operator actions on tokens, holders, the security mode and the root, also on machines with a wrong clock. */
+/** Performs operator actions on tokens, members, the security mode and the root certificate. Clocks may be wrong. */
 export class TrustChanges {
   readonly #mesh: SecureMesh;
   readonly #made: CreatedToken[] = [];
@@ -72,7 +72,7 @@ export class TrustChanges {
       const made = tokenOf(name, token.id, text, isBearer);
       const isLasting = ttlMs > SHORT_TTL_MS && token.expiresAtMs > WALL_START_MS + DAY_MS;
       if (isLasting) this.#made.push({ token: made, replacedCount, joinCount: 0 });
-      // If the replica's clock is behind, even a long-lived token is already expired when it is created.
+      // The token expires during the run: it is short-lived, or a replica whose clock is behind created it.
       else this.#mesh.laws.expires(made, token.expiresAtMs);
     });
   }
@@ -96,7 +96,7 @@ export class TrustChanges {
     if (token) this.#end(who, `deletes ${token.name}`, [token], (one) => one.deleteToken(token.id));
   }
 
-  /** Revokes a holder, or a token and all members that joined with it. */
+  /** Revokes one member's certificate holder, or a token and all members that joined with it. */
   revoke({ who, what }: Step): void {
     const { members, operator } = this.#mesh;
     const token = what % 3 === 0 ? pick(this.#made.slice(-RECENT), what >> 2)?.token : undefined;
@@ -132,7 +132,7 @@ export class TrustChanges {
       await administration.rotate({ step, own: undefined, leafLifeMs: undefined });
       await replica.ca?.prepare();
       const after = whyOut();
-      // After `finish` the operator may have to renew, and a certificate may also have simply expired.
+      // Expiry is no lockout. Nor is a rejection after `finish`, when the operator may have to renew its certificate.
       const isLockedOut = typeof before === "object" && /not signed|replaced/.test(String(after));
       if (isLockedOut && step !== "finish")
         world.violate(`a rotation locks out its operator: ${after}`);
